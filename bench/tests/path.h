@@ -16,7 +16,7 @@
 #include "null_server/server.h"
 #include "proxy/proxy.h"
 #include "routing/router.h"
-#include "sync/range_orders.h"
+#include "sync/pending/range_orders.h"
 
 /// The whole path in one process, with the proxy on a thread of its own and the null servers and the load on others, so
 /// that what the proxy does for a request can be counted.

@@ -17,7 +17,7 @@
 #include "proxy/schema_changes.h"
 #include "proxy/schema_copy.h"
 #include "runtime/endpoint.h"
-#include "sync/replayer.h"
+#include "sync/replay/replayer.h"
 
 namespace penumbra::admin {
 

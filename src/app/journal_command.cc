@@ -16,7 +16,7 @@
 #include "control/state_store.h"
 #include "control/surroundings.h"
 #include "journal/inspect.h"
-#include "sync/owed_picture.h"
+#include "sync/pending/owed_picture.h"
 
 namespace penumbra::app {
 

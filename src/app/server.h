@@ -33,9 +33,9 @@
 #include "proxy/schema_copy.h"
 #include "proxy/schema_keeper.h"
 #include "runtime/tls_reloader.h"
-#include "sync/marker_watch.h"
-#include "sync/replayer.h"
-#include "sync/transit.h"
+#include "sync/jobs/marker_watch.h"
+#include "sync/locks/transit.h"
+#include "sync/replay/replayer.h"
 
 namespace penumbra::app {
 

@@ -11,7 +11,7 @@
 #include "control/migration.h"
 #include "control/state_store.h"
 #include "runtime/async.h"
-#include "sync/replayer.h"
+#include "sync/replay/replayer.h"
 
 namespace penumbra::control {
 

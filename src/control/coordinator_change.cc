@@ -6,7 +6,7 @@
 
 #include "control/clock_watch.h"
 #include "control/coordinator.h"
-#include "sync/schema_check.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 

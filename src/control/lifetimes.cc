@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "sync/schema_check.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 

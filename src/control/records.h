@@ -6,7 +6,7 @@
 
 #include "base/result.h"
 #include "control/workflow.h"
-#include "sync/report.h"
+#include "sync/rows/report.h"
 
 /// How lists are written into one column of the state store: as JSON, which people can read with the sqlite3 shell.
 namespace penumbra::control {

@@ -7,7 +7,7 @@
 
 #include "control/coordinator.h"
 #include "journal/journal.h"
-#include "sync/owed_picture.h"
+#include "sync/pending/owed_picture.h"
 
 namespace penumbra::control {
 

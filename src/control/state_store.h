@@ -14,8 +14,8 @@
 #include "control/etcd_options.h"
 #include "control/migration.h"
 #include "control/workflow.h"
-#include "sync/options.h"
-#include "sync/report.h"
+#include "sync/io/options.h"
+#include "sync/rows/report.h"
 
 namespace penumbra::control {
 

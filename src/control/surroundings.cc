@@ -3,9 +3,9 @@
 #include <limits>
 #include <optional>
 
-#include "sync/copy.h"
-#include "sync/owed_lookup.h"
-#include "sync/verify.h"
+#include "sync/jobs/copy.h"
+#include "sync/jobs/verify.h"
+#include "sync/pending/owed_lookup.h"
 
 namespace penumbra::control {
 

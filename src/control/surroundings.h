@@ -17,10 +17,10 @@
 #include "routing/phase.h"
 #include "runtime/async.h"
 #include "runtime/task.h"
-#include "sync/late_writes.h"
-#include "sync/options.h"
-#include "sync/range_orders.h"
-#include "sync/report.h"
+#include "sync/io/options.h"
+#include "sync/pending/late_writes.h"
+#include "sync/pending/range_orders.h"
+#include "sync/rows/report.h"
 
 /// What the workflow asks of the rest of the process, as narrow as it needs it, so that a test can play each of them.
 namespace penumbra::control {

@@ -9,7 +9,7 @@
 #include "proxy/refused_texts.h"
 #include "routing/router.h"
 #include "runtime/task.h"
-#include "sync/live_traffic.h"
+#include "sync/locks/live_traffic.h"
 
 namespace penumbra::proxy {
 

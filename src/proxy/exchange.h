@@ -22,7 +22,7 @@
 #include "proxy/prepared.h"
 #include "proxy/read_comparison.h"
 #include "proxy/scope_gate.h"
-#include "sync/owed_write.h"
+#include "sync/pending/owed_write.h"
 
 namespace penumbra::proxy {
 

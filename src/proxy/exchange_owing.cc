@@ -6,8 +6,8 @@
 #include "proxy/exchange.h"
 #include "proxy/key_only_insert.h"
 #include "proxy/proxy_shard.h"
-#include "sync/range_orders.h"
-#include "sync/ring_slice.h"
+#include "sync/pending/range_orders.h"
+#include "sync/rows/ring_slice.h"
 
 // What the shadow is owed: the statement, or the order to resync what it touched, in the journal.
 namespace penumbra::proxy {

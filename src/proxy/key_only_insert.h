@@ -8,7 +8,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/schema/schema.h"
 #include "proxy/plan.h"
-#include "sync/owed_write.h"
+#include "sync/pending/owed_write.h"
 
 namespace penumbra::proxy {
 

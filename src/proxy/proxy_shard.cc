@@ -9,7 +9,7 @@
 #include "base/inject.h"
 #include "cql/language/rewrite.h"
 #include "cql/protocol/response_peeks.h"
-#include "sync/range_orders.h"
+#include "sync/pending/range_orders.h"
 
 namespace penumbra::proxy {
 

@@ -36,8 +36,8 @@
 #include "proxy/text_cache.h"
 #include "proxy/virtual_tables.h"
 #include "runtime/listener.h"
-#include "sync/late_writes.h"
-#include "sync/live_traffic.h"
+#include "sync/locks/live_traffic.h"
+#include "sync/pending/late_writes.h"
 
 namespace penumbra::sync {
 class RangeOrders;

@@ -9,7 +9,7 @@
 
 #include "proxy/schema_there.h"
 #include "routing/scope.h"
-#include "sync/schema_check.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::proxy {
 

@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
-#include "sync/place.h"
+#include "sync/locks/place.h"
 
 namespace penumbra::proxy {
 

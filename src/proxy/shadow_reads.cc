@@ -11,8 +11,8 @@
 #include "cql/protocol/write_error.h"
 #include "proxy/backend_reply.h"
 #include "proxy/proxy_shard.h"
-#include "sync/live_traffic.h"
-#include "sync/range_orders.h"
+#include "sync/locks/live_traffic.h"
+#include "sync/pending/range_orders.h"
 
 namespace penumbra::proxy {
 

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "runtime/async.h"
-#include "sync/range_orders.h"
+#include "sync/pending/range_orders.h"
 
 namespace penumbra::proxy {
 

@@ -8,7 +8,7 @@
 
 #include "cql/types/token.h"
 #include "proxy/tests/support/world.h"
-#include "sync/ring_slice.h"
+#include "sync/rows/ring_slice.h"
 
 namespace penumbra::proxy::testing {
 namespace {

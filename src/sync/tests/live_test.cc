@@ -14,11 +14,11 @@
 #include "cql/types/scalars.h"
 #include "journal/journal.h"
 #include "runtime/gate.h"
-#include "sync/copy.h"
-#include "sync/owed_write.h"
-#include "sync/replayer.h"
-#include "sync/resync.h"
-#include "sync/verify.h"
+#include "sync/jobs/copy.h"
+#include "sync/jobs/verify.h"
+#include "sync/pending/owed_write.h"
+#include "sync/reconcile/resync.h"
+#include "sync/replay/replayer.h"
 
 namespace penumbra::sync {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "cluster/tests/support/loop.h"
 #include "journal/journal.h"
-#include "sync/replayer.h"
+#include "sync/replay/replayer.h"
 #include "sync/tests/fake_session.h"
 
 namespace penumbra::sync::testing {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "sync/table_shape.h"
+#include "sync/rows/table_shape.h"
 
 namespace penumbra::sync::test {
 

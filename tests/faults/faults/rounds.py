@@ -466,7 +466,7 @@ class Round:
     def _compared(self) -> dict:
         with contextlib.redirect_stdout(io.StringIO()):
             # A TTL counts from when each cluster takes the write, which a stall puts apart. Nearer than this verify calls
-            # expiries equal (src/sync/verify.h), and a resync leaves them.
+            # expiries equal (src/sync/jobs/verify.h), and a resync leaves them.
             return comparer.compare(self._stage.sides["source"].contact_point, self._stage.sides["target"].contact_point,
                                     [self._keyspace], tenants=[self._tenant], tenant_column=TENANT, ttl_tolerance=5.0,
                                     ranges=1, max_shown=1000)

@@ -18,8 +18,8 @@
 #include "proxy/schema_keeper.h"
 #include "proxy/tests/support/client.h"
 #include "routing/router.h"
-#include "sync/owed_write.h"
-#include "sync/range_orders.h"
+#include "sync/pending/owed_write.h"
+#include "sync/pending/range_orders.h"
 
 namespace penumbra::proxy::testing {
 

@@ -1,0 +1,131 @@
+#include "sync/io/neighbours.h"
+
+#include <algorithm>
+#include <compare>
+#include <span>
+
+#include <fmt/format.h>
+
+#include "sync/io/row_stream.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// Fewer are not worth a range: a server reads a row by its key at less cost.
+constexpr std::size_t kFewest = 3;
+/// Rows that may come for one that is wanted.
+constexpr std::size_t kMostBetween = 4;
+
+using Images = std::vector<std::optional<RowImage>>;
+
+/// Whether the second differs from the first in the last clustering column at most.
+bool shares_all_but_last(const TableShape& shape, const RowKey& a, const RowKey& b) {
+    const auto columns = shape.clustering().size();
+    return !a.is_static && !b.is_static && a.partition == b.partition && a.clustering.size() == columns &&
+           b.clustering.size() == columns &&
+           std::equal(a.clustering.begin(), a.clustering.end() - 1, b.clustering.begin());
+}
+
+/// How many of the keys one request reads; 1: the first is read by itself.
+std::size_t run_length(const TableShape& shape, std::span<const RowKey> keys) {
+    const auto follows = [&](std::size_t at) { return std::is_lt(shape.compare(keys[at - 1], keys[at])); };
+    std::size_t length = 1;
+    if (shape.clustering().empty()) {
+        while (length < keys.size() && follows(length)) ++length;
+    } else {
+        while (length < keys.size() && follows(length) && shares_all_but_last(shape, keys[0], keys[length])) ++length;
+    }
+    return length < kFewest ? 1 : length;
+}
+
+struct Question {
+    std::string text;
+    std::vector<cql::Cell> values;
+};
+
+Question from_first_to_last(const TableShape& shape, ElementTimes times, std::span<const RowKey> run) {
+    if (shape.clustering().empty()) {
+        const TokenRange tokens{TokenRange::of(run.front().token).start, run.back().token};
+        return {shape.select_range(tokens, times, ""), shape.range_values(tokens)};
+    }
+    const auto& columns = shape.clustering();
+    const bool descending = columns.back().descending;
+    const auto& least = descending ? run.back() : run.front();
+    const auto& most = descending ? run.front() : run.back();
+    Question question{shape.select_partition(times), shape.key_values(run.front().partition, {})};
+    for (std::size_t i = 0; i + 1 < columns.size(); ++i) {
+        question.text += fmt::format(" AND {} = ?", cql::quote_identifier(columns[i].name));
+        question.values.emplace_back(run.front().clustering[i]);
+    }
+    question.text += fmt::format(" AND {0} >= ? AND {0} <= ?", cql::quote_identifier(columns.back().name));
+    question.values.emplace_back(least.clustering.back());
+    question.values.emplace_back(most.clustering.back());
+    return question;
+}
+
+Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, const RowKey* key,
+                        std::optional<cql::Consistency> level, std::optional<RowImage>* into) {
+    auto read = co_await read_row(std::move(shape), from, times, *key, level);
+    if (!read) co_return fail(std::move(read.error()));
+    *into = std::move(read.value());
+    co_return ok();
+}
+
+/// `into`: the run's places in the answer.
+Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
+                      std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into) {
+    auto question = from_first_to_last(*shape, times, run);
+    const auto most = static_cast<std::int32_t>(run.size() * kMostBetween);
+    auto read = co_await from->read_page(std::move(question.text), std::move(question.values), {}, most, level);
+    const bool too_much = !read && (replicas_fail(read.error()) || is_late(read.error()));
+    if (!read && !too_much) co_return fail(std::move(read.error()).in("reading rows of " + shape->cql_name()));
+
+    std::vector<RowItem> items;
+    if (read) {
+        TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
+        const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+        auto decoded = decoder.page(read.value(), now, items);
+        CO_TRY(std::move(decoded));
+    }
+    const bool is_all = read && !read.value().paging_state();
+    std::vector<Task<Status>> alone;
+    auto next = items.begin();
+    for (std::size_t i = 0; i < run.size(); ++i) {
+        const auto found = std::find_if(next, items.end(), [&](const RowItem& item) { return item.key == run[i]; });
+        if (found != items.end()) {
+            into[i] = std::move(found->image);
+            next = std::next(found);
+        } else if (!is_all) {
+            alone.push_back(read_alone(shape, from, times, &run[i], level, &into[i]));
+        }
+    }
+    auto results = co_await when_all(std::move(alone));
+    for (auto& result : results) {
+        CO_TRY(std::move(result));
+    }
+    co_return ok();
+}
+
+}  // namespace
+
+Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, ElementTimes times, std::vector<RowKey> keys,
+                                     std::optional<cql::Consistency> level) {
+    Images images(keys.size());
+    std::vector<Task<Status>> tasks;
+    for (std::size_t begin = 0; begin < keys.size();) {
+        const auto rest = std::span(keys).subspan(begin);
+        const auto length = run_length(*shape, rest);
+        tasks.push_back(length == 1 ? read_alone(shape, from, times, &keys[begin], level, &images[begin])
+                                    : read_run(shape, from, times, rest.first(length), level,
+                                               std::span(images).subspan(begin, length)));
+        begin += length;
+    }
+    auto results = co_await when_all(std::move(tasks));
+    for (auto& result : results) {
+        CO_TRY(std::move(result));
+    }
+    co_return images;
+}
+
+}  // namespace penumbra::sync

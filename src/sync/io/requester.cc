@@ -1,0 +1,361 @@
+#include "sync/io/requester.h"
+
+#include <algorithm>
+#include <initializer_list>
+
+#include <fmt/format.h>
+
+#include "cql/protocol/responses.h"
+#include "cql/types/scalars.h"
+#include "sync/io/write_batch.h"
+#include "sync/rows/expiry.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+constexpr Nanos kFirstPause = Millis(50);
+constexpr Nanos kLongestPause = Seconds(5);
+/// For the smallest question there is.
+constexpr Nanos kProbe = Seconds(2);
+
+bool is_server_error(const Error& error, std::initializer_list<cql::ErrorCode> codes) {
+    return error.code == Errc::server &&
+           std::ranges::find(codes, static_cast<cql::ErrorCode>(error.detail)) != codes.end();
+}
+
+/// Nobody there who could do it. That ends, and says nothing about the request.
+bool is_outage(const Error& error) {
+    return error.code == Errc::unavailable || error.code == Errc::closed || error.code == Errc::overloaded ||
+           is_server_error(error, {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded,
+                                   cql::ErrorCode::is_bootstrapping});
+}
+
+std::size_t size_of(const Write& write) {
+    auto size = write.text.size();
+    for (const auto& value : write.values) size += value ? value->size() : 0;
+    return size;
+}
+
+/// What a cluster may be given that does not take the write's own TTL: nothing where no cluster refuses that.
+cql::Cell capped_ttl(const Write& write, std::int64_t now_seconds) {
+    if (!write.ttl_at) return std::nullopt;
+    const auto& ttl = write.values[*write.ttl_at];
+    const auto seconds = ttl ? cql::decode_int(*ttl) : Result<std::int32_t>(0);
+    if (!seconds || now_seconds + seconds.value() <= kLastExpiry || now_seconds >= kCappedExpiry) return std::nullopt;
+    return cql::encode_int(static_cast<std::int32_t>(kCappedExpiry - now_seconds));
+}
+
+}  // namespace
+
+bool replicas_fail(const Error& error) {
+    return is_server_error(error, {cql::ErrorCode::read_failure, cql::ErrorCode::write_failure});
+}
+
+bool is_late(const Error& error) {
+    return error.code == Errc::timeout ||
+           is_server_error(error, {cql::ErrorCode::read_timeout, cql::ErrorCode::write_timeout});
+}
+
+Failure classify(const Error& error) {
+    switch (error.code) {
+        case Errc::unavailable:
+        case Errc::timeout:
+        case Errc::closed:
+        case Errc::overloaded:
+            return Failure::passing;
+        case Errc::server:
+            break;
+        case Errc::invalid_argument:
+        case Errc::malformed:
+        case Errc::unsupported:
+        case Errc::not_found:
+        case Errc::already_exists:
+        case Errc::conflict:
+        case Errc::shutting_down:
+        case Errc::cancelled:
+        case Errc::io:
+        case Errc::corrupt:
+        case Errc::internal:
+            return Failure::fatal;
+    }
+    const auto code = static_cast<cql::ErrorCode>(error.detail);
+    if (code == cql::ErrorCode::syntax_error) return Failure::fatal;  // the text is ours
+    // Only of a ScyllaDB may a configuration error pass, and only a ScyllaDB complains of one in a read or write.
+    switch (cql::meaning_of(code, cql::WriteKind::plain, cql::ServerKind::scylla).again) {
+        case cql::WriteError::Again::later:
+            return Failure::passing;
+        case cql::WriteError::Again::never:
+            return Failure::refused;
+        case cql::WriteError::Again::forbidden:
+            return Failure::fatal;
+    }
+    return Failure::passing;
+}
+
+bool surely_not_done(const Error& error, cql::WriteKind kind, const cluster::Session& by) {
+    if (error.code != Errc::server) return false;
+    const auto server = by.is_scylla() ? cql::ServerKind::scylla : cql::ServerKind::cassandra;
+    const auto meaning = cql::meaning_of(static_cast<cql::ErrorCode>(error.detail), kind, server);
+    return meaning.fate == cql::WriteError::Fate::refused && meaning.again == cql::WriteError::Again::later;
+}
+
+Nanos Requester::longest_pause() const {
+    return options_.under_hold ? kFirstPause : kLongestPause;
+}
+
+Task<bool> Requester::answers() {
+    cluster::QueryOptions options;
+    options.consistency = cql::Consistency::one;
+    options.by = Deadline::in(Shard::here().clock(), std::min(options_.request_timeout, kProbe));
+    auto rows = co_await session_.execute("SELECT key FROM system.local", {}, std::move(options));
+    co_return rows.has_value();
+}
+
+Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Cell> values,
+                                           cluster::QueryOptions options, TooMuch too_much) {
+    auto pause = kFirstPause;
+    WaitNote::Wait wait(options_.note);
+    std::size_t own_failures = 0;
+    const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
+    for (std::size_t n = 1;; ++n) {
+        if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
+        const auto answered_before = answered_;
+        options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+        auto rows = co_await session_.execute(text, values, options);
+        if (rows) {
+            ++answered_;
+            co_return rows;
+        }
+        const auto& error = rows.error();
+        if (classify(error) != Failure::passing) co_return rows;
+        bool outage = is_outage(error);
+        if (options_.under_hold && give_up.passed(Shard::here().clock().now())) co_return rows;
+        if (is_late(error) && (options_.note != nullptr || too_much == TooMuch::tell)) {
+            // Others were answered meanwhile, or one would be: then it is this request that takes too long.
+            bool others = answered_ != answered_before;
+            if (!others) others = co_await answers();
+            outage = !others;
+        }
+        if (!outage && too_much == TooMuch::tell && (replicas_fail(error) || is_late(error))) co_return rows;
+        // The catch-all code may stand for a value that the server will never take: it has fewer lives.
+        const bool catch_all = error.code == Errc::server && error.detail == 0;
+        const auto lives = catch_all ? std::min<std::size_t>(options_.attempts, 4) : options_.attempts;
+        own_failures += outage ? 0 : 1;
+        if (options_.note != nullptr ? own_failures >= lives : n >= lives) co_return rows;
+        ++report_.retries;
+        if (n > 2 || is_late(error)) wait.say(fmt::format("the {} does not answer: {}", routing::to_string(side_), error.what));
+        co_await sleep(pause, &stop_);
+        pause = std::min(pause * 2, longest_pause());
+    }
+}
+
+Task<std::optional<Result<cql::Rows>>> Requester::read_at_all(const std::string* text,
+                                                              const std::vector<cql::Cell>* values,
+                                                              cluster::QueryOptions options) {
+    if (all_ == nullptr || !all_->are_asked(Shard::here().now())) co_return std::nullopt;
+    options.consistency = cql::Consistency::all;
+    options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+    auto whole = co_await session_.execute(*text, *values, std::move(options));
+    if (whole || classify(whole.error()) != Failure::passing) co_return std::move(whole);
+    all_->did_not_answer(Shard::here().now());
+    co_return std::nullopt;
+}
+
+Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
+                                        std::int32_t page_size, std::optional<cql::Consistency> consistency) {
+    cluster::QueryOptions options;
+    options.page_size = page_size;
+    options.paging_state = std::move(paging_state);
+    if (!consistency) {
+        auto whole = co_await read_at_all(&text, &values, options);
+        if (whole) co_return std::move(*whole);
+    }
+    options.consistency = consistency.value_or(options_.read_consistency);
+    auto rows = co_await attempt(std::move(text), std::move(values), std::move(options));
+    co_return rows;
+}
+
+Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
+                                             std::int32_t page_size, std::optional<cql::Consistency> consistency) {
+    cluster::QueryOptions options;
+    options.page_size = page_size;
+    options.paging_state = std::move(paging_state);
+    if (!consistency) {
+        auto whole = co_await read_at_all(&text, &values, options);
+        if (whole) co_return std::move(*whole);
+    }
+    options.consistency = consistency.value_or(options_.read_consistency);
+    auto rows = co_await attempt(std::move(text), std::move(values), std::move(options), TooMuch::tell);
+    co_return rows;
+}
+
+Task<Status> Requester::write(Write write) {
+    cluster::QueryOptions options;
+    options.consistency = options_.write_consistency;
+    options.timestamp = write.timestamp;
+    ++report_.statements;
+    const auto sooner = capped_ttl(write, Shard::here().clock().wall_micros() / 1'000'000);
+    if (sooner) {
+        auto whole = co_await attempt(write.text, write.values, options);
+        const bool too_late = !whole && whole.error().code == Errc::server &&
+                              whole.error().detail == static_cast<std::int32_t>(cql::ErrorCode::invalid);
+        if (whole) co_return ok();
+        if (!too_late) co_return fail(std::move(whole.error()));
+        write.values[*write.ttl_at] = sooner;
+    }
+    auto done = co_await attempt(std::move(write.text), std::move(write.values), std::move(options));
+    if (!done) co_return fail(std::move(done.error()));
+    co_return ok();
+}
+
+Task<Status> Requester::write_once(Write write, cql::WriteKind kind) {
+    cluster::QueryOptions options;
+    options.consistency = options_.write_consistency;
+    options.timestamp = write.timestamp;
+    ++report_.statements;
+    const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
+    auto pause = kFirstPause;
+    for (std::size_t n = 1;; ++n) {
+        if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
+        options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+        auto done = co_await session_.execute(write.text, write.values, options);
+        if (done) co_return ok();
+        if (!surely_not_done(done.error(), kind, session_) || n >= options_.attempts ||
+            (options_.under_hold && give_up.passed(Shard::here().clock().now())))
+            co_return fail(std::move(done.error()));
+        ++report_.retries;
+        co_await sleep(pause, &stop_);
+        pause = std::min(pause * 2, longest_pause());
+    }
+}
+
+Task<bool> Requester::has_changed(ShapePtr shape) {
+    const auto& clock = Shard::here().clock();
+    auto schema = co_await session_.schema_as_of(clock.now(), Deadline::in(clock, options_.request_timeout));
+    if (!schema || !schema.value()) co_return false;
+    const auto* table = schema.value()->table(shape->table().keyspace, shape->table().name);
+    co_return table == nullptr || std::ranges::any_of(shape->columns(), [table](const cql::ColumnDef& column) {
+        const auto* now = table->column(column.name);
+        return now == nullptr || !(*now == column);
+    });
+}
+
+struct Requester::Lanes {
+    std::shared_ptr<const std::vector<KeyedWrite>> writes;
+    Together together = Together::no;
+    std::size_t next = 0;
+    bool failed = false;
+};
+
+Task<Status> Requester::lane(Requester* self, std::shared_ptr<Lanes> lanes) {
+    while (lanes->next < lanes->writes->size() && !lanes->failed) {
+        auto writes = std::span(*lanes->writes).subspan(lanes->next);
+        const auto now = Shard::here().clock().wall_micros();
+        writes = writes.first(lanes->together == Together::yes ? WriteBatch::count(writes, now) : 1);
+        lanes->next += writes.size();
+        if (writes.size() > 1) {
+            // Whatever the reason, each is then tried alone, where a refusal has a name and an outage is waited out.
+            const auto fate = co_await self->write_together(writes);
+            if (fate == Fate::done) continue;
+        }
+        for (std::size_t i = 0; i < writes.size() && !lanes->failed; ++i) {
+            auto done = co_await self->write_keyed(&writes[i]);
+            if (done) continue;
+            lanes->failed = true;
+            co_return done;
+        }
+    }
+    co_return ok();
+}
+
+Task<Requester::Fate> Requester::write_together(std::span<const KeyedWrite> writes) {
+    if (stop_.requested()) co_return Fate::not_done;
+    std::size_t size = 0;
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    for (const auto& one : writes) {
+        if (capped_ttl(one.write, now)) co_return Fate::not_done;
+        size += size_of(one.write);
+    }
+    co_await bytes_.take(size);
+    const WriteBatch batch(writes);
+    cluster::QueryOptions options;
+    options.consistency = options_.write_consistency;
+    options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+    auto done = co_await session_.batch(batch.statements(), std::move(options));
+    bytes_.give(size);
+    if (!done) {
+        ++report_.retries;
+        const bool is_refused = classify(done.error()) != Failure::passing ||
+                                surely_not_done(done.error(), cql::WriteKind::plain, session_);
+        co_return is_refused ? Fate::not_done : Fate::unknown;
+    }
+    ++answered_;
+    report_.statements += writes.size();
+    co_return Fate::done;
+}
+
+Task<Status> Requester::write_together_into(Requester* self, std::span<const KeyedWrite> writes,
+                                            std::span<Fate> fates) {
+    const auto fate = co_await self->write_together(writes);
+    std::ranges::fill(fates, fate);
+    co_return ok();
+}
+
+Task<std::vector<Requester::Fate>> Requester::write_all_once(std::shared_ptr<const std::vector<KeyedWrite>> writes) {
+    std::vector<Fate> fates(writes->size(), Fate::not_done);
+    std::vector<Task<Status>> tasks;
+    const auto now = Shard::here().clock().wall_micros();
+    for (std::size_t begin = 0; begin < writes->size();) {
+        const auto rest = std::span(*writes).subspan(begin);
+        const auto count = WriteBatch::count(rest, now);
+        // One may be alone because it cannot be in a batch.
+        if (count > 1) tasks.push_back(write_together_into(this, rest.first(count), std::span(fates).subspan(begin, count)));
+        begin += count;
+    }
+    co_await when_all(std::move(tasks));
+    co_return fates;
+}
+
+Task<Status> Requester::write_keyed(const KeyedWrite* one) {
+    const auto size = size_of(one->write);
+    co_await bytes_.take(size);
+    auto copy = one->write;
+    auto done = co_await write(std::move(copy));
+    bytes_.give(size);
+    if (done) co_return ok();
+    // A job goes on with other rows. Who pays what is owed comes back to it.
+    const bool refused = classify(done.error()) == Failure::refused ||
+                         (options_.note != nullptr && replicas_fail(done.error())) ||
+                         (done.error().code == Errc::server && done.error().detail == 0);
+    if (!refused) co_return fail(std::move(done.error()).in("writing " + one->shape->cql_name()));
+    if (options_.note != nullptr) {
+        const bool changed = co_await has_changed(one->shape);
+        // What else the statement says is still to be written, in the words of the table as it is now.
+        if (changed) co_return fail(std::move(done.error()).in("writing " + one->shape->cql_name()));
+    }
+    ++report_.refused;
+    Difference sample{one->shape->cql_name(), one->shape->key_text(one->key), "", DifferenceKind::refused, "", ""};
+    (side_ == routing::Side::source ? sample.source : sample.target) = done.error().what;
+    report_.add_sample(std::move(sample));
+    co_return ok();
+}
+
+Task<Status> Requester::write_all(std::shared_ptr<const std::vector<KeyedWrite>> writes, Together together) {
+    auto lanes = std::make_shared<Lanes>();
+    lanes->writes = std::move(writes);
+    lanes->together = together;
+    std::vector<Task<Status>> tasks;
+    // Batches count by the writes in them, so that the cluster has as many at once as without.
+    const auto at_once = together == Together::yes ? options_.writes_in_flight / WriteBatch::kMostPartitions
+                                                   : options_.writes_in_flight;
+    const auto count = std::min(std::max<std::size_t>(at_once, 1), lanes->writes->size());
+    for (std::size_t i = 0; i < count; ++i) tasks.push_back(lane(this, lanes));
+    auto results = co_await when_all(std::move(tasks));
+    for (auto& result : results) {
+        if (!result) co_return std::move(result);
+    }
+    co_return ok();
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,293 @@
+#include "sync/io/row_stream.h"
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/assert.h"
+#include "cql/types/token.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+std::int64_t wall_seconds() {
+    return Shard::here().clock().wall_micros() / 1'000'000;
+}
+
+/// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
+std::string_view scan_suffix(const cluster::Session& session) {
+    return session.is_scylla() ? " BYPASS CACHE" : "";
+}
+
+/// Major and minor release of the oldest node.
+std::pair<int, int> version_of(const cluster::Session& session) {
+    const auto text = session.release_version();
+    const auto* const end = text.data() + text.size();
+    std::pair<int, int> version{0, 0};
+    const auto major = std::from_chars(text.data(), end, version.first);
+    if (major.ptr != end) std::from_chars(major.ptr + 1, end, version.second);
+    return version;
+}
+/// From then on Cassandra knows PER PARTITION LIMIT.
+constexpr std::pair<int, int> kLimitsPartitions{3, 6};
+
+/// Times that one row is not answered in time while others are, before it is looked for in smaller pieces.
+constexpr int kPatience = 3;
+/// Texts can be divided for ever: a run of tombstones under one value of several clustering columns, say.
+constexpr int kDeepest = 64;
+
+const Error kStaticsBehindTombstones(Errc::unsupported,
+                                     "its static columns, if it has any: they are shown with a row only, and it has "
+                                     "none but too many tombstones");
+
+}  // namespace
+
+ElementTimes element_times(const cluster::Session& session) {
+    return !session.is_scylla() && version_of(session).first >= 5 ? ElementTimes::shown : ElementTimes::hidden;
+}
+
+// ---- what is asked
+
+RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes partition,
+                                  ClusteringSlice slice) const {
+    Piece piece;
+    piece.tokens = tokens;
+    piece.partition = std::move(partition);
+    piece.slice = std::move(slice);
+    piece.decoder = parent ? parent->decoder : std::make_shared<TableShape::Decoder>(shape_, times_);
+    piece.statics_came = parent && parent->statics_came;
+    if (!piece.partition.empty()) {
+        piece.text = shape_->select_partition(times_) + piece.slice.conditions(*shape_);
+        piece.values = shape_->key_values(piece.partition, {});
+    } else {
+        auto suffix = piece.slice.conditions(*shape_);
+        if (!piece.slice.is_whole()) suffix += " ALLOW FILTERING";
+        if (limits_partitions(piece)) suffix += fmt::format(" PER PARTITION LIMIT {}", kOfPartition);
+        piece.text = shape_->select_range(tokens, times_, suffix + std::string(scan_suffix(from_->session())));
+        piece.values = shape_->range_values(tokens);
+    }
+    piece.slice.append_values(piece.values);
+    return piece;
+}
+
+/// A ScyllaDB ends each page at a megabyte by itself.
+bool RowStream::limits_partitions(const Piece& piece) const {
+    return piece.partition.empty() && piece.slice.is_whole() && !shape_->clustering().empty() &&
+           !from_->session().is_scylla() && version_of(from_->session()) >= kLimitsPartitions;
+}
+
+RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
+                                std::int32_t page_size) {
+    RowStream stream(std::move(shape), from, times, page_size);
+    stream.pieces_.push_back(stream.piece(nullptr, range, {}, {}));
+    return stream;
+}
+
+RowStream RowStream::over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
+                                    std::int32_t page_size) {
+    RowStream stream(std::move(shape), from, times, page_size);
+    const auto tokens = TokenRange::of(cql::murmur3_token(partition));
+    stream.pieces_.push_back(stream.piece(nullptr, tokens, std::move(partition), {}));
+    return stream;
+}
+
+RowStream RowStream::over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key) {
+    using enum TableShape::Decoder::Rows;
+    RowStream stream(shape, from, times, 0);
+    stream.is_one_row_ = true;
+    Piece piece;
+    piece.tokens = TokenRange::of(key.token);
+    piece.partition = key.partition;
+    piece.text = shape->select_row(key.is_static, times);
+    piece.values = shape->key_values(key.partition, key.clustering);
+    piece.decoder = std::make_shared<TableShape::Decoder>(shape, times, key.is_static ? statics : of_scope);
+    stream.pieces_.push_back(std::move(piece));
+    return stream;
+}
+
+// ---- what came
+
+Task<Result<bool>> RowStream::fill() {
+    while (!has_row()) {
+        rows_.clear();
+        next_ = 0;
+        if (pieces_.empty()) co_return false;
+        auto& piece = pieces_.front();
+        if (!piece.ready.empty()) {
+            rows_ = std::move(piece.ready);
+            pieces_.pop_front();
+            continue;
+        }
+        if (piece.only_statics) {
+            const bool came = seen_ && seen_->token == piece.tokens.end;
+            if (!came) holes_.push_back({piece.tokens, piece.partition, {}, kStaticsBehindTombstones});
+            pieces_.pop_front();
+            continue;
+        }
+        auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
+                                : from_->read_page(piece.text, piece.values, piece.paging_state, size_.rows());
+        auto read = co_await std::move(page);
+        if (!read) {
+            auto less = ask_for_less(std::move(read.error()));
+            CO_TRY(std::move(less));
+            continue;
+        }
+        auto taken = take_page(read.value());
+        CO_TRY(std::move(taken));
+    }
+    co_return true;
+}
+
+RowKey RowStream::key_of(const cql::Row& row) const {
+    RowKey key;
+    const auto keys = shape_->partition_key().size();
+    std::vector<BytesView> components;
+    for (std::size_t i = 0; i < keys; ++i) components.push_back(row[i].bytes());
+    // The decoder has put the same together before.
+    ASSERT(cql::append_partition_key(components, key.partition).has_value());
+    key.token = cql::murmur3_token(key.partition);
+    for (std::size_t i = 0; i < shape_->clustering().size() && row[keys + i].has_value(); ++i) {
+        const auto value = row[keys + i].bytes();
+        key.clustering.emplace_back(value.begin(), value.end());
+    }
+    return key;
+}
+
+Status RowStream::take_page(const cql::Rows& rows) {
+    auto& piece = pieces_.front();
+    std::vector<RowItem> items;
+    TRY(piece.decoder->page(rows, wall_seconds(), items));
+    if (piece.statics_came) std::erase_if(items, [](const RowItem& item) { return item.key.is_static; });
+    size_.came(rows.size(), rows.byte_count());
+    from_->page_rows(shape_->cql_name()) = size_.rows();
+    piece.paging_state = rows.paging_state().value_or(Bytes{});
+    const bool more = !piece.paging_state.empty();
+
+    std::vector<RowKey> longer;
+    if (!rows.empty()) {
+        if (limits_partitions(piece)) {
+            const auto keys = shape_->partition_key().size();
+            if (piece.last && key_of(rows[0]).partition != piece.last->partition) piece.of_partition = 0;
+            for (std::size_t i = 0; i < rows.size(); ++i) {
+                for (std::size_t column = 0; i > 0 && column < keys; ++column) {
+                    if (equal(rows[i][column].bytes(), rows[i - 1][column].bytes())) continue;
+                    piece.of_partition = 0;
+                    break;
+                }
+                if (++piece.of_partition == kOfPartition) longer.push_back(key_of(rows[i]));
+            }
+        }
+        piece.last = seen_ = key_of(rows[rows.size() - 1]);
+        for (auto& hole : holes_) {
+            if (hole.partition.empty() && hole.tokens.contains(seen_->token)) hole.partition = seen_->partition;
+        }
+    }
+    queue(std::move(items), longer, more);
+    return ok();
+}
+
+void RowStream::queue(std::vector<RowItem> items, const std::vector<RowKey>& longer, bool more) {
+    if (longer.empty()) {
+        rows_ = std::move(items);
+        if (!more) pieces_.pop_front();
+        return;
+    }
+    auto whole = std::move(pieces_.front());
+    pieces_.pop_front();
+    std::vector<Piece> next;
+    auto from = items.begin();
+    const auto deliver = [&](std::vector<RowItem>::iterator to) {
+        if (from == to) return;
+        std::vector<RowItem> rows(std::make_move_iterator(from), std::make_move_iterator(to));
+        from = to;
+        if (next.empty() && rows_.empty()) {
+            rows_ = std::move(rows);
+            return;
+        }
+        next.emplace_back().ready = std::move(rows);
+    };
+    for (const auto& key : longer) {
+        deliver(std::find_if(from, items.end(), [&](const RowItem& item) { return item.key.token > key.token; }));
+        Piece rest;  // with a decoder of its own: that of the page is at another partition
+        rest.decoder = std::make_shared<TableShape::Decoder>(shape_, times_);
+        rest.statics_came = true;
+        for (auto& slice : ClusteringSlice().behind(*shape_, key.clustering))
+            next.push_back(piece(&rest, TokenRange::of(key.token), key.partition, std::move(slice)));
+    }
+    deliver(items.end());
+    if (more) next.push_back(std::move(whole));
+    pieces_.insert(pieces_.begin(), std::make_move_iterator(next.begin()), std::make_move_iterator(next.end()));
+}
+
+// ---- what does not come
+
+Status RowStream::ask_for_less(Error why) {
+    if (is_one_row_ || (!replicas_fail(why) && !is_late(why)))
+        return fail(std::move(why).in("reading " + shape_->cql_name()));
+    if (size_.shrink()) return ok();
+    if (is_late(why) && ++pieces_.front().late < kPatience) return ok();
+    const auto whole = std::move(pieces_.front());
+    pieces_.pop_front();
+    auto parts = divide(whole);
+    if (parts.empty() && !whole.last) holes_.push_back({whole.tokens, whole.partition, whole.slice, std::move(why)});
+    pieces_.insert(pieces_.begin(), std::make_move_iterator(parts.begin()), std::make_move_iterator(parts.end()));
+    return ok();
+}
+
+std::vector<RowStream::Piece> RowStream::divide(const Piece& whole) const {
+    std::vector<Piece> parts;
+    if (whole.last) {
+        // What is behind the last row that came, first of its own partition. Where that was limited, its rest was read.
+        const auto& last = *whole.last;
+        if (!limits_partitions(whole) || whole.of_partition < kOfPartition) {
+            for (auto& slice : whole.slice.behind(*shape_, last.clustering))
+                parts.push_back(piece(&whole, TokenRange::of(last.token), last.partition, std::move(slice)));
+        }
+        if (whole.partition.empty() && last.token < whole.tokens.end)
+            parts.push_back(piece(&whole, {last.token, whole.tokens.end}, {}, {}));
+        return parts;
+    }
+    if (whole.depth == kDeepest) return parts;
+    if (whole.tokens != TokenRange::of(whole.tokens.end)) {
+        for (const auto& tokens : cut(whole.tokens, kPieces)) parts.push_back(piece(&whole, tokens, {}, {}));
+    } else {
+        for (auto& slice : whole.slice.divide(*shape_, kPieces))
+            parts.push_back(piece(&whole, whole.tokens, whole.partition, std::move(slice)));
+        // A SELECT by clustering columns shows them with a row only.
+        const bool has_statics = std::ranges::any_of(
+            shape_->columns(), [](const auto& column) { return column.kind == cql::ColumnKind::static_; });
+        if (whole.slice.is_whole() && has_statics && !parts.empty()) {
+            parts.push_back(piece(&whole, whole.tokens, whole.partition, {}));
+            parts.back().only_statics = true;
+        }
+    }
+    for (auto& part : parts) part.depth = whole.depth + 1;
+    return parts;
+}
+
+bool RowStream::has_hole_at(cql::Token token) const {
+    return std::ranges::any_of(holes_, [&](const Hole& hole) { return hole.tokens.contains(token); });
+}
+
+Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
+                                               std::optional<cql::Consistency> level) {
+    auto text = shape->select_row(key.is_static, times);
+    auto values = shape->key_values(key.partition, key.clustering);
+    auto read = co_await from->read(std::move(text), std::move(values), {}, 0, level);
+    if (!read) co_return fail(std::move(read.error()).in("reading a row of " + shape->cql_name()));
+    std::vector<RowItem> items;
+    TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
+    auto decoded = decoder.page(read.value(), wall_seconds(), items);
+    CO_TRY(std::move(decoded));
+    std::optional<RowImage> found;
+    for (auto& item : items) {
+        if (item.key.is_static == key.is_static) found = std::move(item.image);
+    }
+    co_return found;
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,111 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sync/io/requester.h"
+#include "sync/rows/clustering_slice.h"
+#include "sync/rows/table_shape.h"
+#include "sync/throttle/page_size.h"
+
+namespace penumbra::sync {
+
+/// The rows of the scope in one token range or partition of one cluster, page by page and in order, holding one page.
+///
+/// A page is bounded by bytes, as well as rows can do that (PageSize). The rows of one partition are of one kind, and
+/// its neighbour's may be a thousand times as large: a page of many partitions has only the first kOfPartition rows of
+/// each, and the rest of a longer one is read by itself. What the replicas fail at, for its size or its tombstones, is
+/// read in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row say,
+/// is passed over and in holes().
+class RowStream {
+  public:
+    static RowStream over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
+                                std::int32_t page_size);
+    static RowStream over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
+                                    std::int32_t page_size);
+    /// Of one row, or of the statics of a partition. It has no smaller pieces.
+    static RowStream over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key);
+
+    /// Reads on when everything was taken; false at the end. Pages may be empty and not the last: only the paging state
+    /// tells.
+    Task<Result<bool>> fill();
+    bool has_row() const { return next_ < rows_.size(); }
+    const RowItem& front() const { return rows_[next_]; }
+    RowItem take() { return std::move(rows_[next_++]); }
+    /// The whole page. For callers that take() none of it.
+    std::vector<RowItem> take_all() {
+        next_ = 0;
+        return std::exchange(rows_, {});
+    }
+
+    /// What could not be read at all.
+    struct Hole {
+        TokenRange tokens;
+        Bytes partition;  ///< empty: nothing of it could be read, so its key is not known
+        ClusteringSlice slice;
+        Error why;
+    };
+    const std::vector<Hole>& holes() const { return holes_; }
+    /// Whether something of this partition could not be read: its other rows may be there.
+    bool has_hole_at(cql::Token token) const;
+
+  private:
+    static constexpr std::size_t kOfPartition = 64;
+    static constexpr std::size_t kPieces = 16;
+
+    /// What is read by one SELECT and its pages, or rows that were read already.
+    struct Piece {
+        TokenRange tokens;
+        Bytes partition;  ///< where it is known to be of one
+        ClusteringSlice slice;
+        std::shared_ptr<TableShape::Decoder> decoder;
+        bool statics_came = false;  ///< with the rows before it
+        bool only_statics = false;  ///< they are still to come, if no row has brought them
+        std::string text;
+        std::vector<cql::Cell> values;
+        Bytes paging_state;
+        std::optional<RowKey> last;  ///< that came of it
+        std::size_t of_partition = 0;  ///< rows of its partition so far
+        int late = 0;
+        int depth = 0;
+        std::vector<RowItem> ready;
+    };
+
+    RowStream(ShapePtr shape, Requester& from, ElementTimes times, std::int32_t page_size)
+        : shape_(std::move(shape)), from_(&from), times_(times), size_(page_size, from.page_rows(shape_->cql_name())) {}
+    Piece piece(const Piece* parent, TokenRange tokens, Bytes partition, ClusteringSlice slice) const;
+    bool limits_partitions(const Piece& piece) const;
+    Status take_page(const cql::Rows& rows);
+    /// The rows of a page, and behind each partition that has more than came what is left of it.
+    void queue(std::vector<RowItem> items, const std::vector<RowKey>& longer, bool more);
+    RowKey key_of(const cql::Row& row) const;
+    /// Puts smaller pieces in the place of the first.
+    Status ask_for_less(Error why);
+    std::vector<Piece> divide(const Piece& whole) const;
+
+    ShapePtr shape_;
+    Requester* from_;
+    ElementTimes times_;
+    PageSize size_;
+    bool is_one_row_ = false;
+    std::deque<Piece> pieces_;
+    std::vector<RowItem> rows_;
+    std::size_t next_ = 0;
+    std::optional<RowKey> seen_;  ///< the last row that any piece brought, of the scope or not
+    std::vector<Hole> holes_;
+};
+
+/// One row as it is now; nothing when the cluster has none. `level`: if not as the run reads.
+Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
+                                               std::optional<cql::Consistency> level = {});
+
+/// Cassandra shows times inside collections from 5.0 on. `release_version` is that of the oldest node, so all of them
+/// do.
+ElementTimes element_times(const cluster::Session& session);
+
+}  // namespace penumbra::sync

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "cluster/session.h"
+#include "sync/io/requester.h"
+
+namespace penumbra::sync {
+
+/// Neighbouring writes as one UNLOGGED BATCH: each with its own time and TTL, so that they are what they would be
+/// alone. Neighbours on the ring mostly have the same replicas, so the batch costs one request where each had its own.
+class WriteBatch {
+  public:
+    /// Cassandra logs a warning of a batch for more.
+    static constexpr std::size_t kMostPartitions = 10;
+
+    /// How many writes from the first on go together; 1: the first goes alone.
+    static std::size_t count(std::span<const KeyedWrite> writes, std::int64_t now_micros);
+
+    /// The writes are the caller's for as long as the batch.
+    explicit WriteBatch(std::span<const KeyedWrite> writes);
+    WriteBatch(const WriteBatch&) = delete;
+    const std::vector<cluster::BoundStatement>& statements() const { return statements_; }
+
+  private:
+    std::vector<std::string> texts_;  ///< neighbours mostly share theirs
+    std::vector<std::array<Byte, 8>> times_;
+    std::vector<cql::CellView> values_;
+    std::vector<cluster::BoundStatement> statements_;
+};
+
+}  // namespace penumbra::sync

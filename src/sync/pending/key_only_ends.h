@@ -1,0 +1,47 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "sync/pending/owed_write.h"
+#include "sync/rows/row_image.h"
+
+namespace penumbra::sync {
+
+/// When rows end that are their key alone, as locks are: no SELECT shows it, and the order to resync a range does not
+/// say it. Of rows that were written while such orders stood for all writes. In memory only. Any thread.
+class KeyOnlyEnds {
+  public:
+    /// `most`: rows. Past it the end of a further one is not known.
+    explicit KeyOnlyEnds(std::size_t most = 50'000) : most_(most) {}
+
+    enum class Sure : std::uint8_t {
+        no,  ///< the row may be an older one: what is known of that stands
+        yes,
+    };
+    /// `row`: an order for one row with its OwedResync::expires.
+    void add(const OwedResync& row, Sure sure, std::int64_t now_seconds);
+    /// These rows were written in another way, and live by that: a row, a partition or a table.
+    void forget(const OwedResync& rows);
+    bool is_empty() const { return size_.load(std::memory_order_relaxed) == 0; }
+    /// OwedResync::expires of a row; 0: not known.
+    std::int64_t of(const std::string& keyspace, const std::string& table, const RowKey& key) const;
+
+  private:
+    using Place = std::tuple<std::string, std::string, Bytes, std::vector<Bytes>>;  ///< down to the clustering columns
+    void drop_ended(std::int64_t now_seconds);
+
+    const std::size_t most_;
+    std::atomic<std::size_t> size_{0};
+    mutable std::mutex mutex_;  // guards the rest
+    std::map<Place, std::int64_t> ends_;
+    std::int64_t dropped_at_ = 0;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,62 @@
+#include "sync/pending/late_writes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cql/types/token.h"
+#include "sync/rows/ring_slice.h"
+
+namespace penumbra::sync {
+
+void LateWrites::expect(Look look, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    if (expected_.size() >= kMostRows && !look.order.partition_key.empty()) {
+        const auto token = cql::murmur3_token(look.order.partition_key);
+        look.order = OwedResync{std::move(look.order.keyspace), std::move(look.order.table), {}};
+        look.order.range = range_of(slice_of(token));
+    }
+    expected_[std::move(look)] = {now, now + window_};
+}
+
+std::vector<LateWrites::Look> LateWrites::due(std::uint8_t stream, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    std::vector<Look> looks;
+    for (auto& [look, expected] : expected_) {
+        if (look.stream != stream || expected.looking || expected.look_at > now) continue;
+        expected.looking = true;
+        looks.push_back(look);
+    }
+    // An order may have become one for more than its row, of which nobody says that it was for this one, too.
+    std::erase_if(expected_,
+                  [&](const auto& one) { return one.second.looking && now - one.second.since >= kPatience + window_; });
+    return looks;
+}
+
+void LateWrites::looked(const Look& look, Answered replicas, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    const auto found = expected_.find(look);
+    if (found == expected_.end() || !found->second.looking) return;
+    if (replicas == Answered::all || now - found->second.since >= kPatience) {
+        expected_.erase(found);
+        return;
+    }
+    found->second.looking = false;
+    found->second.look_at = now + window_;
+}
+
+std::optional<Nanos> LateWrites::uncertain_for(routing::ScopeId scope, SteadyTime now) const {
+    const std::lock_guard lock(mutex_);
+    std::optional<Nanos> longest;
+    for (const auto& [look, expected] : expected_) {
+        if (look.scope == scope && !expected.looking)
+            longest = std::max(longest.value_or(Nanos(0)), expected.look_at - now);
+    }
+    return longest;
+}
+
+void LateWrites::forget(routing::ScopeId scope) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(expected_, [scope](const auto& one) { return one.first.scope == scope; });
+}
+
+}  // namespace penumbra::sync

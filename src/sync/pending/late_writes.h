@@ -1,0 +1,71 @@
+#pragma once
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "base/clock.h"
+#include "routing/scope.h"
+#include "sync/pending/owed_write.h"
+
+namespace penumbra::sync {
+
+/// Rows that a write of unknown fate may still change after the resync that it owed: it lies in a hint, the batch log
+/// or the buffer of a frozen node, and is of a kind that must not be sent again. Each is resynced once more when
+/// `window` has passed, and again until every replica of the primary answers. Until then a comparison of the clusters
+/// is not the last word on their scope.
+///
+///     expect() ─→ waiting ──due()──→ looking ──looked(), all answered──→ gone
+///                    ↑                  └────────looked(), one did not────┐
+///                    └────────────────────────────────────────────────────┘
+///
+/// Only in memory: after a process that did not end well everything is to be verified again anyway. Any thread.
+class LateWrites {
+  public:
+    /// Cassandra sends hints every 10 s and flushes them as often; it replays a batch's log every 10 s, once twice the
+    /// write timeout (2 s) has passed.
+    static constexpr Nanos kWindow = Seconds(30);
+    /// A replica that is away for longer is not waited for.
+    static constexpr Nanos kPatience = Seconds(600);
+
+    explicit LateWrites(Nanos window = kWindow) : window_(window) {}
+    LateWrites(const LateWrites&) = delete;
+
+    struct Look {
+        std::uint8_t stream = 1;  ///< of the journal: the shadow's
+        routing::ScopeId scope;
+        OwedResync order;
+        auto operator<=>(const Look&) const = default;
+    };
+    /// Past kMostRows the slice of the ring stands for the row.
+    void expect(Look look, SteadyTime now);
+    /// Those whose time has come. The caller owes their orders now.
+    std::vector<Look> due(std::uint8_t stream, SteadyTime now);
+    /// Such an order was carried out, or any other one of the same words.
+    enum class Answered : std::uint8_t { all, not_all };
+    void looked(const Look& look, Answered replicas, SteadyTime now);
+    /// How long something of the scope stays uncertain at least; nothing when nothing is. What is being looked at is
+    /// owed like other orders, and counted there.
+    std::optional<Nanos> uncertain_for(routing::ScopeId scope, SteadyTime now) const;
+    /// Nobody wants it any more.
+    void forget(routing::ScopeId scope);
+
+    static constexpr std::size_t kMostRows = 20'000;
+
+  private:
+    struct Expected {
+        SteadyTime since;
+        SteadyTime look_at;
+        bool looking = false;
+    };
+
+    const Nanos window_;
+    mutable std::mutex mutex_;  // guards the rest
+    std::map<Look, Expected> expected_;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,147 @@
+#include "sync/reconcile/row_markers.h"
+
+#include <algorithm>
+#include <array>
+
+#include "cql/types/elements.h"
+#include "cql/types/scalars.h"
+#include "sync/io/row_stream.h"
+#include "sync/rows/row_writes.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// A client's write of a moment ago may carry the time of a clock that is behind.
+constexpr std::int64_t kStillMoving = 10'000'000;
+/// Both clusters are emptied one after the other when clients say TRUNCATE.
+constexpr std::int64_t kOneTruncate = 60'000;  // ms
+
+bool is_bare(const std::optional<RowImage>& row) {
+    return row && row->cells.empty() && row->wholes.empty();
+}
+
+}  // namespace
+
+bool RowMarkers::may_have_ended(const TableShape& shape, const RowKey& key, const std::optional<RowImage>& primary,
+                                const std::optional<RowImage>& shadow) const {
+    if (!work_.options.source_known_until || key.is_static || shape.table().is_counter) return false;
+    const bool source_answers = work_.pair.primary == routing::Side::source;
+    return is_bare(source_answers ? shadow : primary) && !(source_answers ? primary : shadow);
+}
+
+bool RowMarkers::may_end_soon(const std::optional<RowImage>& primary, const std::optional<RowImage>& shadow) {
+    return (is_bare(primary) && !shadow) || (is_bare(shadow) && !primary);
+}
+
+Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vector<RowKey> keys) {
+    std::vector<RowKey> out;
+    for (std::size_t begin = 0; begin < keys.size(); begin += work_.options.writes_in_flight) {
+        const auto count = std::min(work_.options.writes_in_flight, keys.size() - begin);
+        std::vector<Task<Result<std::optional<RowImage>>>> reads;
+        for (std::size_t i = begin; i < begin + count; ++i)
+            reads.push_back(read_row(shape, &work_.to, work_.to_times, keys[i]));
+        auto rows = co_await when_all(std::move(reads));
+        for (std::size_t i = 0; i < count; ++i) {
+            CO_TRY(const auto row, std::move(rows[i]));
+            if (!row) out.push_back(std::move(keys[begin + i]));
+        }
+    }
+    co_return out;
+}
+
+Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
+    for (const auto at : marker_times(work_.pair.unknown_timestamp)) {
+        if (keys.empty()) co_return ok();
+        const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp, at};
+        auto writes = std::make_shared<std::vector<KeyedWrite>>();
+        for (const auto& key : keys) {
+            for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
+                writes->push_back({shape, key, std::move(write)});
+        }
+        auto written = co_await work_.to.write_all(std::move(writes));
+        CO_TRY(std::move(written));
+        auto looked = co_await missing(shape, std::move(keys));
+        CO_TRY(keys, std::move(looked));
+    }
+    co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters
+}
+
+Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
+                             std::optional<RowImage>* shadow) {
+    const bool source_answers = work_.pair.primary == routing::Side::source;
+    if (!source_answers) {
+        // What the source has not got yet is no reason to delete anything where clients read.
+        if (work_.options.oldest_owed && work_.options.oldest_owed() != 0) co_return ok();
+        auto asked = co_await source_remembers(shape);
+        CO_TRY(const bool remembers, std::move(asked));
+        if (!remembers) co_return ok();
+    }
+    auto& target = source_answers ? work_.to : work_.from;
+    const auto times = source_answers ? work_.to_times : work_.from_times;
+    auto& image = source_answers ? *shadow : *primary;
+    const auto until = std::min(*work_.options.source_known_until, work_.wall_micros() - kStillMoving);
+    for (const auto at : marker_times(until)) {
+        auto write = plan_row_delete(*shape, *key, at);
+        auto deleted = co_await target.write(std::move(write));
+        CO_TRY(std::move(deleted));
+        auto read = co_await read_row(shape, &target, times, *key);
+        CO_TRY(image, std::move(read));
+        if (image) continue;
+        ++work_.report.markers_ended;
+        co_return ok();
+    }
+    ++work_.report.markers_left;
+    co_return ok();
+}
+
+Task<Result<bool>> RowMarkers::source_remembers(ShapePtr shape) {
+    const auto& name = shape->cql_name();
+    if (const auto known = remembers_.find(name); known != remembers_.end()) co_return known->second;
+    const bool source_answers = work_.pair.primary == routing::Side::source;
+    auto of_source = co_await truncated_at(source_answers ? &work_.from : &work_.to, shape);
+    CO_TRY(const auto source, std::move(of_source));
+    bool remembers = !source || *source < work_.pair.unknown_timestamp / 1000;
+    if (!remembers) {
+        auto of_target = co_await truncated_at(source_answers ? &work_.to : &work_.from, shape);
+        CO_TRY(const auto target, std::move(of_target));
+        remembers = target && *target > *source - kOneTruncate;
+    }
+    remembers_[name] = remembers;
+    co_return remembers;
+}
+
+/// In milliseconds; nothing: never.
+Task<Result<std::optional<std::int64_t>>> RowMarkers::truncated_at(Requester* side, ShapePtr shape) {
+    const auto& table = shape->table();
+    std::vector<cql::Cell> name{cql::encode_text(table.keyspace), cql::encode_text(table.name)};
+    auto ids = co_await side->read("SELECT id FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?",
+                                   std::move(name), {}, 0, cql::Consistency::one);
+    CO_TRY(const auto tables, std::move(ids));
+    if (tables.empty()) co_return std::nullopt;
+    auto read_id = tables[0].blob("id");
+    CO_TRY(auto id, std::move(read_id));
+    if (side->session().is_scylla()) {
+        std::vector<cql::Cell> values{std::move(id)};
+        auto read = co_await side->read("SELECT truncated_at FROM system.truncated WHERE table_uuid = ? LIMIT 1",
+                                        std::move(values), {}, 0, cql::Consistency::one);
+        CO_TRY(const auto rows, std::move(read));
+        if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
+        auto at = cql::decode_bigint(rows[0]["truncated_at"].bytes());
+        CO_TRY(const auto millis, std::move(at));
+        co_return millis;
+    }
+    auto read = co_await side->read("SELECT truncated_at FROM system.local WHERE key = 'local'", {}, {}, 0,
+                                    cql::Consistency::one);
+    CO_TRY(const auto rows, std::move(read));
+    if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
+    auto found = cql::map_entry(*rows.columns()[0].type, rows[0]["truncated_at"].bytes(), id);
+    CO_TRY(const auto entry, std::move(found));
+    // A position in the commit log, and then the time.
+    if (!entry.has_value() || entry.bytes().size() < 8) co_return std::nullopt;
+    auto at = cql::decode_bigint(entry.bytes().last(8));
+    CO_TRY(const auto millis, std::move(at));
+    co_return millis;
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sync/reconcile/work.h"
+
+namespace penumbra::sync {
+
+/// Markers of rows that were copied: their beginning, and their end.
+///
+/// No SELECT shows whether a row has a marker, nor its time and TTL, so what copies and resyncs write is a guess
+/// (plan_writes). The source has no guesses from before WorkOptions::source_known_until: it was the primary. What
+/// clients wrote since is the same on both clusters. So a row that is its key alone on the target, and is not on the
+/// source, has a guessed marker that should have ended: the source's had a TTL, or the row never had one and went with
+/// its last cell.
+///
+/// The row is deleted at the lowest time that does it, and never above source_known_until: a client's later write
+/// wins, also where clients count milliseconds for microseconds. Lives on the shard of the work.
+class RowMarkers {
+  public:
+    explicit RowMarkers(Work& work) : work_(work) {}
+
+    /// For a copy: writes rows that are their key alone to the shadow, each at the lowest time at which it is there.
+    Task<Status> begin(ShapePtr shape, std::vector<RowKey> keys);
+
+    /// Whether nothing but such a marker can be what keeps these two from being equal.
+    bool may_have_ended(const TableShape& shape, const RowKey& key, const std::optional<RowImage>& primary,
+                        const std::optional<RowImage>& shadow) const;
+    /// Whether a row that is its key alone is on one cluster only. It may be about to end there as well: each cluster
+    /// counts its TTL from when it took the write.
+    static bool may_end_soon(const std::optional<RowImage>& primary, const std::optional<RowImage>& shadow);
+    /// For a row that may_have_ended(), seen on both while nothing moved. Afterwards the image of the target is what
+    /// is there now.
+    Task<Status> end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
+                     std::optional<RowImage>* shadow);
+
+  private:
+    /// `keys` without those that the shadow has.
+    Task<Result<std::vector<RowKey>>> missing(ShapePtr shape, std::vector<RowKey> keys);
+    /// False: the table was emptied on the source alone, so that a missing row says nothing.
+    Task<Result<bool>> source_remembers(ShapePtr shape);
+    Task<Result<std::optional<std::int64_t>>> truncated_at(Requester* side, ShapePtr shape);
+
+    Work& work_;
+    std::map<std::string, bool> remembers_;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,172 @@
+// A copy brings lists in groups, and each is there once whatever became of a request.
+#include <map>
+
+#include <gtest/gtest.h>
+
+#include "cluster/tests/support/loop.h"
+#include "cql/types/elements.h"
+#include "cql/types/scalars.h"
+#include "cql/types/token.h"
+#include "sync/reconcile/equalizer.h"
+#include "sync/tests/fake_session.h"
+#include "sync/tests/shapes.h"
+
+namespace penumbra::sync {
+namespace {
+
+using List = std::vector<int>;
+
+const cql::TypePtr kType = cql::list_of(cql::scalar(cql::TypeKind::int_));
+
+Bytes encoded(const List& list) {
+    cql::ElementsBuilder builder(*kType);
+    for (const int element : list) builder.add(cql::encode_int(element));
+    return std::move(builder).finish();
+}
+
+List decoded(BytesView value) {
+    List list;
+    cql::Elements elements(*kType, value);
+    for (cql::Element element; elements.next(element).value();)
+        list.push_back(cql::decode_int(element.value.bytes()).value());
+    return list;
+}
+
+/// ks.t (k int PRIMARY KEY, l list<int>) on one cluster.
+class ListTable {
+  public:
+    explicit ListTable(testing::FakeSession& session) {
+        session.answer = [this](const auto& asked) { return answer(asked); };
+    }
+    static ShapePtr shape() {
+        using enum cql::ColumnKind;
+        cql::Table table;
+        table.keyspace = "ks";
+        table.name = "t";
+        table.columns = {test::column("k", cql::scalar(cql::TypeKind::int_), partition_key, 0),
+                         test::column("l", kType, regular)};
+        return TableShape::make(table, table, {}, "").value();
+    }
+
+    std::map<int, List> lists;
+    /// So many writes get no answer, and happen at arrive().
+    int late = 0;
+    void arrive() {
+        for (const auto& asked : std::exchange(on_their_way_, {})) apply(asked);
+    }
+
+  private:
+    Result<cql::Rows> answer(const testing::FakeSession::Asked& asked) {
+        if (!asked.text.starts_with("SELECT")) return write(asked);
+        cql::RowsBuilder rows("ks", "t");
+        rows.add_column("k", cql::scalar(cql::TypeKind::int_));
+        rows.add_column("l", kType);
+        std::map<std::int64_t, int> by_token;
+        for (const auto& [k, list] : lists) by_token.emplace(cql::murmur3_token(cql::encode_int(k)).value(), k);
+        const bool is_range = asked.text.find("token(k) > ? AND token(k) <= ?") != std::string::npos;
+        for (const auto& [token, k] : by_token) {
+            const bool wanted = is_range ? cql::decode_bigint(*asked.values[0]).value() < token &&
+                                               token <= cql::decode_bigint(*asked.values[1]).value()
+                                         : *asked.values[0] == cql::encode_int(k);
+            if (!wanted) continue;
+            rows.add(cql::encode_int(k));
+            if (lists[k].empty()) {
+                rows.add(cql::CellView::null());
+            } else {
+                rows.add(encoded(lists[k]));
+            }
+        }
+        return testing::answered(rows);
+    }
+    Result<cql::Rows> write(const testing::FakeSession::Asked& asked) {
+        if (late == 0) {
+            apply(asked);
+            return cql::Rows();
+        }
+        --late;
+        on_their_way_.push_back(asked);
+        return fail(Errc::timeout, "as the test said");
+    }
+    /// UPDATE … USING TTL ? SET l = l + ?, or = ?, WHERE k = ?; of a batch the time is the first value.
+    void apply(const testing::FakeSession::Asked& asked) {
+        const auto values = asked.values.size();
+        const auto k = cql::decode_int(*asked.values[values - 1]).value();
+        const auto at = asked.timestamp ? *asked.timestamp : cql::decode_bigint(*asked.values[0]).value();
+        if (asked.text.find("+ ?") == std::string::npos) {
+            lists[k].clear();
+            deleted_[k] = at - 1;
+        }
+        if (const auto deleted = deleted_.find(k); deleted != deleted_.end() && at <= deleted->second) return;
+        for (const int element : decoded(*asked.values[values - 2])) lists[k].push_back(element);
+    }
+
+    std::vector<testing::FakeSession::Asked> on_their_way_;
+    std::map<int, std::int64_t> deleted_;  ///< up to that time
+};
+
+class BringListsTest : public ::testing::Test {
+  protected:
+    static constexpr int kRows = 100;
+
+    BringListsTest() {
+        loop.on([this] { stop = std::make_unique<StopSignal>(); });
+        for (int k = 0; k < kRows; ++k) source.lists[k] = {k, k + 1, k};
+    }
+    ~BringListsTest() override {
+        loop.on([this] { stop.reset(); });
+    }
+    Report bring() {
+        std::vector<RowItem> rows;
+        for (const auto& [k, list] : source.lists) {
+            const auto partition = cql::encode_int(k);
+            rows.push_back({{cql::murmur3_token(partition), partition}, {{}, {{0, encoded(list), {}}}}});
+        }
+        std::ranges::sort(rows, {}, [](const RowItem& row) { return row.key.token; });
+        std::unique_ptr<Work> work;
+        std::unique_ptr<Equalizer> equalizer;
+        const auto done = loop.run<Status>([&] {
+            work = std::make_unique<Work>(Pair{from, to, traffic, transit, routing::ScopeId(1), {}, "", {}, 0}, options,
+                                          *stop);
+            equalizer = std::make_unique<Equalizer>(*work, Seconds(5), Fix::repair);
+            return equalizer->bring_wholes(ListTable::shape(), std::move(rows));
+        });
+        EXPECT_TRUE(done) << done.error().what;
+        return std::move(work->report);
+    }
+
+    cluster::testing::Loop loop;
+    testing::FakeSession from, to;
+    ListTable source{from}, target{to};
+    NoTraffic traffic;
+    Transit transit;
+    WorkOptions options;
+    std::unique_ptr<StopSignal> stop;
+};
+
+TEST_F(BringListsTest, MostRequestsAreForManyRows) {
+    EXPECT_EQ(bring().lists_rewritten, std::uint64_t{kRows});
+    EXPECT_EQ(target.lists, source.lists);
+    EXPECT_LE(from.asked.size(), 4U);
+    EXPECT_GE(to.batches.size(), 10U);
+    EXPECT_LE(to.asked.size(), kRows + 10U) << "each append of a batch counts as one";
+}
+
+TEST_F(BringListsTest, WhatIsThereStaysAsItIs) {
+    target.lists = source.lists;
+    target.lists[7] = {7};
+    target.lists[8] = {1, 8, 9, 8};
+    bring();
+    EXPECT_EQ(target.lists, source.lists);
+    EXPECT_TRUE(to.batches.empty());
+}
+
+TEST_F(BringListsTest, AnAppendThatComesLateIsNotThereTwice) {
+    target.late = 3;
+    bring();
+    EXPECT_EQ(target.lists, source.lists);
+    target.arrive();
+    EXPECT_EQ(target.lists, source.lists);
+}
+
+}  // namespace
+}  // namespace penumbra::sync

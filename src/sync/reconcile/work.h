@@ -1,0 +1,59 @@
+#pragma once
+
+#include <functional>
+
+#include "runtime/async.h"
+#include "sync/io/options.h"
+#include "sync/io/requester.h"
+#include "sync/io/row_stream.h"
+#include "sync/rows/report.h"
+#include "sync/throttle/pace.h"
+
+namespace penumbra::sync {
+
+/// Everything that one run shares among its coroutines. Lives on the shard of the pair for as long as the run.
+class Work {
+  public:
+    Work(Pair pair, WorkOptions options, StopSignal& stop);
+    Work(const Work&) = delete;
+
+    Pair pair;
+    WorkOptions options;
+    StopSignal& stop;
+    Report report;
+    Requester from, to;
+    ElementTimes from_times, to_times;
+    /// How long a job may still wait, in all, to see whether rows that are their key alone end.
+    Nanos patience_for_ends = Seconds(60);
+    bool knows_counter_shards = true;  ///< until a server refuses the text: see plan_counter_shards()
+
+    /// What a cluster could not give, whatever was asked for: its neighbours were read.
+    struct Unread {
+        routing::Side side = routing::Side::source;
+        RowStream::Hole hole;
+    };
+
+    std::int64_t wall_micros() const { return Shard::here().clock().wall_micros(); }
+    std::int64_t wall_seconds() const { return wall_micros() / 1'000'000; }
+    Deadline soon() const { return Deadline::in(Shard::here().clock(), options.request_timeout); }
+
+    /// Until both clusters have told their schema: after a restart one may be away.
+    Task<Status> know_schemas();
+    /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.
+    Task<Status> settle();
+    /// What begins before the primary is read for what will be written: see Transit.
+    [[nodiscard]] Transit::Passage carries(const TableShape& shape, const TokenRange& tokens) const;
+    /// Before a comparison whose deletions nobody will repeat: after it, what was read on the primary or sent to either
+    /// cluster before the call is on the shadow, or owed.
+    Task<Status> all_arrived(ShapePtr shape, TokenRange tokens);
+    /// Runs `body` while writes to these partitions wait; nobody else does. Holds do not nest.
+    Task<Status> under_hold(ShapePtr shape, std::vector<cql::Token> partitions, std::function<Task<Status>()> body);
+
+  private:
+    /// Whether to try again what requests under way did not let happen.
+    Task<bool> goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait);
+    Transit::Place place(const TableShape& shape, const TokenRange& tokens) const;
+    Task<void> owed_paid();
+};
+
+}  // namespace penumbra::sync

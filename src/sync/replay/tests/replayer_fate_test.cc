@@ -1,0 +1,117 @@
+// What the replayer makes of writes whose fate on the primary is not known.
+#include <gtest/gtest.h>
+
+#include "cql/protocol/requests.h"
+#include "cql/protocol/responses.h"
+#include "cql/types/scalars.h"
+#include "sync/pending/late_writes.h"
+#include "sync/tests/replaying.h"
+
+namespace penumbra::sync {
+namespace {
+
+using cql::ErrorCode;
+using testing::FakeSession;
+using testing::Replaying;
+using testing::server_says;
+
+class ReplayerFateTest : public Replaying {
+  protected:
+    ReplayerFateTest() {
+        both_have(testing::schema_with({"v"}));
+        for (auto* cluster : {&source, &target}) answers(*cluster, std::nullopt);
+    }
+    static void answers(FakeSession& cluster, std::optional<ErrorCode> code) {
+        cluster.reply.clear();
+        if (!code) return cql::encode_void(cluster.reply, {});
+        cql::ErrorDetail detail;
+        if (*code == ErrorCode::unavailable) detail = cql::Unavailable{cql::Consistency::one, 1, 0};
+        cql::encode_error(cluster.reply, {}, {*code, "as the test said", std::move(detail)});
+    }
+    void owe_insert_for_both() {
+        Bytes frame, payload;
+        cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
+        encode_owed_statement("app", {}, {order}, frame, payload, AddsToLists::no, ForBoth::yes);
+        loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
+    }
+    const OwedResync order{"app", "rows", cql::encode_int(4)};
+};
+
+TEST_F(ReplayerFateTest, BothClustersAreSentWhatThePrimaryDidNotConfirm) {
+    std::vector<const char*> sent;
+    source.on_send = [&] { sent.push_back("source"); };
+    target.on_send = [&] { sent.push_back("target"); };
+    owe_insert_for_both();
+    start();
+    loop.until([this] { return paid(); });
+    EXPECT_EQ(sent, (std::vector{"source", "target"})) << "the primary first";
+    EXPECT_TRUE(source.asked.empty()) << "there is nothing to compare";
+}
+
+TEST_F(ReplayerFateTest, TheShadowGetsNothingBeforeThePrimaryHasIt) {
+    answers(source, ErrorCode::unavailable);
+    owe_insert_for_both();
+    start();
+    loop.until([this] { return source.sent_at.size() > 3; });
+    EXPECT_TRUE(target.sent_at.empty());
+    EXPECT_FALSE(paid());
+    answers(source, std::nullopt);
+    loop.until([this] { return paid(); });
+    EXPECT_EQ(target.sent_at.size(), 1U);
+}
+
+TEST_F(ReplayerFateTest, WhatThePrimaryRefusesIsReadBackAndNeverSetAside) {
+    options.attempts_when_unclear = 3;
+    for (const auto code : {ErrorCode::invalid, ErrorCode::server_error}) {
+        source.asked.clear();
+        answers(source, code);
+        owe_insert_for_both();
+        if (!replayer) start();
+        loop.until([this] { return paid() && !source.asked.empty(); });
+        EXPECT_EQ(replayer->counts().set_aside, 0U) << cql::to_string(code);
+        EXPECT_TRUE(target.sent_at.empty());
+        EXPECT_EQ(source.asked.front().consistency, cql::Consistency::all) << "one replica may have it all the same";
+    }
+}
+
+TEST_F(ReplayerFateTest, RowsAreLookedAtOnceMore) {
+    LateWrites late(Millis(30));
+    options.late = &late;
+    loop.on([&] { late.expect({1, routing::ScopeId(kScope), order}, Shard::here().now()); });
+    start();
+    loop.until([&] { return !source.asked.empty() && !late.uncertain_for(routing::ScopeId(kScope), SteadyTime{}); });
+    EXPECT_TRUE(paid());
+    EXPECT_EQ(replayer->counts().resyncs, 1U);
+}
+
+TEST_F(ReplayerFateTest, AndAgainWhileAReplicaIsAway) {
+    LateWrites late(Millis(10));
+    options.late = &late;
+    source.answer = [](const FakeSession::Asked& asked) -> Result<cql::Rows> {
+        if (asked.consistency == cql::Consistency::all) return fail(server_says(ErrorCode::unavailable));
+        return cql::Rows();
+    };
+    auto everywhere = order;
+    everywhere.first_read = cql::Consistency::all;
+    loop.on([&] { late.expect({1, routing::ScopeId(kScope), everywhere}, Shard::here().now()); });
+    start();
+    loop.until([this] { return replayer->counts().resyncs > 2; });
+    EXPECT_TRUE(late.uncertain_for(routing::ScopeId(kScope), SteadyTime{}));
+    const auto at_all = std::ranges::count(source.asked, cql::Consistency::all, &FakeSession::Asked::consistency);
+    EXPECT_EQ(at_all, 1) << "whoever is away is not asked every time";
+}
+
+TEST_F(ReplayerFateTest, ACancelTakesWhatWasRememberedOfItsEntries) {
+    answers(target, ErrorCode::unavailable);
+    Bytes frame, payload;
+    cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
+    encode_owed_statement("app", {}, {order}, frame, payload);
+    loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
+    start();
+    loop.until([this] { return replayer->counts().stuck == 1; });
+    journal->forget_scope(kScope);
+    loop.until([this] { return replayer->counts().stuck == 0; });
+}
+
+}  // namespace
+}  // namespace penumbra::sync

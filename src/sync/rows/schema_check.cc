@@ -1,0 +1,124 @@
+#include "sync/rows/schema_check.h"
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "cql/types/value.h"
+
+namespace penumbra::sync {
+
+std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const routing::Scope& scope,
+                                               std::string_view tenant_column) {
+    std::vector<const cql::Table*> tables;
+    for (const auto* table : schema.tables()) {
+        // Views follow from their base tables on each cluster, and what a server keeps for itself is of no use
+        // elsewhere.
+        if (table->is_view || schema.is_servers_own(*table) || !scope.covers_table(table->keyspace, table->name))
+            continue;
+        if (!scope.all_tenants() && (tenant_column.empty() || table->column(tenant_column) == nullptr)) continue;
+        tables.push_back(table);
+    }
+    return tables;
+}
+
+namespace {
+
+/// Why the rows of a compact table cannot be kept equal; empty: they can.
+std::string compact_problem(const cql::Table& table, const cql::Table* twin) {
+    if (table.compact == cql::Compact::super_columns || (twin && twin->compact == cql::Compact::super_columns)) {
+        return table.cql_name() +
+               " has super columns, which CQL cannot write: move it to an ordinary table first (DROP COMPACT STORAGE)";
+    }
+    if (twin == nullptr || table.compact == twin->compact) return {};
+    return fmt::format(
+        "{0} is WITH COMPACT STORAGE on one cluster alone: a row whose cells are deleted would end there and stay on "
+        "the other. Make both tables alike, or ALTER TABLE {0} DROP COMPACT STORAGE",
+        table.cql_name());
+}
+
+/// A tombstone that is gone before the copy is over lets what the copy brings live again.
+void check_tombstones(const cql::Table& table, std::vector<std::string>& problems) {
+    if (table.tombstone_gc != "repair" && table.tombstone_gc != "immediate") return;
+    problems.push_back(fmt::format(
+        "{0} has tombstone_gc = '{1}', so that gc_grace_seconds does not keep its tombstones while rows are copied: "
+        "ALTER TABLE {0} WITH tombstone_gc = {{'mode': 'timeout'}}, and back when the migration is complete",
+        table.cql_name(), table.tombstone_gc));
+}
+
+/// What is derived from the tables is read by the applications as they are.
+void check_views(const cql::Schema& from, const cql::Schema& to, const cql::Table& base,
+                 std::vector<std::string>& problems) {
+    for (const auto* view : from.tables()) {
+        if (!view->is_view || view->keyspace != base.keyspace || view->base != base.name) continue;
+        if (from.is_servers_own(*view)) continue;
+        const auto* twin = to.table(view->keyspace, view->name);
+        if (twin == nullptr) {
+            problems.push_back(fmt::format("materialized view {} is missing", view->cql_name()));
+            continue;
+        }
+        for (auto& problem : cql::differences(*view, twin)) problems.push_back(std::move(problem));
+    }
+}
+
+void check_functions(const cql::Schema& from, const cql::Schema& to, const std::set<std::string>& keyspaces,
+                     std::vector<std::string>& problems) {
+    for (const auto& function : from.functions()) {
+        if (!keyspaces.contains(function.keyspace)) continue;
+        if (std::ranges::find(to.functions(), function) != to.functions().end()) continue;
+        problems.push_back(fmt::format("{} {}.{} returning {} is missing",
+                                       function.is_aggregate ? "aggregate" : "function",
+                                       cql::quote_identifier(function.keyspace), function.signature, function.returns));
+    }
+}
+
+}  // namespace
+
+std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema& to, const routing::Scope& scope,
+                                      std::string_view tenant_column) {
+    std::vector<std::string> problems;
+    if (!scope.all_tenants() && tenant_column.empty())
+        problems.push_back("the scope names tenants, and there is no tenant column");
+    std::string missing_keyspace;
+    std::set<std::string> keyspaces;
+    for (const auto* table : tables_in_scope(from, scope, tenant_column)) {
+        if (!to.has_keyspace(table->keyspace)) {
+            if (missing_keyspace != table->keyspace)
+                problems.push_back(fmt::format("keyspace {} is missing", table->keyspace));
+            missing_keyspace = table->keyspace;
+            continue;
+        }
+        keyspaces.insert(table->keyspace);
+        const auto* twin = to.table(table->keyspace, table->name);
+        for (auto& problem : cql::differences(*table, twin)) problems.push_back(std::move(problem));
+        for (const auto* one : {table, twin}) {
+            if (one == nullptr) continue;
+            if (auto problem = cql::mask_problem(*one); !problem.empty()) problems.push_back(std::move(problem));
+        }
+        if (auto problem = compact_problem(*table, twin); !problem.empty()) problems.push_back(std::move(problem));
+        if (twin != nullptr) {
+            // Nobody would write it, and after the switch nobody could see why the source lacks it.
+            for (const auto& column : twin->columns) {
+                if (table->column(column.name) == nullptr)
+                    problems.push_back(fmt::format("{} has a column {} that is not on the other cluster",
+                                                   twin->cql_name(), column.name));
+            }
+            check_tombstones(*twin, problems);
+            check_views(from, to, *table, problems);
+        }
+        if (const auto* column = scope.all_tenants() ? nullptr : table->column(tenant_column)) {
+            for (const auto& tenant : scope.tenants) {
+                if (auto value = cql::from_text(*column->type, tenant); !value) {
+                    problems.push_back(fmt::format("{}: tenant '{}' is no value of {} ({}): {}", table->cql_name(),
+                                                   tenant, column->name, cql::to_cql(*column->type),
+                                                   value.error().what));
+                }
+            }
+        }
+    }
+    check_functions(from, to, keyspaces, problems);
+    return problems;
+}
+
+}  // namespace penumbra::sync
