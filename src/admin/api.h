@@ -13,9 +13,9 @@
 #include "control/coordinator.h"
 #include "control/set_aside.h"
 #include "metrics/exposition.h"
-#include "proxy/read_reports.h"
 #include "proxy/schema_changes.h"
 #include "proxy/schema_copy.h"
+#include "proxy/shadow_reads/read_reports.h"
 #include "runtime/endpoint.h"
 #include "sync/replay/replayer.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "app/settings.h"
-#include "proxy/proxy_ring.h"
+#include "proxy/topology/proxy_ring.h"
 #include "runtime/endpoint.h"
 
 namespace penumbra::app {

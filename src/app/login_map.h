@@ -3,7 +3,7 @@
 #include <filesystem>
 
 #include "base/result.h"
-#include "proxy/client_identity.h"
+#include "proxy/client/client_identity.h"
 
 namespace penumbra::app {
 

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "control/sqlite.h"
-#include "proxy/prepared.h"
+#include "proxy/plan/prepared.h"
 #include "runtime/async.h"
 
 namespace penumbra::app {

@@ -7,7 +7,7 @@
 
 #include "control/scope_check.h"
 #include "cql/schema/schema.h"
-#include "proxy/refused_texts.h"
+#include "proxy/stats/refused_texts.h"
 
 namespace penumbra::control {
 

@@ -6,7 +6,7 @@
 
 #include "cql/protocol/requests.h"
 #include "fleet/codec.h"
-#include "proxy/leader_link.h"
+#include "proxy/forward/leader_link.h"
 
 namespace penumbra::member {
 

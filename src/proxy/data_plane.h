@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "proxy/refused_texts.h"
+#include "proxy/stats/refused_texts.h"
 #include "routing/router.h"
 #include "runtime/task.h"
 #include "sync/locks/live_traffic.h"

@@ -5,7 +5,7 @@
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
-#include "proxy/backend_reply.h"
+#include "proxy/client/backend_reply.h"
 #include "runtime/shard.h"
 
 namespace penumbra::proxy {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "proxy/exchange.h"
+#include "proxy/request/exchange.h"
 
 namespace penumbra::proxy {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "proxy/paging.h"
+#include "proxy/client/paging.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::proxy::testing {

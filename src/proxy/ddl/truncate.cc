@@ -1,0 +1,93 @@
+#include "proxy/ddl/truncate.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "cql/language/parser.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/plan/plan.h"
+#include "proxy/proxy_shard.h"
+#include "proxy/table_orders.h"
+
+namespace penumbra::proxy {
+
+Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
+                    Traced traced) {
+    const auto statement = cql::parse(text);
+    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+    PlanPtr plan;
+    Phases phases;
+    Scopes scopes;
+    // It goes through the fences of its scopes like any write: in flight over a change of phase, it would take away on
+    // the new shadow what the new primary has acknowledged since.
+    for (;;) {
+        plan = make_plan(statement, keyspace, shard->router());
+        phases.clear();
+        scopes.clear();
+        collect_routes(*plan, {}, phases, scopes);
+        const auto held = std::ranges::find_if(scopes, [&](const auto scope) { return shard->gate(scope).is_held(); });
+        if (held == scopes.end()) break;
+        const bool opened = co_await shard->gate(*held).opened(by);
+        if (!opened) {
+            client->reply_error(stream, cql::ErrorCode::overloaded,
+                                "the request waited too long for a change of phase; it was not executed");
+            co_return;
+        }
+    }
+    std::vector<std::pair<ScopeGate*, ScopeGate::Turn>> entered;
+    for (const auto scope : scopes) entered.emplace_back(&shard->gate(scope), shard->gate(scope).enter());
+
+    const auto phase = routing::meet(phases);
+    const auto primary = routing::primary_of(phase);
+    // Every node of a cluster has to take part, and flushes first: it takes seconds where other requests take none.
+    const auto soon = [shard] { return Deadline::in(Shard::here().clock(), shard->options().schema_timeout); };
+    const bool shadowed = routing::is_shadowed(phase);
+    auto& owed_schema = *shard->context().owed_schema;
+    OwedSchemaChange change;
+    if (shadowed) {
+        // Should we end before the orders below are on disk, the next process gives them.
+        change.to = routing::other(primary);
+        change.statement = text;
+        change.keyspace = keyspace;
+        change.at = Shard::here().clock().wall_micros();
+        change = co_await owed_schema.begin(std::move(change));
+    }
+    auto frame = text_request(client->version(), text, traced);
+    auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), soon());
+    Status owed = ok();
+    if (shadowed && !is_surely_refused(reply)) {
+        if (is_result(reply)) {
+            frame = text_request(client->version(), text);
+            auto there = co_await shard->session(routing::other(primary)).send(std::move(frame), keyspace, soon());
+            if (!is_result(there))
+                shard->log().error("TRUNCATE failed on the shadow; the table will be resynced",
+                                   {kv("error", error_text(there))});
+        }
+        // In any case: it has no timestamp and leaves no tombstones. What a copy read before it may come to the shadow
+        // after it, and a write beside it may be before it on one cluster and after it on the other. To read tables
+        // that are empty, or nearly, takes little.
+        std::vector<TableName> tables;
+        for (const auto& part : plan->parts) tables.emplace_back(part.keyspace, part.table);
+        const auto disk_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+        owed = co_await order_tables(shard->context().range_orders, plan->router, std::move(tables), disk_by);
+        if (!owed && owed.error().code == Errc::timeout) {
+            shard->report_late_journal(routing::other(primary));
+            owed = fail(Errc::timeout, late_journal_text(routing::other(primary)));
+        }
+    }
+    if (shadowed && owed) {
+        co_await owed_schema.settle(change.id);
+    } else if (shadowed) {
+        change.state = OwedSchemaChange::State::owed;
+        co_await owed_schema.update(std::move(change));
+    }
+    for (const auto& [gate, turn] : entered) gate->leave(turn);
+    if (!owed && is_result(reply)) {
+        client->reply_error(stream, cql::ErrorCode::truncate_error, owed.error().what);
+    } else {
+        reply_outcome(*client, stream, reply, primary);
+    }
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,78 @@
+#include "proxy/forward/leader_change.h"
+
+#include <utility>
+
+#include "cql/protocol/response_peeks.h"
+#include "proxy/proxy_shard.h"
+
+namespace penumbra::proxy {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr Nanos kLook = 20ms;
+
+bool is_elsewhere(const Result<Bytes>& reply) {
+    const auto frame = reply ? cql::view_frame(reply.value(), cql::Direction::response)
+                             : Result<cql::FrameView>(fail(Errc::closed, ""));
+    const auto code = frame && frame.value().header.opcode == cql::Opcode::error
+                          ? cql::peek_error_code(frame.value())
+                          : Result<cql::ErrorCode>(fail(Errc::malformed, ""));
+    return code && code.value() == cql::ErrorCode::is_bootstrapping;
+}
+
+Task<cluster::CallRequest::Outcome> ask_once(ProxyShard* shard, ClientPtr client, std::string keyspace, Bytes frame,
+                                             Deadline by) {
+    using Outcome = cluster::CallRequest::Outcome;
+    auto* pool = shard->leader().pool();
+    if (!pool) co_return Outcome{fail(Errc::unavailable, "no proxy of the fleet leads now"), cluster::Applied::no};
+    cluster::CallRequest request(std::move(frame));
+    cluster::Pool::Placement to;
+    to.group = client->leader_group(*pool, keyspace);
+    auto sent = pool->submit(request, to);
+    if (!sent) co_return Outcome{fail(std::move(sent.error())), cluster::Applied::no};
+    const auto outcome = request.outcome();
+    const auto timer = Shard::here().call_at(by.at, [outcome] {
+        outcome.set({fail(Errc::timeout, "the leading proxy did not answer in time"), cluster::Applied::unknown});
+    });
+    auto result = co_await outcome;
+    Shard::here().cancel(timer);
+    co_return result;
+}
+
+}  // namespace
+
+Task<void> ask_leader_to_change(ProxyShard* shard, ClientPtr client, std::int16_t stream, Plan::Kind kind,
+                                std::string text, std::string keyspace, Traced traced) {
+    const auto& options = shard->options();
+    // The leader waits for its turn, then for one cluster after the other.
+    const auto by = Deadline::in(Shard::here().clock(), options.request_timeout + 2 * options.schema_timeout);
+    const auto patience = Deadline::in(Shard::here().clock(), kLeaderPatience);
+    for (;;) {
+        auto frame = text_request(client->version(), text, traced);
+        add_mark(frame, 0, shard->fleet()->standing->mark());
+        auto asked = co_await ask_once(shard, client, keyspace, std::move(frame), by);
+        const bool refused = !asked.frame && asked.frame.error().code == Errc::server;
+        const bool nothing_done = asked.frame ? is_elsewhere(asked.frame) : asked.applied == cluster::Applied::no;
+        if (nothing_done && !refused && !patience.passed(Shard::here().now())) {
+            co_await sleep(kLook);
+            continue;
+        }
+        if (nothing_done && !refused) {
+            client->reply_error(stream, cql::ErrorCode::is_bootstrapping,
+                                "no proxy of the fleet leads, or the leader cannot be reached; the statement was not "
+                                "executed");
+            co_return;
+        }
+        // As where we lead: the client's next statement may be about the new table.
+        if (kind == Plan::Kind::schema_change && is_result(asked.frame)) {
+            auto seen = co_await shard->see_schema();
+            if (!seen) shard->log().warn("cannot load the schema after a change", {kv("error", seen.error().what)});
+        }
+        reply_outcome(*client, stream, asked.frame, std::nullopt);
+        co_return;
+    }
+}
+
+}  // namespace penumbra::proxy

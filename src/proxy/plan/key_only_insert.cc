@@ -1,0 +1,83 @@
+#include "proxy/plan/key_only_insert.h"
+
+#include <algorithm>
+
+#include <boost/container/small_vector.hpp>
+
+#include "cql/types/scalars.h"
+#include "cql/types/type.h"
+
+namespace penumbra::proxy {
+
+bool is_key_only_insert(const cql::Table& table, const cql::Statement& statement, const PlanPart& part) {
+    return statement.kind == cql::StatementKind::insert && !statement.json && statement.row_understood &&
+           !part.key.empty() && part.clustering.size() == table.clustering().size() &&
+           statement.assignments.size() == part.key.size() + part.clustering.size();
+}
+
+KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, std::optional<ValueSource> ttl) {
+    auto made = std::make_shared<KeyOnlyInsert>();
+    auto& text = made->text;
+    text.append("INSERT INTO ").append(cql::quote_identifier(part.keyspace)).append(".");
+    text.append(cql::quote_identifier(part.table)).append(" (");
+    std::string markers;
+    for (const auto& columns : {table.partition_key(), table.clustering()}) {
+        for (const auto* column : columns) {
+            text.append(markers.empty() ? "" : ", ").append(cql::quote_identifier(column->name));
+            markers.append(markers.empty() ? "?" : ", ?");
+        }
+    }
+    text.append(") VALUES (").append(markers).append(")");
+    if (ttl) text.append(" USING TTL ?");
+    made->ttl = std::move(ttl);
+    made->default_ttl = table.default_ttl;
+    return made;
+}
+
+bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out) {
+    boost::container::small_vector<cql::CellView, 8> cells;
+    const auto bind = [&](const ValueSource& source) {
+        const auto value = source.in(values);
+        if (value) cells.emplace_back(*value);
+        return value.has_value();
+    };
+    const bool binds_row = std::ranges::all_of(part.key, bind) && std::ranges::all_of(part.clustering, bind);
+    if (!binds_row || (part.key_only->ttl && !bind(*part.key_only->ttl))) return false;
+    const auto before = out.size();
+    sync::OwedStatementWriter writer(out, {}, sync::AddsToLists::no);
+    writer.close_prepared();
+    writer.begin_row(part.keyspace, part.table);
+    if (!append_partition_key(part, values, out)) {
+        out.resize(before);
+        return false;
+    }
+    writer.end_row(clustering_key(part, values));
+    writer.close_rows();
+    cql::Parameters parameters;
+    parameters.consistency = cql::Consistency::local_quorum;
+    parameters.values = cells;
+    parameters.timestamp = timestamp;
+    cql::encode_query(out, {}, part.key_only->text, parameters);
+    return true;
+}
+
+std::optional<sync::OwedResync> key_only_order(const PlanPart& part, const cql::ValuesView& values,
+                                               std::optional<cql::Consistency> first_read, std::int64_t now_seconds) {
+    auto ttl = part.key_only->default_ttl;
+    if (const auto& given = part.key_only->ttl) {
+        const auto bound = given->in(values);
+        const auto seconds = bound ? cql::decode_int(*bound) : Result<std::int32_t>(0);
+        ttl = seconds ? seconds.value() : 0;
+    }
+    if (ttl <= 0) return std::nullopt;
+    sync::OwedResync order{part.keyspace, part.table};
+    if (!append_partition_key(part, values, order.partition_key)) return std::nullopt;
+    const auto row = clustering_key(part, values);
+    if (row.size() != part.clustering.size()) return std::nullopt;
+    order.first_read = first_read;
+    for (const auto column : row) order.clustering.emplace_back(column.begin(), column.end());
+    order.expires = now_seconds + ttl;
+    return order;
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/bytes.h"
+#include "cql/protocol/requests.h"
+#include "cql/schema/schema.h"
+#include "proxy/plan/plan.h"
+#include "sync/pending/owed_write.h"
+
+namespace penumbra::proxy {
+
+/// Whether the statement INSERTs a row that is its key alone.
+bool is_key_only_insert(const cql::Table& table, const cql::Statement& statement, const PlanPart& part);
+/// PlanPart::key_only of such a statement.
+///
+/// No SELECT shows how long such a row lives, so a resync can only guess it (sync::RowMarkers). A lock is a row like
+/// that: INSERT .. IF NOT EXISTS USING TTL. Its statement says it, so the shadow is owed that before the resync.
+KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, std::optional<ValueSource> ttl);
+
+/// Appends what the shadow is owed for such a part: the same row without the condition, at `timestamp`. False, and
+/// nothing appended: the request does not bind all of it.
+bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out);
+
+/// The order to resync such a row, with its end: where it is not known whether the condition held, and where the
+/// shadow's row ended a moment before the primary's. Nothing: the row has none, or the request does not bind it.
+std::optional<sync::OwedResync> key_only_order(const PlanPart& part, const cql::ValuesView& values,
+                                               std::optional<cql::Consistency> first_read, std::int64_t now_seconds);
+
+}  // namespace penumbra::proxy

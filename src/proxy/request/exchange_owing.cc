@@ -1,0 +1,397 @@
+#include <algorithm>
+#include <ranges>
+
+#include "base/inject.h"
+#include "cql/language/rewrite.h"
+#include "proxy/plan/key_only_insert.h"
+#include "proxy/proxy_shard.h"
+#include "proxy/request/exchange.h"
+#include "sync/pending/range_orders.h"
+#include "sync/rows/ring_slice.h"
+
+// What the shadow is owed: the statement, or the order to resync what it touched, in the journal.
+namespace penumbra::proxy {
+
+namespace {
+
+/// What is owed where there is no room for more: a slice of a table, or all of it.
+struct Range {
+    std::string_view keyspace, table;
+    std::optional<sync::RingSlice> slice;
+    auto operator<=>(const Range&) const = default;
+};
+
+routing::Phase phase_of(const routing::Router& router, routing::ScopeId scope) {
+    const auto found = std::ranges::find(router.migrations(), scope, &routing::ScopeRoute::id);
+    return found == router.migrations().end() ? router.default_phase() : found->phase;
+}
+
+}  // namespace
+
+bool Exchange::adds_to_lists() const {
+    return mirroring_ == Mirroring::once &&
+           std::ranges::none_of(pieces_, [](const Piece& piece) { return piece.plan->is_counter; });
+}
+
+Exchange::Owed Exchange::owed_as() const {
+    if (mirroring_ != Mirroring::once || INJECT("proxy.replay_twice")) return Owed::statement;
+    return adds_to_lists() ? Owed::lists : Owed::rows;
+}
+
+void Exchange::owe(Owed what) {
+    owed_.begin();
+    // Where its shadow had more time than itself, its own is over: the disk gets as much, and not more.
+    if (!answered_ && !request_hook_.is_linked()) shard_.watch_request(*this);
+    if (what == Owed::rows && owed_.has_intents()) {
+        // The same orders, on disk since before anybody was asked.
+        owed_.owe_intents();
+        OwedOrders rows;
+        shard_.scratch().clear();
+        if (made_key_only_rows()) encode_key_only_rows(rows);
+        if (rows.empty()) {
+            owed_.end();
+        } else {
+            append_all(rows, owing_scopes());
+        }
+        return;
+    }
+    if (shard_.journal_is_full() && touches_rows()) {
+        owe_ranges();
+        return;
+    }
+    const auto scopes = owing_scopes();
+    if (what == Owed::rows && touches_rows()) {
+        OwedOrders orders;
+        encode_orders(orders);
+        if (made_key_only_rows()) encode_key_only_rows(orders);
+        append_all(orders, scopes);
+    } else {
+        owed_.expect(scopes.size());
+        const auto statement = owed_statement(what);
+        for (const auto scope : scopes) append(scope, statement);
+    }
+}
+
+/// The statements first: the orders for their rows wait for them.
+void Exchange::append_all(const OwedOrders& orders, const Scopes& scopes) {
+    owed_.expect(orders.size() * scopes.size());
+    for (const auto scope : scopes) {
+        for (const auto& order : std::views::reverse(orders))
+            append(scope, BytesView(shard_.scratch()).subspan(order.at, order.size));
+    }
+}
+
+/// What belongs to several scopes is owed by each that is shadowed: every fence must see it, and a repeat does no harm.
+/// A request that names no tenant may also be about rows whose authority is the shadow's cluster. Their scope keeps no
+/// debts, or has the primary made equal to that cluster. So the default scope owes such a write: its debts are never
+/// forgotten, and are merged into what is there (ReplayScope::merges).
+Scopes Exchange::owing_scopes() const {
+    Scopes scopes;  // the one that every path returns: it is built in place
+    if (scopes_.size() == 1) {
+        scopes = scopes_;
+        return scopes;
+    }
+    bool some_moved = false;
+    for (const auto scope : scopes_) {
+        const auto phase = phase_of(*pieces_.front().plan->router, scope);
+        const bool moved = routing::primary_of(phase) != routing::primary_of(phase_);
+        some_moved |= moved;
+        if (routing::is_shadowed(phase) && !moved) scopes.push_back(scope);
+    }
+    const bool is_default = std::ranges::find(scopes, routing::kDefaultScope) != scopes.end();
+    if ((some_moved || scopes.empty()) && !is_default) scopes.push_back(routing::kDefaultScope);
+    return scopes;
+}
+
+bool Exchange::touches_rows() const {
+    return std::ranges::any_of(pieces_, [](const Piece& piece) { return !piece.plan->parts.empty(); });
+}
+
+bool Exchange::is_conditional() const {
+    return std::ranges::any_of(pieces_, [](const Piece& piece) { return piece.plan->is_conditional; });
+}
+
+cql::WriteError Exchange::meaning_of(cql::ErrorCode code, routing::Side side) const {
+    const auto& topology = shard_.pool(side).topology();
+    const auto server = topology && topology->is_scylla ? cql::ServerKind::scylla : cql::ServerKind::cassandra;
+    const bool counts = std::ranges::any_of(pieces_, [](const Piece& piece) { return piece.plan->is_counter; });
+    const auto kind = !is_of_one_partition() ? cql::WriteKind::several_partitions
+                      : counts               ? cql::WriteKind::counter
+                      : is_conditional()     ? cql::WriteKind::conditional
+                                             : cql::WriteKind::plain;
+    return cql::meaning_of(code, kind, server);
+}
+
+bool Exchange::is_of_one_partition() const {
+    const PlanPart* first = nullptr;
+    Bytes key, other;
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            other.clear();
+            if (!append_partition_key(part, piece.values, other)) return false;
+            if (first == nullptr) {
+                first = &part;
+                key.swap(other);
+            } else if (part.keyspace != first->keyspace || part.table != first->table || key != other) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool Exchange::may_be_made_sure() const {
+    return primary_.outcome == Outcome::unknown && !primary_.ended_there && mirroring_ == Mirroring::exact &&
+           !has_strange_piece_ && touches_rows();
+}
+
+bool Exchange::may_come_late() const {
+    if (primary_.outcome != Outcome::unknown) return shadow_.outcome == Outcome::unknown && adds_to_lists();
+    if (may_be_made_sure()) return owed_.are_ranges();
+    // Of these the resync knows the end, unless the node that was asked has yet to begin: a serial read is the last
+    // word on a condition, and counters are counted when all replicas have answered.
+    const bool was_answered = !reply_.empty();
+    const bool counts = std::ranges::any_of(pieces_, [](const Piece& piece) { return piece.plan->is_counter; });
+    return !was_answered || !(is_conditional() || counts);
+}
+
+void Exchange::expect_late_writes() const {
+    OwedOrders orders;
+    encode_orders(orders);
+    const auto stream = static_cast<std::uint8_t>(routing::other(primary_.side));
+    const auto now = Shard::here().now();
+    for (const auto& one : orders) {
+        const auto order = sync::decode_owed(BytesView(shard_.scratch()).subspan(one.at, one.size));
+        for (const auto scope : owing_scopes())
+            shard_.context().late_writes->expect({stream, scope, std::get<sync::OwedResync>(order.value())}, now);
+    }
+}
+
+void Exchange::note_refused_text() const {
+    std::string shapes;
+    for (const auto& piece : pieces_) {
+        const auto shape = cql::shape(piece.prepared ? piece.prepared->text->text() : piece.text);
+        if (shapes.find(shape) != shapes.npos) continue;  // of a batch of the same
+        if (!shapes.empty()) shapes += "; ";
+        shapes += shape;
+    }
+    shard_.context().refused_texts->add(owing_scopes(), shadow_.side, shapes, shadow_refusal_,
+                                        Shard::here().clock().wall_micros());
+}
+
+std::optional<cql::Consistency> Exchange::first_read() const {
+    const bool said = primary_.outcome == Outcome::ok || primary_.outcome == Outcome::refused;
+    const bool sure = said && cql::is_majority(parameters_.consistency);
+    if (sure) return std::nullopt;
+    if (!is_conditional()) return cql::Consistency::all;
+    const auto serial = parameters_.serial_consistency.value_or(cql::Consistency::serial);
+    return cql::is_serial(serial) ? serial : cql::Consistency::serial;  // some servers take whatever stands there
+}
+
+bool Exchange::owes_single_rows() const {
+    // Each row is an order of its own, and read on its own. Beyond a few, a partition is not much more to read.
+    constexpr std::size_t kMostRows = 8;
+    std::size_t parts = 0;
+    for (const auto& piece : pieces_) parts += piece.plan->parts.size();
+    return parts <= kMostRows;
+}
+
+void Exchange::encode_order(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
+                            std::optional<cql::Consistency> first_read) const {
+    auto& all = shard_.scratch();
+    const auto at = all.size();
+    if (part.key_only) {
+        const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+        if (const auto order = key_only_order(part, piece.values, first_read, now)) {
+            sync::encode_owed_resync(*order, all);
+            return;
+        }
+    }
+    if (!row.empty()) {
+        const auto key_at = sync::begin_owed_row_resync(part.keyspace, part.table, first_read, all);
+        const auto before = all.size();
+        if (append_partition_key(part, piece.values, all) && all.size() > before) {
+            sync::end_owed_row_resync(key_at, row, all);
+            return;
+        }
+        all.resize(at);
+    }
+    sync::begin_owed_resync(part.keyspace, part.table, first_read, all);
+    if (!append_partition_key(part, piece.values, all) && first_read && cql::is_serial(*first_read)) {
+        // Paxos is of one partition, and so is such a read.
+        all.resize(at);
+        sync::begin_owed_resync(part.keyspace, part.table, std::nullopt, all);
+    }
+}
+
+void Exchange::encode_orders(OwedOrders& orders) const {
+    const auto read_first = first_read();
+    const bool single_rows = owes_single_rows();
+    auto& all = shard_.scratch();
+    all.clear();
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            OwedOrder order{all.size(), 0};
+            encode_order(piece, part, single_rows ? clustering_key(part, piece.values) : ClusteringKey(), read_first);
+            order.size = all.size() - order.at;
+            const auto bytes = [&all](const OwedOrder& one) { return BytesView(all).subspan(one.at, one.size); };
+            const bool known =
+                std::ranges::any_of(orders, [&](const auto& one) { return equal(bytes(one), bytes(order)); });
+            if (known) {
+                all.resize(order.at);
+            } else {
+                orders.push_back(order);
+            }
+        }
+    }
+}
+
+bool Exchange::made_key_only_rows() const {
+    // Of unknown fate, the row that is there may be an older one, which lives longer.
+    if (primary_.outcome != Outcome::ok || !is_conditional()) return false;
+    return std::ranges::any_of(pieces_, [](const Piece& piece) {
+        return std::ranges::any_of(piece.plan->parts, [](const PlanPart& part) { return part.key_only != nullptr; });
+    });
+}
+
+void Exchange::encode_key_only_rows(OwedOrders& rows) const {
+    auto& all = shard_.scratch();
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            const auto at = all.size();
+            if (part.key_only && append_key_only_row(part, piece.values, shard_.next_timestamp(), all))
+                rows.push_back({at, all.size() - at});
+        }
+    }
+}
+
+BytesView Exchange::owed_statement(Owed what) {
+    auto& payload = shard_.scratch();
+    payload.clear();
+    sync::OwedStatementWriter writer(payload,
+                                     needs_keyspace_ ? std::string_view(session_keyspace_) : std::string_view(),
+                                     what == Owed::lists ? sync::AddsToLists::yes : sync::AddsToLists::no,
+                                     what == Owed::for_both ? sync::ForBoth::yes : sync::ForBoth::no);
+    for (const auto& piece : pieces_) {
+        if (!piece.prepared) continue;
+        const auto& text = *piece.prepared->text;
+        writer.add_prepared({text.id, text.text_for_clusters(), text.keyspace});
+    }
+    writer.close_prepared();
+    const bool single_rows = owes_single_rows();
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            writer.begin_row(part.keyspace, part.table);
+            const bool says_partition = append_partition_key(part, piece.values, payload);
+            const bool says_row = says_partition && single_rows;
+            writer.end_row(says_row ? clustering_key(part, piece.values) : ClusteringKey());
+        }
+    }
+    writer.close_rows();
+    auto& edit = shard_.edit();
+    edit.reset(view_);
+    edit.set_stream(0);
+    if (!prefix_.payload.empty()) edit.strip_payload(prefix_);
+    settle_repeated_names(edit);
+    auto level = level_on(Role::shadow);
+    // On one replica of the primary it would be no surer than before.
+    if (!level && what == Owed::for_both) level = cql::Consistency::local_quorum;
+    if (level) edit.replace_consistency(parameters_, *level);
+    if (timestamp_) edit.add_timestamp(parameters_, *timestamp_);
+    edit.append_to(payload);
+    return payload;
+}
+
+void Exchange::append(routing::ScopeId scope, BytesView payload) {
+    if (INJECT("proxy.drop_owed_write")) {
+        owing_ended(ok());
+        return;
+    }
+    const auto stream = static_cast<std::uint8_t>(routing::other(primary_.side));
+    shard_.context().journal->append(stream, scope.value(), payload, [this](Result<journal::EntryId> appended) {
+        if (appended) {
+            owed_.add(appended.value());
+            owing_ended(ok());
+        } else {
+            owing_ended(fail(std::move(appended.error())));
+        }
+    });
+}
+
+/// A range does not say how long a row lives that is its key alone.
+/// A write that perhaps was not done, such as the release of a lock, leaves the end that is known.
+void Exchange::note_key_only_ends() const {
+    auto& ends = shard_.context().range_orders->ends();
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            const auto order = part.key_only ? key_only_order(part, piece.values, {}, now) : std::nullopt;
+            if (order) {
+                using enum sync::KeyOnlyEnds::Sure;
+                ends.add(*order, primary_.outcome == Outcome::ok ? yes : no, now);
+            } else if (primary_.outcome == Outcome::ok && !ends.is_empty()) {
+                sync::OwedResync rows{part.keyspace, part.table};
+                append_partition_key(part, piece.values, rows.partition_key);
+                for (const auto column : clustering_key(part, piece.values))
+                    rows.clustering.emplace_back(column.begin(), column.end());
+                ends.forget(rows);
+            }
+        }
+    }
+}
+
+void Exchange::owe_ranges() {
+    note_key_only_ends();
+    std::vector<Range> ranges;
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            const auto token = token_of(part, piece.values, shard_.scratch());
+            ranges.push_back({part.keyspace, part.table, token ? std::optional(sync::slice_of(*token)) : std::nullopt});
+        }
+    }
+    std::ranges::sort(ranges);
+    const auto repeated = std::ranges::unique(ranges);
+    ranges.erase(repeated.begin(), repeated.end());
+    const auto stream = static_cast<std::uint8_t>(routing::other(primary_.side));
+    const auto scopes = owing_scopes();
+    owed_.expect_ranges(scopes.size() * ranges.size());
+    for (const auto scope : scopes) {
+        for (const auto& range : ranges) {
+            shard_.context().range_orders->order(stream, scope, range.keyspace, range.table, range.slice,
+                                                 [this](const Status& how) { owing_ended(how); });
+        }
+    }
+}
+
+void Exchange::owing_ended(const Status& how) {
+    if (!owed_.came(how)) return;
+    if (owed_.has_error() && !owed_.are_ranges() && touches_rows()) {
+        // Orders that may stand already, or small ones, may find the room that all these statements have not.
+        owe_ranges();
+        return;
+    }
+    if (owed_.has_error() && owed_.has_intents()) owed_.owe_intents();
+    owed_.end();
+    if (owed_.state() == Owing::failed) {
+        thread_local LogLimit limit{std::chrono::seconds(60)};  // a shard is a thread
+        std::uint64_t dropped = 0;
+        if (limit.pass(Shard::here().now(), dropped))
+            shard_.log().error("writes could not be journalled",
+                               {kv("error", owed_.error().what), kv("dropped", dropped)});
+    }
+    advance();
+}
+
+void Exchange::settle_or_release() {
+    if (owed_.is_empty()) return;
+    auto& journal = *shard_.context().journal;
+    owed_.settle_intents(journal);
+    const bool shadow_has_it = shadow_.outcome == Outcome::ok && primary_.outcome == Outcome::ok && !adds_to_lists();
+    if (shadow_has_it) {
+        owed_.settle(journal);
+    } else {
+        owed_.release(journal);
+    }
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,86 @@
+#include "proxy/request/merge_rule.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+MergeStep after_success(const MergeState& write) {
+    // What counts or appends goes to the shadow when the primary has taken it: the shadow must not count what the
+    // primary then refuses. A counter that was deleted, so as to take that back, loses the increments that come later.
+    if (write.mirroring == Mirroring::once && write.shadow == LegOutcome::unused) return MergeStep::send_to_shadow;
+
+    const bool shadow_has_it = write.shadow == LegOutcome::ok && !write.adds_to_lists;
+    const bool shadow_pending = write.shadow == LegOutcome::pending;
+    if (write.owing == Owing::no && !shadow_has_it && !write.nothing_changed) {
+        if (write.mirroring == Mirroring::resync) return MergeStep::owe_rows;
+        if (!shadow_pending) {
+            const bool rows = write.shadow_refuses_text || write.shadow == LegOutcome::ok;
+            return rows ? MergeStep::owe_rows : MergeStep::owe_write;
+        }
+        if (write.waits_for_shadow) return MergeStep::wait;
+        return write.turn_ended ? MergeStep::owe_write : MergeStep::wait_for_turn;
+    }
+    if (!write.answered) {
+        // Statements that are read back are no better and no worse off with `strict`: the primary alone runs them.
+        const bool shadow_lacks_it = write.mirroring != Mirroring::resync && write.shadow != LegOutcome::ok;
+        if (write.owing == Owing::durable && write.strict && shadow_lacks_it) return MergeStep::tell_of_shadow;
+        if (shadow_has_it || write.nothing_changed || write.owing == Owing::durable) return MergeStep::acknowledge;
+        if (write.owing == Owing::failed && !shadow_pending) return MergeStep::tell_of_journal;
+    }
+    return shadow_pending || write.owing == Owing::appending || !write.answered ? MergeStep::wait : MergeStep::finish;
+}
+
+MergeStep after_failure(const MergeState& write) {
+    if (!write.answered) return MergeStep::tell_of_primary;
+    if (write.shadow == LegOutcome::pending || write.owing == Owing::appending) return MergeStep::wait;
+    const bool shadow_untouched = write.shadow == LegOutcome::unused || write.shadow == LegOutcome::refused;
+    if (write.owing == Owing::no && !(write.primary == LegOutcome::refused && shadow_untouched))
+        return write.may_be_made_sure ? MergeStep::owe_to_both : MergeStep::owe_rows;
+    return MergeStep::finish;
+}
+
+}  // namespace
+
+std::string_view to_string(MergeStep step) {
+    switch (step) {
+        case MergeStep::wait:
+            return "wait";
+        case MergeStep::wait_for_turn:
+            return "wait_for_turn";
+        case MergeStep::send_to_shadow:
+            return "send_to_shadow";
+        case MergeStep::owe_write:
+            return "owe_write";
+        case MergeStep::owe_rows:
+            return "owe_rows";
+        case MergeStep::owe_to_both:
+            return "owe_to_both";
+        case MergeStep::acknowledge:
+            return "acknowledge";
+        case MergeStep::tell_of_primary:
+            return "tell_of_primary";
+        case MergeStep::tell_of_shadow:
+            return "tell_of_shadow";
+        case MergeStep::tell_of_journal:
+            return "tell_of_journal";
+        case MergeStep::finish:
+            return "finish";
+    }
+    return "?";
+}
+
+MergeStep next_step(const MergeState& write) {
+    switch (write.primary) {
+        case LegOutcome::unused:
+        case LegOutcome::pending:
+            return MergeStep::wait;
+        case LegOutcome::ok:
+            return after_success(write);
+        case LegOutcome::refused:
+        case LegOutcome::unknown:
+            return after_failure(write);
+    }
+    return MergeStep::wait;
+}
+
+}  // namespace penumbra::proxy
