@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "cluster/cluster.h"
-#include "control/find_row.h"
-#include "control/surroundings.h"
+#include "control/checks/find_row.h"
+#include "control/model/surroundings.h"
 
 namespace penumbra::app {
 

@@ -12,9 +12,9 @@
 
 #include "base/clock.h"
 #include "cli/table.h"
-#include "control/migration.h"
-#include "control/state_store.h"
-#include "control/surroundings.h"
+#include "control/model/migration.h"
+#include "control/model/surroundings.h"
+#include "control/store/state_store.h"
 #include "journal/inspect.h"
 #include "sync/pending/owed_picture.h"
 

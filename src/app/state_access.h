@@ -6,7 +6,7 @@
 #include "app/client_tls.h"
 #include "config/registry.h"
 #include "config/setting.h"
-#include "control/state_store.h"
+#include "control/store/state_store.h"
 
 namespace penumbra::app {
 

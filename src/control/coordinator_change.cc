@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "control/clock_watch.h"
 #include "control/coordinator.h"
+#include "control/monitors/clock_watch.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {

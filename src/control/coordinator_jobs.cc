@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "control/coordinator.h"
-#include "control/refusals.h"
+#include "control/model/refusals.h"
 
 namespace penumbra::control {
 

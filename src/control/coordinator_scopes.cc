@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "control/coordinator.h"
-#include "control/refusals.h"
-#include "control/scope_check.h"
+#include "control/model/refusals.h"
+#include "control/model/scope_check.h"
 
 namespace penumbra::control {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/log.h"
-#include "control/others.h"
+#include "control/model/others.h"
 #include "fleet/member.h"
 #include "member/clocks.h"
 #include "member/fleet_store.h"

@@ -1,0 +1,71 @@
+#include "control/checks/find_row.h"
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "cql/types/value.h"
+
+namespace penumbra::control {
+
+namespace {
+
+constexpr std::int32_t kPage = 1000;
+
+/// What is read of each row: the partition key where that tells all, since a server then reads one row per partition.
+std::string select_of(const cql::Table& table, const cql::ColumnDef* tenant) {
+    std::string keys;
+    for (const auto* key : table.partition_key()) keys += (keys.empty() ? "" : ", ") + cql::quote_identifier(key->name);
+    const bool in_key = tenant == nullptr || tenant->kind == cql::ColumnKind::partition_key;
+    return fmt::format("SELECT {}{} FROM {}", in_key ? "DISTINCT " : "",
+                       in_key ? keys : cql::quote_identifier(tenant->name), table.cql_name());
+}
+
+}  // namespace
+
+Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, RowQuestion question, Deadline by) {
+    using Answer = std::optional<std::string>;
+    const auto schema = session->schema();
+    if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
+    const auto* known = schema->table(question.keyspace, question.table);
+    if (known == nullptr) co_return Answer();
+    const auto* tenant = question.tenant_column.empty() ? nullptr : known->column(question.tenant_column);
+    std::set<Bytes> tenants;
+    for (const auto& text : tenant ? question.tenants : std::vector<std::string>()) {
+        if (auto value = cql::from_text(*tenant->type, text)) tenants.insert(std::move(value.value()));
+    }
+    cluster::QueryOptions options;
+    options.by = by;
+    const bool is_partition =
+        tenant && tenant->kind == cql::ColumnKind::partition_key && known->partition_key().size() == 1;
+    if (is_partition && !question.of_others) {
+        const auto text = fmt::format("SELECT {0} FROM {1} WHERE {0} = ? LIMIT 1", cql::quote_identifier(tenant->name),
+                                      known->cql_name());
+        for (const auto& one : tenants) {
+            std::vector<cql::Cell> values{one};
+            auto read = co_await session->execute(text, std::move(values), options);
+            CO_TRY(const auto rows, std::move(read));
+            if (!rows.empty()) co_return Answer(cql::to_text(*tenant->type, one));
+        }
+        co_return Answer();
+    }
+    options.page_size = kPage;
+    for (;;) {
+        std::vector<cql::Cell> none;
+        auto read = co_await session->execute(select_of(*known, tenant), std::move(none), options);
+        CO_TRY(const auto rows, std::move(read));
+        for (const auto row : rows) {
+            if (tenant == nullptr) co_return Answer("");
+            const auto cell = row[tenant->name];
+            const bool named = cell.has_value() && tenants.contains(Bytes(cell.bytes().begin(), cell.bytes().end()));
+            if (named == question.of_others) continue;
+            co_return Answer(cell.has_value() ? cql::to_text(*tenant->type, cell.bytes()) : std::string());
+        }
+        if (!rows.paging_state()) co_return Answer();
+        options.paging_state = *rows.paging_state();
+        if (by.passed(Shard::here().clock().now())) co_return fail(Errc::timeout, "it is too large to be read at once");
+    }
+}
+
+}  // namespace penumbra::control

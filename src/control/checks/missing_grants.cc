@@ -1,0 +1,58 @@
+#include "control/checks/missing_grants.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "cql/types/type.h"
+
+namespace penumbra::control {
+
+namespace {
+
+constexpr std::array<std::string_view, 4> kOnTables = {"SELECT", "MODIFY", "ALTER", "DROP"};
+
+}  // namespace
+
+std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql::Schema& there,
+                                        const std::vector<const cql::Table*>& tables) {
+    std::vector<std::string> grants;
+    if (own.unlimited) return grants;
+    const auto grant = [&](std::string_view right, const std::string& resource) {
+        grants.push_back(fmt::format("GRANT {} ON {} TO {}", right, resource, cql::quote_identifier(own.user)));
+    };
+    std::map<std::string, std::vector<const cql::Table*>> by_keyspace;
+    for (const auto* table : tables) by_keyspace[table->keyspace].push_back(table);
+
+    const bool makes_keyspaces =
+        std::ranges::any_of(by_keyspace, [&](const auto& one) { return !there.has_keyspace(one.first); });
+    const bool creates_everywhere = makes_keyspaces || own.given.cover("CREATE", "");
+    if (makes_keyspaces && !own.given.cover("CREATE", "")) grant("CREATE", "ALL KEYSPACES");
+    for (const auto& [keyspace, its] : by_keyspace) {
+        // Who creates a keyspace or a table gets all rights on it.
+        if (!there.has_keyspace(keyspace)) continue;
+        const auto whole = "KEYSPACE " + cql::quote_identifier(keyspace);
+        for (const auto right : kOnTables) {
+            std::vector<const cql::Table*> lacking;
+            std::size_t present = 0;
+            for (const auto* table : its) {
+                if (!there.table(keyspace, table->name)) continue;
+                ++present;
+                if (!own.given.cover(right, keyspace, table->name)) lacking.push_back(table);
+            }
+            // On the keyspace, unless rights are given by table there: an application may create further ones.
+            if (lacking.size() == present && present > 0) {
+                grant(right, whole);
+            } else {
+                for (const auto* table : lacking) grant(right, "TABLE " + table->cql_name());
+            }
+        }
+        if (!creates_everywhere && !own.given.cover("CREATE", keyspace)) grant("CREATE", whole);
+    }
+    return grants;
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,246 @@
+#include "control/checks/preflight.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "control/checks/missing_grants.h"
+#include "control/checks/server_versions.h"
+#include "control/coordinator.h"
+#include "cql/protocol/error_message.h"
+#include "runtime/open_files.h"
+
+namespace penumbra::control {
+
+namespace {
+
+/// A quarter of them is kept for the clusters and the journal; see ClientFiles.
+constexpr std::size_t kFewOpenFiles = 4096;
+
+/// "shop.a, shop.b, shop.c and 4 more"
+std::string some_of(const std::vector<std::string>& names) {
+    constexpr std::size_t kShown = 3;
+    std::string out;
+    for (std::size_t i = 0; i < names.size() && i < kShown; ++i) out += (i == 0 ? "" : ", ") + names[i];
+    return names.size() > kShown ? fmt::format("{} and {} more", out, names.size() - kShown) : out;
+}
+
+std::string gibibytes(std::uint64_t bytes) {
+    return fmt::format("{:.1f} GiB", static_cast<double>(bytes) / (1ULL << 30));
+}
+
+Finding about_cluster(std::string about, const ClusterStatus& status, const std::string& problem) {
+    if (!problem.empty()) return {std::move(about), Verdict::problem, problem};
+    return {std::move(about), status.nodes_up < status.nodes ? Verdict::advice : Verdict::good,
+            fmt::format("{}, version {}, {} of {} nodes up", status.name,
+                        status.scylla_version.empty() ? status.release_version : status.scylla_version, status.nodes_up,
+                        status.nodes)};
+}
+
+Finding about_gate(std::string about, const GateResult& gate) {
+    return {std::move(about), gate.passed ? Verdict::good : Verdict::problem, gate.detail};
+}
+
+Finding about_disk(const DiskRoom::Look& disk, std::uint64_t journal, std::uint64_t quota) {
+    const auto verdict = disk.low ? Verdict::problem : disk.free + journal < quota ? Verdict::advice : Verdict::good;
+    return {
+        "disk", verdict,
+        fmt::format("{} free for the journal, which may take {}", gibibytes(disk.free + journal), gibibytes(quota))};
+}
+
+Finding about_open_files(std::size_t limit) {
+    return {"open_files", limit < kFewOpenFiles ? Verdict::advice : Verdict::good,
+            fmt::format("{} at most, which is enough for {} clients", limit, limit - limit / 4)};
+}
+
+/// The tables that an operator means to move, and the others of the source.
+struct Moving {
+    std::vector<const cql::Table*> now, later;
+};
+
+Moving moving_tables(const cql::Schema& schema, const Migrations& migrations, const CoordinatorOptions& options) {
+    std::set<std::string> claimed;
+    for (const auto& [id, migration] : migrations) {
+        if (migration.phase == routing::Phase::target_only) continue;
+        auto tables = tables_of(schema, migration.scope, options.tenant_column);
+        claimed.insert(tables.moved.begin(), tables.moved.end());
+    }
+    // Without any migration it is as if one of everything began now.
+    const bool all = claimed.empty() || options.default_phase != routing::Phase::source_only;
+    Moving moving;
+    for (const auto* table : schema.tables()) {
+        if (table->is_view || routing::is_system_keyspace(table->keyspace)) continue;
+        (all || claimed.contains(table->cql_name()) ? moving.now : moving.later).push_back(table);
+    }
+    return moving;
+}
+
+/// What came of asking for a row of each table that the cluster has.
+struct Reading {
+    std::size_t read = 0, unseen = 0;
+    std::vector<std::string> refused;
+    bool unauthorized = false;  ///< one was refused for want of a right
+};
+
+Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table*>* tables, Deadline by) {
+    Reading reading;
+    const auto there = cluster->schema();
+    for (const auto* table : *tables) {
+        if (!there || !there->table(table->keyspace, table->name)) continue;
+        if (by.passed(Shard::here().clock().now())) {
+            ++reading.unseen;
+            continue;
+        }
+        RowQuestion question;
+        question.keyspace = table->keyspace;
+        question.table = table->name;
+        auto asking = cluster->find_row(std::move(question), by);
+        const auto found = co_await std::move(asking);
+        if (found) {
+            ++reading.read;
+        } else if (found.error().code == Errc::timeout) {
+            ++reading.unseen;
+        } else {
+            const auto& error = found.error();
+            reading.unauthorized |=
+                error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::unauthorized);
+            reading.refused.push_back(fmt::format("{}: {}", table->cql_name(), error.what));
+        }
+    }
+    co_return reading;
+}
+
+/// Whole: they are there to be pasted into cqlsh.
+std::string to_text(const std::vector<std::string>& grants) {
+    std::string out;
+    for (const auto& grant : grants) out += (out.empty() ? "" : " ") + grant + ";";
+    return out;
+}
+
+std::string all_tables(std::size_t count) {
+    return count == 1 ? "the one table" : fmt::format("all {} tables", count);
+}
+
+/// Whether our login may do there what a move needs. Nothing is written to find out: the cluster lists its rights.
+/// `moving` is the caller's until the answer.
+Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving* moving, Deadline by) {
+    auto reading = read_each(cluster, &moving->now, by);
+    const auto rows = co_await std::move(reading);
+    auto asking = cluster->rights(by);
+    const auto own = co_await std::move(asking);
+    const auto there = cluster->schema();
+    std::vector<std::string> missing, later;
+    if (own && there) {
+        missing = missing_grants(own.value(), *there, moving->now);
+        later = missing_grants(own.value(), *there, moving->later);
+    }
+    if (!missing.empty()) {
+        auto said = fmt::format("the user {} lacks rights that a move needs. An administrator gives them: {}",
+                                own.value().user, to_text(missing));
+        if (!rows.refused.empty() && !rows.unauthorized) said += " Also refused: " + some_of(rows.refused);
+        co_return Finding{std::move(about), Verdict::problem, std::move(said)};
+    }
+    if (!rows.refused.empty()) co_return Finding{std::move(about), Verdict::problem, some_of(rows.refused)};
+    if (rows.unseen > 0) {
+        co_return Finding{std::move(about), Verdict::advice,
+                          fmt::format("{} tables can be read, and {} did not answer in time", rows.read, rows.unseen)};
+    }
+    if (!own) {
+        co_return Finding{std::move(about), Verdict::advice,
+                          fmt::format("{} can be read; whether more is allowed is not known: {}", all_tables(rows.read),
+                                      own.error().what)};
+    }
+    if (!later.empty()) {
+        co_return Finding{std::move(about), Verdict::advice,
+                          fmt::format("enough for every migration there is. Before another one moves the other tables, "
+                                      "the user {} needs: {}",
+                                      own.value().user, to_text(later))};
+    }
+    if (rows.read == 0) co_return Finding{std::move(about), Verdict::good, "the tables can be created there"};
+    co_return Finding{std::move(about), Verdict::good,
+                      all_tables(rows.read) + " can be read and written, and the schema changed"};
+}
+
+}  // namespace
+
+std::string_view to_string(Verdict verdict) {
+    switch (verdict) {
+        case Verdict::good:
+            return "good";
+        case Verdict::advice:
+            return "advice";
+        case Verdict::problem:
+            return "problem";
+    }
+    return "unknown";
+}
+
+std::vector<std::string> unclaimed_tables(const cql::Schema& source, const Migrations& migrations,
+                                          std::string_view tenant_column) {
+    std::set<std::string> claimed;
+    for (const auto& [id, migration] : migrations) {
+        auto tables = tables_of(source, migration.scope, tenant_column);
+        claimed.insert(tables.moved.begin(), tables.moved.end());
+    }
+    auto all = tables_of(source, routing::Scope(), tenant_column).moved;
+    std::erase_if(all, [&](const std::string& table) { return claimed.contains(table); });
+    return all;
+}
+
+Finding about_statements(const std::vector<proxy::RefusedText>& refused) {
+    if (refused.empty())
+        return {"statements", Verdict::good, "none was seen that one cluster takes and the other refuses"};
+    std::vector<std::string> said;
+    said.reserve(refused.size());
+    for (const auto& one : refused)
+        said.push_back(fmt::format("the {} refuses `{}` ({})", routing::to_string(one.by), one.shape, one.error));
+    return {"statements", Verdict::problem, "applications would get errors after a switch: " + some_of(said)};
+}
+
+Task<Result<std::vector<Finding>>> Coordinator::preflight() {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    // As if a migration of everything began now.
+    const Move begin{routing::Phase::source_only, routing::Phase::shadow_async};
+    auto gathering = gather(Migration(), begin);
+    const auto facts = co_await std::move(gathering);
+    std::vector<Finding> findings;
+    findings.push_back(about_cluster("source", surroundings_.source.status(), facts.source_problem));
+    findings.push_back(about_cluster("target", surroundings_.target.status(), facts.target_problem));
+    findings.push_back(about_gate("schemas", check(MoveGate::schemas_agree, begin, facts)));
+    findings.push_back(about_gate("clocks", check(MoveGate::clocks_agree, begin, facts)));
+    const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
+    const auto tables = surroundings_.source.schema();
+    const auto moving = tables ? moving_tables(*tables, book_.all(), options_) : Moving();
+    for (const auto side : {routing::Side::source, routing::Side::target}) {
+        const bool is_source = side == routing::Side::source;
+        if (!(is_source ? facts.source_problem : facts.target_problem).empty()) continue;
+        auto* cluster = is_source ? &surroundings_.source : &surroundings_.target;
+        const auto there = cluster->schema();
+        auto asking = cluster->versions(by);
+        const auto versions = co_await std::move(asking);
+        findings.push_back(
+            about_versions(fmt::format("{}_version", routing::to_string(side)), there && there->is_scylla(), versions));
+        auto looking = about_rights(fmt::format("{}_rights", routing::to_string(side)), cluster, &moving, by);
+        auto rights = co_await std::move(looking);
+        findings.push_back(std::move(rights));
+    }
+    findings.push_back(about_disk(disk_, surroundings_.owed.bytes(), options_.journal_quota));
+    findings.push_back(about_open_files(raise_open_files()));
+    auto refused = surroundings_.data_plane.refused_texts(routing::kDefaultScope);
+    for (const auto& [id, migration] : book_.all()) {
+        auto its = surroundings_.data_plane.refused_texts(id);
+        std::ranges::move(its, std::back_inserter(refused));
+    }
+    findings.push_back(about_statements(refused));
+    if (const auto schema = surroundings_.source.schema()) {
+        const auto left = unclaimed_tables(*schema, book_.all(), options_.tenant_column);
+        findings.push_back(left.empty() ? Finding{"tables", Verdict::good, "each is in the scope of a migration"}
+                                        : Finding{"tables", Verdict::advice, "no migration moves " + some_of(left)});
+    }
+    co_return findings;
+}
+
+}  // namespace penumbra::control

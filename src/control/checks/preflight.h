@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "control/model/scope_check.h"
+#include "cql/schema/schema.h"
+#include "proxy/stats/refused_texts.h"
+
+namespace penumbra::control {
+
+enum class Verdict : std::uint8_t {
+    good,
+    advice,   ///< worth knowing; nothing has to be done
+    problem,  ///< a migration would not begin, or not end
+};
+std::string_view to_string(Verdict verdict);
+
+/// One thing that an operator wants to know before anything moves. See Coordinator::preflight().
+struct Finding {
+    std::string about;
+    Verdict verdict = Verdict::good;
+    std::string detail;
+};
+
+/// Statements that one cluster takes and the other refuses. They are seen only while writes or reads go to both.
+Finding about_statements(const std::vector<proxy::RefusedText>& refused);
+
+/// Tables of the source that are in no migration's scope, as keyspace.table.
+std::vector<std::string> unclaimed_tables(const cql::Schema& source, const Migrations& migrations,
+                                          std::string_view tenant_column);
+
+}  // namespace penumbra::control

@@ -1,0 +1,57 @@
+#include "control/checks/missing_grants.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "control/tests/fakes.h"
+
+namespace penumbra::control {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+cluster::OwnRights with(const std::vector<std::pair<std::string, std::string>>& given, std::string user = "svc") {
+    cluster::OwnRights own{std::move(user), false, {}};
+    for (const auto& [right, resource] : given) own.given.add(right, resource);
+    return own;
+}
+
+struct MissingGrants : ::testing::Test {
+    cql::SchemaPtr schema = testing::shop_schema();
+    std::vector<const cql::Table*> tables = schema->tables();
+    std::vector<std::string> of(const cluster::OwnRights& own, const cql::SchemaPtr& there) const {
+        return missing_grants(own, *there, tables);
+    }
+};
+
+TEST_F(MissingGrants, OneOnTheKeyspaceForEachRight) {
+    EXPECT_THAT(of(with({{"SELECT", "<keyspace shop>"}}), schema),
+                ElementsAre("GRANT MODIFY ON KEYSPACE shop TO svc", "GRANT ALTER ON KEYSPACE shop TO svc",
+                            "GRANT DROP ON KEYSPACE shop TO svc", "GRANT CREATE ON KEYSPACE shop TO svc"));
+    EXPECT_THAT(of({"svc", true, {}}, schema), IsEmpty()) << "a superuser";
+}
+
+TEST_F(MissingGrants, OnTheTableWhereRightsAreGivenByTable) {
+    const std::string all = "<all keyspaces>";
+    EXPECT_THAT(
+        of(with({{"SELECT", all}, {"MODIFY", "<table shop.orders>"}, {"ALTER", all}, {"DROP", all}, {"CREATE", all}}),
+           schema),
+        ElementsAre("GRANT MODIFY ON TABLE shop.settings TO svc"));
+}
+
+TEST_F(MissingGrants, AUserWhoMustBeQuotedIs) {
+    EXPECT_EQ(of(with({}, "Penumbra-1"), schema).front(), "GRANT SELECT ON KEYSPACE shop TO \"Penumbra-1\"");
+}
+
+TEST_F(MissingGrants, WhatIsNotThereHasToBeCreated) {
+    const auto nothing = std::make_shared<cql::Schema>();
+    EXPECT_THAT(of(with({}), nothing), ElementsAre("GRANT CREATE ON ALL KEYSPACES TO svc"));
+    auto keyspace = std::make_shared<cql::Schema>();
+    keyspace->add_keyspace("shop", "{}");
+    EXPECT_THAT(of(with({}), keyspace), ElementsAre("GRANT CREATE ON KEYSPACE shop TO svc"));
+    EXPECT_THAT(of(with({{"CREATE", "<keyspace shop>"}}), keyspace), IsEmpty());
+}
+
+}  // namespace
+}  // namespace penumbra::control

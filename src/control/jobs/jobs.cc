@@ -1,0 +1,459 @@
+#include "control/jobs/jobs.h"
+
+#include <algorithm>
+#include <mutex>
+
+#include <fmt/format.h>
+
+namespace penumbra::control {
+
+namespace {
+constexpr Nanos kFlushInterval = std::chrono::milliseconds(500);
+
+/// Why a copy failed, or which place a cluster could not read. Empty: it is complete.
+std::string why_incomplete(const JobRecord& record) {
+    if (!record.error.empty()) return record.error;
+    const auto& samples = record.report.samples;
+    const auto unread = std::ranges::find(samples, sync::DifferenceKind::unread, &sync::Difference::kind);
+    if (unread == samples.end()) return {};
+    const auto others = record.report.unread > 1 ? fmt::format(" (and {} more)", record.report.unread - 1) : "";
+    const bool on_source = !unread->source.empty();
+    return fmt::format("the {} cannot read {} {}: {}{}", on_source ? "source" : "target", unread->table, unread->key,
+                       on_source ? unread->source : unread->target, others);
+}
+
+/// What the store knows of a job that begins.
+struct Begun {
+    JobId id;
+    std::vector<sync::Portion> done;  ///< by the one that it goes on from
+};
+
+/// What happened to the tables meanwhile voids the record that takes the place of another, too.
+template <class Record>
+void replace(Record& present, Record next) {
+    if (next.outdated.empty()) next.outdated = std::move(present.outdated);
+    present = std::move(next);
+}
+
+}  // namespace
+
+struct Jobs::Running {
+    // Of the control shard.
+    JobRecord record;
+    std::uint64_t rows_before = 0;  // of the runs that this one goes on from
+    bool stop_requested = false;
+    bool over = false;
+    StopSignal wake_flusher;
+    OneShot<Unit> flusher_ended;
+    std::vector<OneShot<Unit>> waiting_for_end;
+
+    std::shared_ptr<sync::JobPace> pace = std::make_shared<sync::JobPace>();  // any thread
+
+    // Of the background shard.
+    StopSignal stop;
+
+    mutable std::mutex mutex;  // guards what both shards touch
+    const Mover* mover = nullptr;
+    sync::Progress last;
+    std::vector<sync::Portion> finished;
+};
+
+std::string to_text(const sync::PaceOrder& order) {
+    const auto number = [](const std::optional<std::uint64_t>& one, std::string_view unit) {
+        return one ? fmt::format(", {} {}", *one == 0 ? "any number of" : fmt::format("at most {}", *one), unit) : "";
+    };
+    return fmt::format("{}{}{}", order.paused ? "paused" : "running", number(order.rows_per_second, "rows a second"),
+                       number(order.parallelism, "token ranges at once"));
+}
+
+sync::PaceOrder PaceChange::after(sync::PaceOrder order) const {
+    if (paused) order.paused = *paused;
+    if (rows_per_second) order.rows_per_second = rows_per_second;
+    if (parallelism) order.parallelism = parallelism;
+    return order;
+}
+
+Jobs::Jobs(Book& book, Shard& background, MakeMover make_mover, std::string tenant_column,
+           std::function<void()> on_copied)
+    : book_(book),
+      background_(background),
+      make_mover_(std::move(make_mover)),
+      tenant_column_(std::move(tenant_column)),
+      on_copied_(std::move(on_copied)) {}
+
+Jobs::~Jobs() = default;
+
+std::optional<JobRecord> Jobs::running(routing::ScopeId scope) const {
+    const auto found = running_.find(scope);
+    return found == running_.end() ? std::nullopt : std::optional(found->second->record);
+}
+
+sync::Progress Jobs::progress(const Running& job) {
+    const std::lock_guard lock(job.mutex);
+    auto progress = job.mover ? job.mover->snapshot() : job.last;
+    progress.rows += job.rows_before;
+    if (progress.rows_expected) *progress.rows_expected += job.rows_before;
+    if (job.pace->now().paused) {
+        progress.waits = fmt::format("paused; `penumbra job resume {}` lets it go on", job.record.migration);
+        progress.seconds_left.reset();
+    }
+    return progress;
+}
+
+JobView Jobs::view_of(const Running& job) {
+    return {job.record, progress(job), job.pace->now()};
+}
+
+Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
+    const auto is_it = [id](const auto& one) { return one.second->record.id == id; };
+    const auto found = std::ranges::find_if(running_, is_it);
+    if (found == running_.end()) {
+        auto viewed = co_await view(id);
+        CO_TRY(const auto ended, std::move(viewed));
+        co_return fail(Errc::conflict,
+                       fmt::format("job {} does not run any more: {}", id.value(), to_string(ended.record.state)));
+    }
+    const auto job = found->second;
+    // In memory first: another change that comes while the store is writing builds on this one.
+    const auto before = job->pace->now();
+    const auto order = change.after(before);
+    job->pace->set(order);
+    auto stored_task = book_.on_store([id, order](StateStore& store) { return store.set_job_pace(id, order); });
+    auto stored = co_await std::move(stored_task);
+    if (!stored && job->pace->now() == order) job->pace->set(before);
+    CO_TRY(std::move(stored));
+    log_.info("pace of a job changed",
+              {kv("job", id), kv("migration", job->record.migration), kv("pace", to_text(order))});
+    co_return view_of(*job);
+}
+
+Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace) {
+    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    auto job = std::make_shared<Running>();
+    auto& record = job->record;
+    record.kind = kind;
+    record.repair = repair;
+    record.scope = migration.id;
+    record.migration = migration.name;
+    record.started_at = Shard::here().clock().wall_micros();
+
+    const auto order = pace.after({});
+    job->pace->set(order);
+    const bool is_copy = kind == JobKind::copy;
+    // A copy that was cut short goes on; one that had finished, or that is outdated, is done all over.
+    const bool goes_on = is_copy && migration.copy.state == CopyState::failed && migration.copy.outdated.empty();
+    const auto before = migration;
+    migration.copy = is_copy ? CopyRecord{CopyState::running, 0, std::nullopt, {}} : migration.copy;
+    migration.verify = is_copy ? migration.verify
+                               : VerifyRecord{VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
+    // In memory first: what happens to its tables from here on voids this record, and not the one before.
+    if (auto* kept = book_.find(migration.id)) {
+        kept->copy = migration.copy;
+        kept->verify = migration.verify;
+    }
+    auto begun_task = book_.on_store([record, migration, order, is_copy, goes_on,
+                                      rows = before.copy.rows](StateStore& store) mutable -> Result<Begun> {
+        Begun begun;
+        if (goes_on) {
+            TRY(begun.done, store.portions(migration.id));
+        } else if (is_copy) {
+            TRY(store.forget_portions(migration.id));
+        }
+        if (!begun.done.empty()) record.report.rows = migration.copy.rows = rows;
+        TRY(begun.id, store.begin_job(record, migration, order));
+        return begun;
+    });
+    auto stored = co_await std::move(begun_task);
+    auto* kept = book_.find(migration.id);
+    if (!stored) {
+        if (kept) {
+            replace(kept->copy, before.copy);
+            replace(kept->verify, before.verify);
+        }
+        co_return fail(std::move(stored.error()));
+    }
+    auto& begun = stored.value();
+    record.id = begun.id;
+    if (!begun.done.empty()) {
+        job->rows_before = record.report.rows = migration.copy.rows = before.copy.rows;
+        if (kept) kept->copy.rows = before.copy.rows;
+    }
+    JobView view{record, {}, order};
+    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    launch(std::move(job), std::move(migration), std::move(begun.done));
+    co_return view;
+}
+
+Task<Status> Jobs::resume(JobRecord record) {
+    auto portions_task = book_.on_store([id = record.scope](StateStore& store) { return store.portions(id); });
+    auto portions = co_await std::move(portions_task);
+    CO_TRY(auto done, std::move(portions));
+    auto pace_task = book_.on_store([id = record.id](StateStore& store) { return store.job_pace(id); });
+    auto pace = co_await std::move(pace_task);
+    CO_TRY(const auto order, std::move(pace));
+    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    const auto* migration = book_.find(record.scope);
+    if (!migration)
+        co_return fail(Errc::not_found, fmt::format("job {} is of a migration that is gone", record.id.value()));
+    auto job = std::make_shared<Running>();
+    job->pace->set(order);
+    // Rows of portions that were begun and not finished are counted again: the count is for people.
+    job->rows_before = record.report.rows;
+    job->record = std::move(record);
+    log_.info("copy goes on after a restart",
+              {kv("job", job->record.id), kv("migration", migration->name), kv("portions_done", done.size())});
+    launch(std::move(job), *migration, std::move(done));
+    co_return ok();
+}
+
+void Jobs::launch(RunningPtr job, Migration migration, std::vector<sync::Portion> done) {
+    running_.emplace(migration.id, job);
+    MoverOrder order{job->record.kind, job->record.repair, std::move(migration), tenant_column_, std::move(done), {},
+                     job->pace};
+    order.finished = [job](const sync::Portion& portion) {
+        const std::lock_guard lock(job->mutex);
+        job->finished.push_back(portion);
+    };
+    log_.info("job started", {kv("job", job->record.id), kv("kind", to_string(job->record.kind)),
+                              kv("migration", job->record.migration)});
+    gate_.spawn(flush_loop(this, job));
+    gate_.spawn(run(this, job, std::move(order)));
+}
+
+Task<Result<sync::Report>> Jobs::drive(RunningPtr job, MakeMover make, MoverOrder order) {
+    auto looking = order;
+    looking.repair = false;
+    auto run = co_await drive_once(job, make, std::move(order));
+    CO_TRY(auto report, std::move(run));
+    if (report.repaired == 0) co_return report;
+    // What was repaired counts as equal once it was read again.
+    auto second = co_await drive_once(job, make, std::move(looking));
+    CO_TRY(const auto seen, std::move(second));
+    report.differences = std::max(report.differences, seen.differences);
+    report.repaired = report.differences - seen.differences;
+    report.unknown_fate = seen.unknown_fate;
+    co_return report;
+}
+
+Task<Result<sync::Report>> Jobs::drive_once(RunningPtr job, MakeMover make, MoverOrder order) {
+    auto mover = make(std::move(order));
+    {
+        const std::lock_guard lock(job->mutex);
+        job->mover = mover.get();
+    }
+    auto report = co_await mover->run(job->stop);
+    {
+        const std::lock_guard lock(job->mutex);
+        job->last = mover->snapshot();
+        job->mover = nullptr;
+    }
+    co_return report;
+}
+
+Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
+    UniqueFunction<Task<Result<sync::Report>>()> work(
+        [job, make = self->make_mover_, order = std::move(order)]() mutable {
+            return drive(job, make, std::move(order));
+        });
+    auto report = co_await run_on<Result<sync::Report>>(self->background_, std::move(work));
+    job->over = true;
+    job->wake_flusher.request();
+    co_await job->flusher_ended;
+    co_await self->flush(job);
+    co_await self->finish(job, std::move(report));
+    self->running_.erase(job->record.scope);
+    for (auto& waiting : job->waiting_for_end) waiting.set(Unit{});
+}
+
+Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
+    while (!job->over) {
+        co_await sleep(kFlushInterval, &job->wake_flusher);
+        if (!job->over) co_await self->flush(job);
+    }
+    job->flusher_ended.set(Unit{});
+}
+
+Task<void> Jobs::flush(RunningPtr job) {
+    std::vector<sync::Portion> finished;
+    const auto now = progress(*job);
+    {
+        const std::lock_guard lock(job->mutex);
+        finished.swap(job->finished);
+    }
+    job->record.done = now.done;
+    job->record.total = now.total;
+    job->record.report.rows = now.rows;
+    // Only a copy is taken up again: what a verify found is not known by portion.
+    if (job->record.kind != JobKind::copy) finished.clear();
+    auto stored_task = book_.on_store(
+        [finished, record = job->record](StateStore& store) { return store.add_portions(finished, record); });
+    auto stored = co_await std::move(stored_task);
+    if (stored) co_return;
+    log_.error("progress of a job cannot be stored", {kv("job", job->record.id), kv("error", stored.error())});
+    const std::lock_guard lock(job->mutex);
+    job->finished.insert(job->finished.end(), finished.begin(), finished.end());
+}
+
+Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
+    if (shutting_down_ && !result) co_return;  // marked or taken up by the next start
+    // A copy until all is stored: whoever sees the job done must see its migration copied.
+    auto record = job->record;
+    const auto now = Shard::here().clock().wall_micros();
+    record.finished_at = now;
+    if (result) {
+        const auto rows = result.value().rows + job->rows_before;
+        record.report = std::move(result).value();
+        record.report.rows = rows;
+        record.state = JobState::done;
+    } else {
+        const bool stopped = job->stop_requested && result.error().code == Errc::cancelled;
+        record.state = stopped ? JobState::cancelled : JobState::failed;
+        record.error = stopped ? std::string("stopped") : result.error().what;
+    }
+    const auto* migration = book_.find(record.scope);
+    if (!migration) co_return;
+    auto changed = *migration;
+    const bool good = record.state == JobState::done;
+    switch (record.kind) {
+        case JobKind::copy:
+            // Where a cluster could not read something the job is done and the copy is not: another one goes on with it.
+            changed.copy = {good && record.report.unread == 0 ? CopyState::done : CopyState::failed, record.report.rows,
+                            now, changed.copy.outdated, why_incomplete(record)};
+            break;
+        case JobKind::verify: {
+            const auto& report = record.report;
+            const auto left = report.differences - std::min(report.differences, report.repaired);
+            // A counter whose settling has no known end may be right or wrong: not clean until another look says so.
+            const auto unknown = report.unknown_fate + report.unread;
+            const bool clean = left == 0 && unknown == 0;
+            changed.verify = {!good ? VerifyState::failed : (clean ? VerifyState::clean : VerifyState::differences),
+                              report.rows,
+                              std::max(left, unknown),
+                              changed.verify.started_at,
+                              now,
+                              changed.verify.outdated,
+                              record.error};
+            break;
+        }
+    }
+    // That it began is in the log; without this line nobody would find there why it came to nothing.
+    std::optional<AuditEntry> failure;
+    if (record.state == JobState::failed) {
+        failure.emplace();
+        failure->at = now;
+        failure->migration = changed.name;
+        failure->command = to_string(record.kind);
+        failure->from = changed.phase;
+        failure->reason = fmt::format("job {}", record.id.value());
+        failure->outcome = "failed";
+        failure->error = record.error;
+    }
+    auto stored_task = book_.on_store([record, changed, failure](StateStore& store) -> Status {
+        TRY(store.end_job(record, changed));
+        if (failure) {
+            TRY(store.begin_audit(*failure));
+        }
+        return ok();
+    });
+    auto stored = co_await std::move(stored_task);
+    if (!stored) log_.error("the end of a job cannot be stored", {kv("job", record.id), kv("error", stored.error())});
+    job->record = record;
+    // Looked up again: the store took its time, and other fields may have changed meanwhile.
+    if (auto* kept = book_.find(record.scope)) {
+        if (record.kind == JobKind::copy) replace(kept->copy, std::move(changed.copy));
+        if (record.kind == JobKind::verify) replace(kept->verify, std::move(changed.verify));
+    }
+    if (record.kind == JobKind::copy) on_copied_();
+    if (good) {
+        log_.info("job done", {kv("job", record.id), kv("kind", to_string(record.kind)),
+                               kv("migration", record.migration), kv("rows", record.report.rows),
+                               kv("differences", record.report.differences), kv("repaired", record.report.repaired),
+                               kv("unread", record.report.unread)});
+    } else {
+        log_.warn("job ended early",
+                  {kv("job", record.id), kv("kind", to_string(record.kind)), kv("migration", record.migration),
+                   kv("state", to_string(record.state)), kv("error", record.error)});
+    }
+}
+
+std::optional<JobView> Jobs::at_work(routing::ScopeId scope) const {
+    const auto found = running_.find(scope);
+    if (found == running_.end()) return std::nullopt;
+    return view_of(*found->second);
+}
+
+Task<std::string> Jobs::left_by_copy(routing::ScopeId scope) {
+    auto read_task = book_.on_store([scope](StateStore& store) { return store.last_job(scope, JobKind::copy); });
+    auto read = co_await std::move(read_task);
+    if (!read || !read.value()) co_return std::string();
+    co_return why_incomplete(*read.value());
+}
+
+Task<Result<JobView>> Jobs::view(JobId id) {
+    for (const auto& [scope, job] : running_) {
+        if (job->record.id == id) co_return view_of(*job);
+    }
+    auto read_task = book_.on_store([id](StateStore& store) { return store.job(id); });
+    auto read = co_await std::move(read_task);
+    CO_TRY(auto record, std::move(read));
+    if (!record) co_return fail(Errc::not_found, fmt::format("there is no job {}", id.value()));
+    co_return view_of(std::move(*record));
+}
+
+Task<Result<std::vector<JobView>>> Jobs::latest(std::size_t limit) {
+    auto read_task = book_.on_store([limit](StateStore& store) { return store.latest_jobs(limit); });
+    auto read = co_await std::move(read_task);
+    CO_TRY(auto records, std::move(read));
+    std::vector<JobView> views;
+    for (auto& record : records) {
+        const auto running = running_.find(record.scope);
+        const bool runs = running != running_.end() && running->second->record.id == record.id;
+        views.push_back(runs ? view_of(*running->second) : view_of(std::move(record)));
+    }
+    co_return views;
+}
+
+JobView Jobs::view_of(JobRecord ended) {
+    JobView view{std::move(ended), {}};
+    view.progress.done = view.record.done;
+    view.progress.total = view.record.total;
+    view.progress.rows = view.record.report.rows;
+    if (view.record.finished_at) {
+        const auto seconds = static_cast<double>(*view.record.finished_at - view.record.started_at) / 1e6;
+        if (seconds > 0) view.progress.rows_per_second = static_cast<double>(view.progress.rows) / seconds;
+        view.progress.seconds_left = 0;
+    }
+    return view;
+}
+
+void Jobs::request_stop(const RunningPtr& job) {
+    job->stop_requested = true;
+    background_.post([job] { job->stop.request(); });
+}
+
+Task<Status> Jobs::stop(routing::ScopeId scope, Deadline by) {
+    const auto found = running_.find(scope);
+    if (found == running_.end()) co_return ok();
+    const auto job = found->second;
+    request_stop(job);
+    const OneShot<Unit> ended;
+    job->waiting_for_end.push_back(ended);
+    auto& shard = Shard::here();
+    const auto timer = shard.call_at(by.at, [ended] { ended.set(Unit{}); });
+    co_await ended;
+    shard.cancel(timer);
+    if (running_.contains(scope)) {
+        co_return fail(Errc::timeout, fmt::format("job {} of '{}' did not stop in time", job->record.id.value(),
+                                                  job->record.migration));
+    }
+    co_return ok();
+}
+
+Task<void> Jobs::stop_all() {
+    shutting_down_ = true;
+    gate_.close();
+    for (const auto& [scope, job] : running_) request_stop(job);
+    co_await gate_.drained();
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,92 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "control/model/surroundings.h"
+#include "control/store/book.h"
+#include "runtime/gate.h"
+
+namespace penumbra::control {
+
+/// A job and where it stands.
+struct JobView {
+    JobRecord record;
+    sync::Progress progress;
+    sync::PaceOrder pace = {};  ///< of one that runs
+};
+
+/// What an operator changes of a job's pace; what is not said stays.
+struct PaceChange {
+    std::optional<bool> paused;
+    std::optional<std::uint64_t> rows_per_second;  ///< see sync::PaceOrder
+    std::optional<std::uint64_t> parallelism;
+
+    sync::PaceOrder after(sync::PaceOrder order) const;
+};
+
+/// "running, at most 500 rows a second": for the log and the audit.
+std::string to_text(const sync::PaceOrder& order);
+
+/// Copies and verifies: at most one per migration, each a Mover on the background shard. Lives on the control shard;
+/// what they finish is stored twice a second, so that a copy goes on after a restart where it was.
+class Jobs {
+  public:
+    /// `on_copied` is called when a copy has ended, before the job is seen to be done.
+    Jobs(Book& book, Shard& background, MakeMover make_mover, std::string tenant_column,
+         std::function<void()> on_copied);
+    ~Jobs();
+    Jobs(const Jobs&) = delete;
+
+    /// The caller has checked that the phase has room for it and that none is running.
+    Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {});
+    /// A copy that a dead process left running.
+    Task<Status> resume(JobRecord record);
+    /// Takes effect within a moment, and outlives a restart. Errc::conflict: it does not run.
+    Task<Result<JobView>> change_pace(JobId id, PaceChange change);
+    std::optional<JobRecord> running(routing::ScopeId scope) const;
+    Task<Result<JobView>> view(JobId id);
+    /// The last of each migration, newest first.
+    Task<Result<std::vector<JobView>>> latest(std::size_t limit);
+    /// The one that runs now.
+    std::optional<JobView> at_work(routing::ScopeId scope) const;
+    /// What the last copy of a scope did not bring, and why: for people. Empty: nothing is known of it.
+    Task<std::string> left_by_copy(routing::ScopeId scope);
+    /// Returns when the migration has no job any more; Errc::timeout when it did not end in time.
+    Task<Status> stop(routing::ScopeId scope, Deadline by);
+    /// The process ends: movers stop, copies stay marked as running.
+    Task<void> stop_all();
+
+  private:
+    struct Running;
+    using RunningPtr = std::shared_ptr<Running>;
+
+    static Task<Result<sync::Report>> drive(RunningPtr job, MakeMover make, MoverOrder order);
+    static Task<Result<sync::Report>> drive_once(RunningPtr job, MakeMover make, MoverOrder order);
+    static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
+    static Task<void> flush_loop(Jobs* self, RunningPtr job);
+    Task<void> flush(RunningPtr job);
+    Task<void> finish(RunningPtr job, Result<sync::Report> report);
+    void launch(RunningPtr job, Migration migration, std::vector<sync::Portion> done);
+    void request_stop(const RunningPtr& job);
+    static sync::Progress progress(const Running& job);
+    static JobView view_of(const Running& job);
+    static JobView view_of(JobRecord ended);
+
+    Book& book_;
+    Shard& background_;
+    MakeMover make_mover_;
+    std::string tenant_column_;
+    std::function<void()> on_copied_;
+    Log log_{"jobs"};
+    Gate gate_;
+    bool shutting_down_ = false;
+    std::map<routing::ScopeId, RunningPtr> running_;
+};
+
+}  // namespace penumbra::control

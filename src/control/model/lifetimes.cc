@@ -1,0 +1,44 @@
+#include "control/model/lifetimes.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "sync/rows/schema_check.h"
+
+namespace penumbra::control {
+
+namespace {
+
+constexpr WallMicros kSecond = 1'000'000;
+
+bool has_only_keys(const cql::Table& table) {
+    return std::ranges::all_of(table.columns, [](const cql::ColumnDef& column) {
+        return column.kind == cql::ColumnKind::partition_key || column.kind == cql::ColumnKind::clustering;
+    });
+}
+
+}  // namespace
+
+std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migration& migration,
+                                        std::string_view tenant_column, const EndedRows::Tables& ended,
+                                        WallMicros now) {
+    std::vector<std::string> open;
+    const auto switched = source_known_until(migration);
+    if (!switched) return open;
+    for (const auto* table : sync::tables_in_scope(source, migration.scope, tenant_column)) {
+        WallMicros until = 0;
+        if (table->default_ttl > 0 && has_only_keys(*table) && migration.copy.finished_at)
+            until = *migration.copy.finished_at + table->default_ttl * kSecond;
+        if (const auto last = ended.find(table->cql_name()); last != ended.end())
+            until = std::max(until, last->second + (last->second - *switched));
+        if (until <= now) continue;
+        open.push_back(fmt::format(
+            "copied rows of {} may still end, until {}, in a way that only the source shows (a TTL of their "
+            "key, or no row marker); later they would stay on the target",
+            table->cql_name(), to_iso(until)));
+    }
+    return open;
+}
+
+}  // namespace penumbra::control

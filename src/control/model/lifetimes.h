@@ -1,0 +1,44 @@
+#pragma once
+
+#include <map>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "control/model/migration.h"
+#include "cql/schema/schema.h"
+
+namespace penumbra::control {
+
+/// When a row of a table was last seen to end on the source by a lifetime that no SELECT shows, and was ended on the
+/// target as well (sync::MarkerWatch). In memory only. Any thread.
+class EndedRows {
+  public:
+    using Tables = std::map<std::string, WallMicros>;
+
+    void note(routing::ScopeId scope, const std::string& table, WallMicros at) {
+        const std::lock_guard lock(mutex_);
+        last_[scope][table] = at;
+    }
+    Tables of(routing::ScopeId scope) const {
+        const std::lock_guard lock(mutex_);
+        const auto found = last_.find(scope);
+        return found == last_.end() ? Tables() : found->second;
+    }
+
+  private:
+    mutable std::mutex mutex_;
+    std::map<routing::ScopeId, Tables> last_;
+};
+
+/// Tables of a migration in target_primary of which copied rows may still be about to end on the source, a sentence
+/// each. Once the source is let go such a row would stay on the target for good.
+///
+/// Known where rows are their key alone and the table has a default_time_to_live. Elsewhere what has ended tells: if
+/// the last row ended some time after the switch, the same time again without another one is taken for the end.
+std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migration& migration,
+                                        std::string_view tenant_column, const EndedRows::Tables& ended, WallMicros now);
+
+}  // namespace penumbra::control

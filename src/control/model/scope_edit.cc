@@ -1,0 +1,45 @@
+#include "control/model/scope_edit.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace penumbra::control {
+
+Result<routing::Scope> ScopeEdit::after(routing::Scope scope) const {
+    if (!tenants && add_tenants.empty() && remove_tenants.empty() && !allow && !deny)
+        return fail(Errc::invalid_argument, "nothing to change: neither tenants nor tables are named");
+    const bool had_all = !tenants && scope.all_tenants();
+    if (had_all && !add_tenants.empty()) {
+        return fail(Errc::invalid_argument,
+                    "it moves all tenants, so that none can be added; name those that it is to move instead");
+    }
+    if (tenants) scope.tenants = *tenants;
+    scope.tenants.insert(scope.tenants.end(), add_tenants.begin(), add_tenants.end());
+    for (const auto& tenant : remove_tenants) {
+        if (std::erase(scope.tenants, tenant) == 0)
+            return fail(Errc::invalid_argument, fmt::format("it does not name the tenant '{}'", tenant));
+    }
+    if (!remove_tenants.empty() && scope.tenants.empty()) {
+        return fail(Errc::invalid_argument,
+                    "no tenant would be left, and a migration that names none moves all; delete it instead");
+    }
+    if (allow) scope.allow = *allow;
+    if (deny) scope.deny = *deny;
+    return scope;
+}
+
+std::string ScopeEdit::text() const {
+    std::string out;
+    const auto say = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
+    const auto counted = [](const std::vector<std::string>& some) {
+        return fmt::format("{} tenant{}", some.size(), some.size() == 1 ? "" : "s");
+    };
+    if (tenants) say(tenants->empty() ? "all tenants" : counted(*tenants));
+    if (!add_tenants.empty()) say(counted(add_tenants) + " added");
+    if (!remove_tenants.empty()) say(counted(remove_tenants) + " removed");
+    if (allow || deny) say("other tables");
+    return out;
+}
+
+}  // namespace penumbra::control

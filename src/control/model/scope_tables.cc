@@ -1,0 +1,31 @@
+#include "control/model/scope_tables.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace penumbra::control {
+
+ScopeTables tables_of(const cql::Schema& schema, const routing::Scope& scope, std::string_view tenant_column) {
+    ScopeTables out;
+    for (const auto* table : schema.tables()) {
+        if (table->is_view || routing::is_system_keyspace(table->keyspace)) continue;
+        const auto matches = [&](const routing::TablePattern& pattern) {
+            return pattern.matches(table->keyspace, table->name);
+        };
+        const auto name = table->cql_name();
+        if (std::ranges::any_of(scope.deny, matches)) {
+            out.left.push_back({name, "excluded"});
+        } else if (!scope.covers_table(table->keyspace, table->name)) {
+            out.left.push_back({name, "no table pattern names it"});
+        } else if (!scope.all_tenants() && !table->column(tenant_column)) {
+            out.left.push_back(
+                {name, fmt::format("it has no column {}, so that no tenant has rows there", tenant_column)});
+        } else {
+            out.moved.push_back(name);
+        }
+    }
+    return out;
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,111 @@
+#include "control/model/surroundings.h"
+
+#include <limits>
+#include <optional>
+
+#include "sync/jobs/copy.h"
+#include "sync/jobs/verify.h"
+#include "sync/pending/owed_lookup.h"
+
+namespace penumbra::control {
+
+journal::Owed JournalOwed::of(routing::Side side, routing::ScopeId scope) const {
+    auto owed = journal_.owed_of(stream_of(side), scope.value());
+    owed.entries += ranges_.unwritten(stream_of(side), scope);
+    return owed;
+}
+journal::Owed JournalOwed::total() const {
+    auto owed = journal_.owed_total();
+    owed.entries += ranges_.unwritten();
+    return owed;
+}
+std::uint64_t JournalOwed::bytes() const {
+    return journal_.bytes_on_disk();
+}
+std::optional<Nanos> JournalOwed::uncertain_for(routing::ScopeId scope) const {
+    return late_->uncertain_for(scope, Clock::system().now());
+}
+bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
+    return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
+}
+void JournalOwed::forget(routing::ScopeId scope) {
+    // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
+    // the rest.
+    journal_.forget_scope(scope.value());
+    ranges_.forget(scope);
+    late_->forget(scope);
+}
+
+namespace {
+
+class CopyMover final : public Mover {
+  public:
+    CopyMover(sync::Pair pair, sync::WorkOptions options) : copy_(std::move(pair), std::move(options)) {}
+    Task<Result<sync::Report>> run(StopSignal& stop) override { return copy_.run(stop); }
+    sync::Progress snapshot() const override { return copy_.snapshot(); }
+
+  private:
+    sync::Copy copy_;
+};
+
+class VerifyMover final : public Mover {
+  public:
+    VerifyMover(sync::Pair pair, sync::VerifyOptions options) : verify_(std::move(pair), std::move(options)) {}
+    Task<Result<sync::Report>> run(StopSignal& stop) override { return verify_.run(stop); }
+    sync::Progress snapshot() const override { return verify_.snapshot(); }
+
+  private:
+    sync::Verify verify_;
+};
+
+}  // namespace
+
+MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::Transit& transit,
+                      const OwedWrites& owed, sync::WorkOptions work) {
+    return [shards = std::move(shards), &traffic, &transit, &owed, work](MoverOrder order) -> std::unique_ptr<Mover> {
+        const auto primary = routing::primary_of(order.migration.phase);
+        const bool forward = primary == routing::Side::source;
+        std::vector<sync::Helper> helpers;
+        for (const auto& one : shards)
+            helpers.push_back({one.shard, forward ? one.source : one.target, forward ? one.target : one.source});
+        const auto own = helpers.front();
+        helpers.erase(helpers.begin());
+        sync::Pair pair{*own.from,
+                        *own.to,
+                        traffic,
+                        transit,
+                        order.migration.id,
+                        order.migration.scope,
+                        order.tenant_column,
+                        primary,
+                        unknown_timestamp(order.migration)};
+        auto options = work;
+        options.helpers = std::move(helpers);
+        options.done = std::move(order.done);
+        options.finished = std::move(order.finished);
+        options.live = std::move(order.pace);
+        switch (order.kind) {
+            case JobKind::copy:
+                return std::make_unique<CopyMover>(std::move(pair), std::move(options));
+            case JobKind::verify: {
+                sync::VerifyOptions verify;
+                verify.work = std::move(options);
+                verify.work.oldest_owed = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
+                    return owed.of(shadow, scope).oldest_waiting_at;
+                };
+                verify.work.owes_resync = [&owed, shadow = routing::other(primary),
+                                           scope = order.migration.id](const sync::OwedResync& partition) {
+                    return owed.owes_resync(shadow, scope, partition);
+                };
+                verify.work.is_undecided = verify.work.owes_resync;
+                verify.work.source_known_until =
+                    forward ? std::numeric_limits<std::int64_t>::max() : source_known_until(order.migration);
+                verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
+                return std::make_unique<VerifyMover>(std::move(pair), std::move(verify));
+            }
+        }
+        return nullptr;
+    };
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,142 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "cluster/rights.h"
+#include "control/model/migration.h"
+#include "cql/schema/schema.h"
+#include "journal/journal.h"
+#include "routing/phase.h"
+#include "runtime/async.h"
+#include "runtime/task.h"
+#include "sync/io/options.h"
+#include "sync/pending/late_writes.h"
+#include "sync/pending/range_orders.h"
+#include "sync/rows/report.h"
+
+/// What the workflow asks of the rest of the process, as narrow as it needs it, so that a test can play each of them.
+namespace penumbra::control {
+
+struct ClusterStatus {
+    std::string name;
+    std::string release_version;
+    std::uint64_t nodes = 0;
+    std::uint64_t nodes_up = 0;
+    std::string scylla_version = {};  ///< empty for a Cassandra
+    struct Down {
+        std::string node;
+        std::string why;
+    };
+    std::vector<Down> down = {};
+};
+
+/// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.
+struct RowQuestion {
+    std::string keyspace;
+    std::string table;
+    std::string tenant_column;  ///< empty: any row
+    std::vector<std::string> tenants;
+    bool of_others = false;
+};
+
+/// One cluster, on the control shard.
+class ClusterView {
+  public:
+    virtual ~ClusterView() = default;
+    /// Asks a node for its wall clock, which also proves that one answers.
+    virtual Task<Result<WallMicros>> clock(Deadline by) = 0;
+    /// Null until it was loaded once.
+    virtual cql::SchemaPtr schema() const = 0;
+    /// schema() is then what the nodes had when this was called, or later.
+    virtual Task<Status> see_schema(Deadline by) = 0;
+    /// Reads it anew: a table may have been made a moment ago.
+    virtual Task<Status> refresh_schema() = 0;
+    /// The tenant of such a row, as text (empty where any row was asked for); nothing: there is none.
+    virtual Task<Result<std::optional<std::string>>> find_row(RowQuestion question, Deadline by) = 0;
+    virtual ClusterStatus status() const = 0;
+    /// What its nodes run, each version once and the oldest first; ScyllaDB's own. Without nodes that do not answer.
+    virtual Task<std::vector<std::string>> versions(Deadline by) = 0;
+    /// What our own user may do there.
+    virtual Task<Result<cluster::OwnRights>> rights(Deadline by) = 0;
+};
+
+/// What the journal knows of owed writes. Any thread.
+class OwedWrites {
+  public:
+    virtual ~OwedWrites() = default;
+    virtual journal::Owed of(routing::Side side, routing::ScopeId scope) const = 0;
+    virtual journal::Owed total() const = 0;
+    virtual std::uint64_t bytes() const = 0;
+    /// How long rows of the scope may still change on the primary by a write that it did not confirm, at least;
+    /// nothing: none may. Until then no verify is the last word.
+    virtual std::optional<Nanos> uncertain_for(routing::ScopeId) const { return std::nullopt; }
+    /// See sync::WorkOptions::owes_resync. Any thread.
+    virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
+    virtual void forget(routing::ScopeId scope) = 0;
+};
+
+class JournalOwed final : public OwedWrites {
+  public:
+    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, std::shared_ptr<sync::LateWrites> late)
+        : journal_(journal), ranges_(ranges), late_(std::move(late)) {}
+    journal::Owed of(routing::Side side, routing::ScopeId scope) const override;
+    journal::Owed total() const override;
+    std::uint64_t bytes() const override;
+    std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
+    bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
+    void forget(routing::ScopeId scope) override;
+
+  private:
+    journal::Journal& journal_;
+    sync::RangeOrders& ranges_;
+    std::shared_ptr<sync::LateWrites> late_;
+};
+
+/// The number of a side's stream in the journal.
+constexpr std::uint8_t stream_of(routing::Side side) {
+    return side == routing::Side::source ? 0 : 1;
+}
+
+/// What one job has to do.
+struct MoverOrder {
+    JobKind kind = JobKind::copy;
+    bool repair = false;
+    Migration migration;
+    std::string tenant_column;
+    std::vector<sync::Portion> done;
+    std::function<void(const sync::Portion&)> finished;  ///< called on the background shard
+    std::shared_ptr<const sync::JobPace> pace = nullptr;
+};
+
+/// A copy or verify. Made, run and destroyed on the background shard.
+class Mover {
+  public:
+    virtual ~Mover() = default;
+    virtual Task<Result<sync::Report>> run(StopSignal& stop) = 0;
+    /// Any thread.
+    virtual sync::Progress snapshot() const = 0;
+};
+/// Called on the background shard.
+using MakeMover = std::function<std::unique_ptr<Mover>(MoverOrder)>;
+
+/// A shard that movers may use, and its sessions.
+struct MoverShard {
+    Shard* shard = nullptr;
+    cluster::Session* source = nullptr;
+    cluster::Session* target = nullptr;
+};
+
+/// Movers of sync. The sessions and the traffic outlive every mover, as `owed` does. `shards`: the background shard,
+/// where movers are made, and further ones that help it.
+MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::Transit& transit,
+                      const OwedWrites& owed, sync::WorkOptions work);
+
+}  // namespace penumbra::control

@@ -1,0 +1,159 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "control/disk_room.h"
+#include "control/etcd_options.h"
+#include "control/model/migration.h"
+#include "control/model/workflow.h"
+#include "sync/io/options.h"
+#include "sync/rows/report.h"
+
+namespace penumbra::control {
+
+/// One command as the audit log has it. Written when it begins, completed when it ends: one without an outcome was cut
+/// off.
+struct AuditEntry {
+    std::uint64_t id = 0;
+    WallMicros at = 0;
+    std::string migration;
+    std::string command;  ///< create, edit, delete, switch, reverse, complete, cancel, copy, verify, and of a
+                          ///< job pause, resume, pace, stop
+    std::optional<routing::Phase> from;
+    std::optional<routing::Phase> to;
+    std::vector<GateResult> gates;
+    bool forced = false;
+    std::string reason;
+    std::string outcome;  ///< started, done, refused, failed, interrupted
+    std::string error;
+    std::optional<std::uint64_t> epoch;
+    std::optional<Nanos> wait;
+    std::uint64_t held_requests = 0;
+    std::string by = {};  ///< the operator whose token it was; empty: not known
+};
+
+/// A copy or verify as it is stored.
+struct JobRecord {
+    JobId id;
+    JobKind kind = JobKind::copy;
+    bool repair = false;
+    routing::ScopeId scope;
+    std::string migration;
+    JobState state = JobState::running;
+    WallMicros started_at = 0;
+    std::optional<WallMicros> finished_at;
+    std::uint64_t done = 0;
+    std::uint64_t total = 0;
+    sync::Report report;
+    std::string error;
+};
+
+/// Where a state is: in the file state.db of a directory, or in etcd beside a directory that has the journal.
+struct StatePlace {
+    std::filesystem::path directory;
+    std::optional<EtcdOptions> etcd = {};
+    bool journal_is_lost = false;  ///< etcd's state may be taken over without the journal that belongs to it
+};
+std::string to_string(const StatePlace& place);
+
+class StateDirectory;
+
+/// What a process that died must find again: phases, epoch, finished work, audit. One process at a time has it.
+/// RowKeeper is the interface to where the rows are: an SQLite file, or etcd.
+///
+/// Every call is one transaction that is kept when it returns, so a kill between any two lines leaves what was before
+/// or after it. Blocks, on etcd for some seconds at most: the coordinator calls it on its worker, one call at a time.
+class StateStore {
+  public:
+    /// Makes the directory where it is missing. Errc::conflict when another process has it, or the name in etcd. Where
+    /// the last process did not end in good order, every verify in it is outdated: requests that were under way may be
+    /// on one cluster only.
+    static Result<StateStore> open(const StatePlace& place);
+    static Result<StateStore> open(const std::filesystem::path& directory) { return open(StatePlace{directory}); }
+    /// Takes all of a state into etcd, or back into its directory; both have that directory. Errc::conflict when `to`
+    /// has a state. One that was cut off is taken up by the next call; until then neither place opens. The number of
+    /// rows.
+    static Result<std::size_t> move(const StatePlace& from, const StatePlace& to);
+    /// `tell` is called once, on another thread, when another process has taken the state over, which only etcd allows.
+    /// From then on every write is refused.
+    void when_lost(std::function<void(const Error&)> tell);
+    /// The migrations as they are in a directory that somebody else may have; changes nothing.
+    static Result<std::vector<Migration>> peek(const std::filesystem::path& directory);
+    /// The same in etcd; `directory` is the caller's own.
+    static Result<std::vector<Migration>> peek(const EtcdOptions& etcd, StateDirectory& directory);
+    StateStore(StateStore&&) noexcept;
+    ~StateStore();
+
+    /// Of the disk that the directory is on.
+    DiskRoom& disk();
+
+    /// What holds for everything that no migration names, as the last process left it.
+    struct Rest {
+        std::optional<routing::Phase> phase;  ///< none: no process has served from this directory yet
+        std::string tenant_column;
+        WallMicros since = 0;  ///< since when it is in that phase
+        routing::Epoch epoch{0};
+    };
+    Result<Rest> rest();
+    /// The same of the process that begins. Another phase or column than before is stored under the next epoch; what is
+    /// the same keeps `since` and the epoch. Errc::conflict: the migrations go by another column.
+    Result<Rest> begin(routing::Phase phase, std::string_view tenant_column, WallMicros now);
+
+    Result<std::vector<Migration>> migrations();
+    /// Gives it its id, which is never given out again, and the next epoch.
+    Result<Migration> create(Migration migration);
+    /// Its tenants and tables are others, from the epoch on that comes back.
+    Result<routing::Epoch> set_scope(const Migration& migration);
+    /// What a change of phase does to the work behind it: a new direction makes copied portions void, the end of
+    /// shadowing also what was copied and verified.
+    enum class Work : std::uint8_t { keep, forget_portions, forget_all };
+    /// Moves it to `migration.phase` under the next epoch, with its shadow_since and last_switch. The epoch comes back.
+    /// Its copy and verify belong to its jobs and are not written, other than to forget them.
+    Result<routing::Epoch> advance(const Migration& migration, Work work);
+    /// How long the last change was waited for is known only after it.
+    Status set_last_switch(routing::ScopeId id, const LastSwitch& last);
+    Result<routing::Epoch> remove(routing::ScopeId id);
+
+    Result<std::uint64_t> begin_audit(const AuditEntry& entry);
+    Status end_audit(const AuditEntry& entry);
+    /// Newest first. Without a migration: of all, and what belongs to none.
+    Result<std::vector<AuditEntry>> audit(std::optional<std::string_view> migration, std::size_t limit);
+
+    /// Stores the job, its pace and its migration's record of it (`copy` or `verify`, by the job's kind) together.
+    Result<JobId> begin_job(const JobRecord& job, const Migration& migration, const sync::PaceOrder& pace = {});
+    Status end_job(const JobRecord& job, const Migration& migration);
+    /// The migration's copy or verify counts no longer, for this reason, until another one begins.
+    Status outdate(routing::ScopeId id, JobKind kind, std::string_view why);
+    /// Portions that have ended since the last call, with the counts so far.
+    Status add_portions(const std::vector<sync::Portion>& portions, const JobRecord& counts);
+    /// What a copy of this scope has behind it, whichever job did it.
+    Result<std::vector<sync::Portion>> portions(routing::ScopeId scope);
+    Status forget_portions(routing::ScopeId scope);
+    Result<std::optional<JobRecord>> job(JobId id);
+    /// The newest of that kind.
+    Result<std::optional<JobRecord>> last_job(routing::ScopeId scope, JobKind kind);
+    Result<std::vector<JobRecord>> running_jobs();
+    /// What an operator asked of a job that runs; forgotten when it ends.
+    Status set_job_pace(JobId id, const sync::PaceOrder& order);
+    Result<sync::PaceOrder> job_pace(JobId id);
+    /// The last of each migration, newest first.
+    Result<std::vector<JobRecord>> latest_jobs(std::size_t limit);
+
+    /// Commands and jobs that a dead process left open are marked so. Copies stay running: they are taken up again.
+    Status mark_interrupted(WallMicros now);
+
+  private:
+    struct State;
+    explicit StateStore(std::unique_ptr<State> state);
+    std::unique_ptr<State> state_;
+};
+
+}  // namespace penumbra::control
