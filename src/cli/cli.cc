@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "cli/admin_client.h"
-#include "cli/command_line.h"
-#include "cli/completion.h"
-#include "cli/json_view.h"
-#include "cli/session.h"
+#include "cli/args/command_line.h"
+#include "cli/args/completion.h"
+#include "cli/client/admin_client.h"
+#include "cli/client/json_view.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cli/declared.h"
-#include "cli/rehearsed_tenant.h"
+#include "cli/args/declared.h"
+#include "cli/commands/rehearsed_tenant.h"
 
 /// The verbs that talk to a running `penumbra serve`: docs/admin-api.md.
 namespace penumbra::cli {

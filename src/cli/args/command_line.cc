@@ -1,0 +1,570 @@
+#include "cli/args/command_line.h"
+
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+#include <map>
+#include <optional>
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include "cli/args/completion.h"
+#include "cli/args/man_page.h"
+#include "cli/args/tenants_file.h"
+#include "cli/args/verbs.h"
+#include "cli/client/json_view.h"
+#include "cli/render/table.h"
+#include "config/codec.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+std::string overview(const Surroundings& around) {
+    std::string out =
+        "Penumbra moves tenants between two CQL clusters while their applications run.\n\n"
+        "Usage: penumbra VERB [ARGUMENTS] [--admin HOST:PORT] [-o table|json]\n";
+    const auto section = [&](std::string_view title, std::initializer_list<Verb> verbs) {
+        Table table({{""}, {""}});
+        const auto all = verb_helps();
+        for (const auto verb : verbs) {
+            const auto help =
+                std::find_if(all.begin(), all.end(), [&](const VerbHelp& one) { return one.verb == verb; });
+            table.add({fmt::format("{:<21}", fmt::format("{} {}", help->words, help->arguments)), help->summary});
+        }
+        out += fmt::format("\n{}\n{}", title, table.str("  "));
+    };
+    section("See", {Verb::status, Verb::top, Verb::check, Verb::rehearse, Verb::migration_list, Verb::migration_show,
+                    Verb::tenant_list, Verb::tenant_show, Verb::audit, Verb::schema_report, Verb::schema_diff,
+                    Verb::journal_status});
+    section("Move, in this order",
+            {Verb::schema_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
+    section("The same by one command", {Verb::run});
+    section("Before a migration begins", {Verb::migration_edit, Verb::migration_delete});
+    section("While a copy or verify runs",
+            {Verb::jobs, Verb::job_watch, Verb::job_pause, Verb::job_resume, Verb::job_stop, Verb::job_pace});
+    section("Finish, or go back", {Verb::complete, Verb::finish, Verb::reverse, Verb::cancel});
+    section("Writes that a cluster rejected", {Verb::set_aside_list, Verb::set_aside_export, Verb::set_aside_retry,
+                                               Verb::set_aside_resync, Verb::set_aside_drop});
+    section("Around it", {Verb::debug_bundle, Verb::completion, Verb::man});
+    if (!around.other_verbs.empty()) {
+        Table table({{""}, {""}});
+        for (const auto& other : around.other_verbs) table.add({fmt::format("{:<21}", other.name), other.summary});
+        out += fmt::format("\nBy itself, without the admin API\n{}", table.str("  "));
+    }
+    out += fmt::format(
+        "\nOptions\n"
+        "  --admin HOST:PORT      The admin address of `penumbra serve` (or PENUMBRA_ADMIN; default {})\n"
+        "                         PENUMBRA_TOKEN is sent where the server wants a token\n"
+        "  --admin-ca FILE        CAs that sign the certificate of --admin https://HOST:PORT; --admin-cert and\n"
+        "                         --admin-key are ours (or PENUMBRA_ADMIN_CA, PENUMBRA_ADMIN_CERT, "
+        "PENUMBRA_ADMIN_KEY)\n"
+        "  -o, --output FORMAT    table or json; json is exactly one document on standard output\n"
+        "  -h, --help             This, or after a verb what that verb takes\n"
+        "  --version              The version\n\n"
+        "A tenant may stand where NAME does, if exactly one migration moves it.\n\n"
+        "A tenant's way\n"
+        "  penumbra migration create acme --tenant 5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10\n"
+        "  penumbra switch acme --to shadow_async      writes go to both clusters\n"
+        "  penumbra copy acme                          what was there before follows\n"
+        "  penumbra switch acme --to shadow_sync\n"
+        "  penumbra verify acme                        both are equal, cell by cell\n"
+        "  penumbra switch acme --to target_primary    the target answers; `reverse` takes it back\n"
+        "  penumbra complete acme                      the source is let go\n"
+        "  penumbra finish                             is anything left on the source?\n\n"
+        "Exit status: 0 done; 1 refused, failed, or differences left; 2 wrong usage; 3 the admin address did not "
+        "answer\n",
+        kDefaultAdmin);
+    return out;
+}
+
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+    std::vector<std::size_t> row(b.size() + 1);
+    for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
+    for (std::size_t i = 1; i <= a.size(); ++i) {
+        std::size_t diagonal = row[0];
+        row[0] = i;
+        for (std::size_t j = 1; j <= b.size(); ++j) {
+            const auto above = row[j];
+            row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
+            diagonal = above;
+        }
+    }
+    return row[b.size()];
+}
+
+/// " Did you mean `switch`?", or nothing.
+std::string suggestion(std::string_view typed, std::vector<std::string> known) {
+    const auto nearest = std::min_element(known.begin(), known.end(), [&](const auto& a, const auto& b) {
+        return edit_distance(typed, a) < edit_distance(typed, b);
+    });
+    if (nearest == known.end() || edit_distance(typed, *nearest) > 2) return "";
+    return fmt::format(" Did you mean `{}`?", *nearest);
+}
+
+/// CLI11 alone reads -1 as 2^64 - 1, 010 as 8, and a number that is too large as the largest.
+std::string whole_number(const std::string& text) {
+    std::uint64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const bool whole = error == std::errc() && end == text.data() + text.size();
+    if (whole && (text.size() == 1 || text.front() != '0')) return {};
+    return fmt::format("'{}' is not a whole number from 0 on", printable(text));
+}
+
+class Parser {
+  public:
+    explicit Parser(const Surroundings& around) : around_(around) {
+        app_.set_help_flag("-h,--help", "What this verb takes");
+        app_.set_version_flag("--version", fmt::format("penumbra {}", around.version));
+        app_.require_subcommand(1);
+        declare_common(app_);
+        for (const auto& help : verb_helps()) declare(help);
+    }
+
+    std::variant<Command, Say> parse(std::span<const std::string> args) {
+        if (args.empty()) return Say{Exit::usage, overview(around_)};
+        if (args.front() == "help") return help_for(args.subspan(1));
+        std::vector<std::string> reversed(args.rbegin(), args.rend());
+        try {
+            app_.parse(std::move(reversed));
+        } catch (const CLI::CallForVersion& asked) {
+            return Say{Exit::done, fmt::format("{}\n", asked.what())};
+        } catch (const CLI::CallForHelp&) {
+            return help();
+        } catch (const CLI::Error& wrong) {
+            return complain(wrong.what());
+        }
+        if (command_.to.empty() && command_.verb == Verb::switch_) return complain("--to PHASE is missing");
+        if (!tenants_file_.empty()) {
+            auto tenants = read_tenants(tenants_file_);
+            if (!tenants) return complain("--tenants-file: " + tenants.error().what);
+            auto& into = command_.verb == Verb::run ? command_.names : command_.tenants;
+            into.insert(into.end(), tenants.value().begin(), tenants.value().end());
+        }
+        if (dwell_) command_.dwell = *dwell_;
+        if (!password_file_.empty()) {
+            std::ifstream file(password_file_);
+            if (!std::getline(file, command_.password)) return complain("--password-file: there is no line to read");
+            if (command_.password.ends_with('\r')) command_.password.pop_back();
+        }
+        if (command_.verb == Verb::run) {
+            if (command_.to.empty()) command_.to = "target_primary";
+            if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
+            if (command_.names.empty() && command_.wave == 0)
+                return complain("which: NAME, --tenants-file FILE, or --wave N for all migrations, N at a time");
+            const bool one = command_.names.size() == 1 && command_.names[0].find('*') == std::string::npos;
+            if (one && tenants_file_.empty() && command_.wave == 0 && !command_.soak && !command_.create)
+                command_.name = command_.names[0];
+        }
+        if (command_.verb == Verb::migration_edit && changes_nothing(command_))
+            return complain("nothing to change: name tenants or tables");
+        if (command_.force && command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
+            return complain("--force wants a --reason TEXT, which is kept in the audit trail");
+        }
+        if (command_.verb == Verb::set_aside_drop && command_.entries.empty() && !command_.all)
+            return complain("which: --entry ID names one, --all means all of them");
+        if (command_.verb == Verb::set_aside_drop && command_.confirm.empty())
+            return complain("writes that are dropped never reach the cluster: --confirm NAME is missing");
+        if (command_.verb == Verb::job_pace && !command_.rate && !command_.parallelism)
+            return complain("which pace: --rate ROWS, --parallelism N, or both");
+        if (command_.name.empty() && wants_name(command_.verb) && command_.verb != Verb::run)
+            return complain("the name is empty");
+        if (command_.verb == Verb::completion) return Say{Exit::done, completion_script(shell_).value_or("")};
+        if (command_.verb == Verb::man) return Say{Exit::done, man_page(declared(), around_.version)};
+        choose_admin();
+        return std::move(command_);
+    }
+
+    std::vector<DeclaredVerb> declared() const {
+        std::vector<DeclaredVerb> verbs;
+        for (const auto& help : verb_helps()) {
+            const auto* app = &app_;
+            const std::string_view words = help.words;
+            for (std::size_t at = 0; at < words.size();) {
+                const auto end = std::min(words.find(' ', at), words.size());
+                app = app->get_subcommand(std::string(words.substr(at, end - at)));
+                at = end + 1;
+            }
+            const bool names = wants_name(help.verb) || is_set_aside(help.verb);
+            DeclaredVerb verb{help.words,
+                              help.arguments,
+                              help.summary,
+                              help.more,
+                              options_of(*app),
+                              help.verb == Verb::tenant_show        ? DeclaredVerb::Names::tenants
+                              : help.verb == Verb::debug_bundle     ? DeclaredVerb::Names::files
+                              : help.verb == Verb::migration_create ? DeclaredVerb::Names::none
+                              : names                               ? DeclaredVerb::Names::migrations
+                                                                    : DeclaredVerb::Names::none};
+            verbs.push_back(std::move(verb));
+        }
+        for (const auto& other : around_.other_verbs) {
+            verbs.insert(verbs.end(), other.parts.begin(), other.parts.end());
+            if (other.parts.empty()) verbs.push_back({other.name, "", other.summary, "", {}});
+        }
+        return verbs;
+    }
+
+  private:
+    static std::vector<DeclaredOption> options_of(const CLI::App& app) {
+        std::vector<DeclaredOption> options;
+        for (const auto* option : app.get_options()) {
+            if (option->get_positional() || option == app.get_help_ptr()) continue;
+            DeclaredOption one;
+            for (const auto& name : option->get_snames()) one.names.push_back("-" + name);
+            for (const auto& name : option->get_lnames()) one.names.push_back("--" + name);
+            if (option->get_expected_max() > 0) one.value = option->get_option_text();
+            one.help = option->get_description();
+            // CLI11 keeps what IsMember takes in the type's name alone: "TEXT:{table,json}".
+            const auto type = option->get_type_name();
+            auto at = type.find('{');
+            while (at != std::string::npos && type[at] != '}') {
+                const auto end = type.find_first_of(",}", at + 1);
+                if (end == std::string::npos) break;
+                one.choices.push_back(type.substr(at + 1, end - at - 1));
+                at = end;
+            }
+            options.push_back(std::move(one));
+        }
+        return options;
+    }
+
+    static bool changes_nothing(const Command& edit) {
+        return edit.tenants.empty() && edit.add_tenants.empty() && edit.remove_tenants.empty() && edit.tables.empty() &&
+               edit.excluded_tables.empty();
+    }
+    static bool wants_name(Verb verb) {
+        return verb != Verb::status && verb != Verb::top && verb != Verb::check && verb != Verb::rehearse &&
+               verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
+               verb != Verb::journal_status && verb != Verb::finish && !is_set_aside(verb) &&
+               verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man;
+    }
+    static bool is_schema(Verb verb) {
+        return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
+    }
+    static bool is_set_aside(Verb verb) {
+        return verb == Verb::set_aside_list || verb == Verb::set_aside_export || verb == Verb::set_aside_retry ||
+               verb == Verb::set_aside_resync || verb == Verb::set_aside_drop;
+    }
+    static const char* group_summary(std::string_view group) {
+        if (group == "migration") return "Create, edit, delete, list and show migrations";
+        if (group == "tenant") return "List and show tenants";
+        if (group == "journal") return "Writes that a cluster has not got yet";
+        if (group == "debug") return "What a support ticket wants to know";
+        if (group == "job") return "Watch, pause, resume and stop a copy or verify, or change its pace";
+        if (group == "rejected") return "Writes that a cluster rejected";
+        return "The schemas of both clusters, and what became of schema changes";
+    }
+
+    std::variant<Command, Say> help_for(std::span<const std::string> words) {
+        if (words.empty()) return Say{Exit::done, overview(around_)};
+        std::vector<std::string> args(words.begin(), words.end());
+        args.push_back("--help");
+        return parse(args);
+    }
+
+    void declare_common(CLI::App& app, const std::vector<std::string>& formats = {"table", "json"}) {
+        app.get_formatter()->column_width(30);
+        app.get_formatter()->label("REQUIRED", "");
+        app.add_option(
+               "--admin", command_.admin,
+               fmt::format("The admin address of `penumbra serve` (or PENUMBRA_ADMIN; default {})", kDefaultAdmin))
+            ->option_text("HOST:PORT");
+        constexpr const char* kTls = "With --admin https://HOST:PORT";
+        auto& tls = command_.admin_tls;
+        app.add_option("--admin-ca", tls.ca, "CAs that sign the server's certificate (default: the system's)")
+            ->option_text("FILE")
+            ->group(kTls);
+        app.add_option("--admin-cert", tls.certificate, "Our certificate, in place of PENUMBRA_TOKEN")
+            ->option_text("FILE")
+            ->group(kTls);
+        app.add_option("--admin-key", tls.key, "Its key")->option_text("FILE")->group(kTls);
+        app.add_option("--admin-server-name", tls.server_name,
+                       "Name that the server's certificate has, where it is not HOST")
+            ->option_text("NAME")
+            ->group(kTls);
+        const auto take_format = [this](const std::string& text) {
+            command_.format = text == "json" ? Format::json : text == "html" ? Format::html : Format::table;
+        };
+        app.add_option_function<std::string>("-o,--output", take_format, "How the answer is printed (default: table)")
+            ->option_text(fmt::format("{}", fmt::join(formats, "|")))
+            ->check(CLI::IsMember(formats));
+    }
+
+    void declare(const VerbHelp& help) {
+        CLI::App* at = &app_;
+        const std::string_view words = help.words;
+        const auto space = words.find(' ');
+        if (space != std::string_view::npos) {
+            const std::string group(words.substr(0, space));
+            auto*& known = groups_[group];
+            if (!known) {
+                known = app_.add_subcommand(group, group_summary(group));
+                known->require_subcommand(1);
+                if (group == "rejected") known->alias("set-aside");  // its name of before
+                declare_common(*known);
+            }
+            at = known;
+        }
+        auto* verb = at->add_subcommand(std::string(words.substr(space == std::string_view::npos ? 0 : space + 1)),
+                                        help.summary);
+        verb->footer(help.more);
+        verb->parse_complete_callback([this, &help] { command_.verb = help.verb; });
+        if (help.verb == Verb::run) {
+            verb->add_option("NAME", command_.names,
+                             "A migration, a tenant that one moves, or a pattern such as 'shop-*'; with --wave and "
+                             "without any NAME, all of them")
+                ->option_text(" ");
+        } else if (wants_name(help.verb)) {
+            const bool tenant = help.verb == Verb::tenant_show;
+            const bool fresh = help.verb == Verb::migration_create;
+            verb->add_option(help.arguments, command_.name,
+                             tenant  ? "The tenant"
+                             : fresh ? "What to call it"
+                                     : "The migration, or a tenant that only it moves")
+                ->required()
+                ->option_text(" ");
+        }
+        if (is_set_aside(help.verb)) {
+            verb->add_option("NAME", command_.name, "The migration, or a tenant that only it moves; without, all")
+                ->option_text(" ");
+        }
+        declare_own(*verb, help.verb);
+        std::vector<std::string> formats{"table", "json"};
+        if (help.verb == Verb::check) formats.emplace_back("html");
+        declare_common(*verb, formats);
+    }
+
+    void declare_own(CLI::App& app, Verb verb) {
+        switch (verb) {
+            case Verb::status:
+            case Verb::top:
+            case Verb::check:
+            case Verb::migration_list:
+            case Verb::migration_show:
+            case Verb::migration_delete:
+            case Verb::tenant_list:
+            case Verb::tenant_show:
+            case Verb::audit:
+            case Verb::jobs:
+            case Verb::job_watch:
+            case Verb::job_pause:
+            case Verb::job_resume:
+            case Verb::job_stop:
+            case Verb::schema_report:
+            case Verb::schema_diff:
+            case Verb::journal_status:
+            case Verb::finish:
+            case Verb::set_aside_list:
+            case Verb::set_aside_export:
+            case Verb::man:
+                return;
+            case Verb::debug_bundle:
+                app.add_option("FILE", command_.file, "The archive to write, such as penumbra.tar.gz")
+                    ->required()
+                    ->option_text(" ");
+                app.add_option("--log", command_.log, "The server's log, if it is a file: its end is put in as well")
+                    ->option_text("FILE");
+                return;
+            case Verb::completion:
+                app.add_option("SHELL", shell_, "bash, zsh or fish")
+                    ->required()
+                    ->option_text(" ")
+                    ->check(CLI::IsMember({"bash", "zsh", "fish"}));
+                return;
+            case Verb::schema_copy:
+                app.add_flag("--dry-run", command_.dry_run, "Show the statements and change nothing");
+                return;
+            case Verb::set_aside_drop:
+                app.add_flag("--all", command_.all, "All of them");
+                app.add_option("--confirm", command_.confirm, "The migration's name once more")->option_text("NAME");
+                [[fallthrough]];
+            case Verb::set_aside_retry:
+            case Verb::set_aside_resync:
+                app.add_option("--entry", command_.entries, "This one alone; repeatable (default: all)")
+                    ->option_text("ID")
+                    ->allow_extra_args(false);
+                app.add_option("--reason", command_.reason, "Why, for the audit trail")->option_text("TEXT");
+                return;
+            case Verb::migration_edit:
+                add_texts(app, "--add-tenant", command_.add_tenants, "T", "A tenant that moves as well; repeatable");
+                add_texts(app, "--remove-tenant", command_.remove_tenants, "T", "A tenant that stays; repeatable");
+                [[fallthrough]];
+            case Verb::migration_create: {
+                const bool fresh = verb == Verb::migration_create;
+                add_texts(app, "--tenant", command_.tenants, "T",
+                          fresh ? "A tenant that moves; repeatable (default: all)"
+                                : "Move these tenants instead; repeatable");
+                app.add_option("--tenants-file", tenants_file_, "The same as --tenant for each line of a file")
+                    ->option_text("FILE");
+                add_texts(app, "--table", command_.tables, "PATTERN",
+                          fresh ? "Tables that move, as keyspace.table with * for any; repeatable (default: *.*)"
+                                : "Move these tables instead; repeatable");
+                add_texts(app, "--exclude-table", command_.excluded_tables, "PATTERN",
+                          fresh ? "Tables that stay, although --table has them; repeatable"
+                                : "Leave out these tables instead; repeatable");
+                app.add_flag("--dry-run", command_.dry_run, "Show which tables would move, and change nothing");
+                return;
+            }
+            case Verb::verify:
+                add_repair(app);
+                [[fallthrough]];
+            case Verb::copy:
+                app.add_flag("--detach", command_.detach, "Start it and do not wait for its end");
+                [[fallthrough]];
+            case Verb::job_pace:
+                add_pace(app);
+                return;
+            case Verb::run:
+                app.add_option("--until", command_.to, "The phase to end in (default: target_primary)")
+                    ->option_text("PHASE")
+                    ->check(CLI::IsMember({"shadow_async", "shadow_sync", "target_primary"}));
+                app.add_option("--tenants-file", tenants_file_, "The same as NAME for each line of a file")
+                    ->option_text("FILE");
+                app.add_flag("--create", command_.create, "Make a migration for each tenant that none moves yet");
+                app.add_option("--wave", command_.wave, "So many at a time, the next ones after these (default: 5)")
+                    ->option_text("N")
+                    ->check(whole_number)
+                    ->check(CLI::Range(1, 50));
+                add_duration(app, "--soak", command_.soak,
+                             "Watch each wave for so long, such as 1h, before the next one begins");
+                app.add_option("--allow-errors", command_.allowed_errors,
+                               "Errors of applications that do not stop a wave's soak (default: 0)")
+                    ->option_text("N")
+                    ->check(whole_number);
+                app.add_flag("--wait", command_.wait, "Wait at a closed gate until it opens");
+                add_duration(app, "--timeout", command_.timeout,
+                             "Take a migration that is not there after so long, such as 30m, back to the phase where "
+                             "it was");
+                add_repair(app);
+                add_pace(app);
+                return;
+            case Verb::rehearse:
+                app.add_option("--cql", command_.cql, "Where applications connect (default: the proxy's `listen`)")
+                    ->option_text("HOST:PORT");
+                app.add_option("--user", command_.user, "Who may create a keyspace, where the cluster asks for a login")
+                    ->option_text("NAME");
+                app.add_option("--password-file", password_file_, "A file with the user's password")
+                    ->option_text("FILE");
+                app.add_option("--cql-ca", command_.cql_ca,
+                               "Speak TLS, with a proxy whose certificate these CAs signed")
+                    ->option_text("FILE");
+                app.add_option("--rate", command_.rate, "Requests a second (default: 500)")
+                    ->option_text("N")
+                    ->check(whole_number)
+                    ->check(CLI::Range(1, 100000));
+                add_duration(app, "--dwell", dwell_,
+                             "Time under load before and after the phases change (default: 2s)");
+                add_duration(app, "--max-wait", command_.max_wait, "Exit status 1 if a request waits longer");
+                app.add_flag("--clean", command_.clean, "Only remove what a rehearsal left that was killed");
+                return;
+            case Verb::switch_:
+                app.add_option("--to", command_.to, "The phase to go to")
+                    ->option_text("PHASE")
+                    ->check(
+                        CLI::IsMember({"source_only", "shadow_async", "shadow_sync", "target_primary", "target_only"}));
+                [[fallthrough]];
+            case Verb::reverse:
+            case Verb::complete:
+            case Verb::cancel:
+                app.add_flag("--dry-run", command_.dry_run,
+                             "Show the gates and change nothing; exit status 1 when it would be refused");
+                app.add_flag("--force", command_.force, "Go ahead past closed gates; wants a --reason");
+                app.add_option("--reason", command_.reason, "Why, for the audit trail")->option_text("TEXT");
+                return;
+        }
+    }
+
+    static void add_texts(CLI::App& app, const char* flag, std::vector<std::string>& into, const char* what,
+                          const char* help) {
+        app.add_option(flag, into, help)->option_text(what)->allow_extra_args(false);
+    }
+    static void add_duration(CLI::App& app, const char* flag, std::optional<Nanos>& into, const char* help) {
+        const auto take = [flag, &into](const std::string& text) {
+            const auto parsed = config::parse_duration(text);
+            if (!parsed) throw CLI::ValidationError(flag, printable(parsed.error().what));
+            into = parsed.value();
+        };
+        app.add_option_function<std::string>(flag, take, help)->option_text("DURATION");
+    }
+    void add_repair(CLI::App& app) {
+        app.add_flag("--repair", command_.repair, "Make the shadow equal to the primary where they differ");
+    }
+    void add_pace(CLI::App& app) {
+        app.add_option("--rate", command_.rate, "Most rows a second; 0: no bound (default: the server's)")
+            ->option_text("ROWS")
+            ->check(whole_number);
+        app.add_option("--parallelism", command_.parallelism,
+                       "Most token ranges at once, up to 64; 0: as many as help (default: the server's)")
+            ->option_text("N")
+            ->check(whole_number)
+            ->check(CLI::Range(0, 64));
+    }
+
+    Say help() const {
+        if (app_.get_subcommands().empty()) return {Exit::done, overview(around_)};
+        return {Exit::done, app_.help()};
+    }
+
+    /// The verb as far as it was understood: "penumbra migration".
+    std::string understood(const CLI::App*& deepest) const {
+        std::string words = "penumbra";
+        deepest = &app_;
+        while (!deepest->get_subcommands().empty()) {
+            deepest = deepest->get_subcommands().front();
+            words += " " + deepest->get_name();
+        }
+        return words;
+    }
+
+    Say complain(std::string what) const {
+        const CLI::App* deepest = nullptr;
+        const auto words = understood(deepest);
+        std::vector<std::string> known;
+        for (const auto* verb : deepest->get_subcommands([](const CLI::App*) { return true; }))
+            known.push_back(verb->get_name());
+        const auto left = app_.remaining(true);
+        if (deepest == &app_) {
+            for (const auto& other : around_.other_verbs) known.push_back(other.name);
+        }
+        if (!known.empty() && !left.empty() && !left.front().starts_with('-')) {
+            what = fmt::format("there is no verb `{}`.{}", left.front(), suggestion(left.front(), known));
+        } else if (!known.empty() && left.empty() && deepest != &app_) {
+            what = fmt::format("`{}` wants one of: {}", words, fmt::join(known, ", "));
+        }
+        return {Exit::usage, fmt::format("penumbra: {}\nTry `{} --help`.\n", what, words)};
+    }
+
+    void choose_admin() {
+        if (!command_.admin.empty()) {
+            command_.admin_from = AdminFrom::flag;
+        } else if (!around_.admin_variable.empty()) {
+            command_.admin = around_.admin_variable;
+            command_.admin_from = AdminFrom::variable;
+        } else {
+            command_.admin = kDefaultAdmin;
+        }
+    }
+
+    const Surroundings& around_;
+    Command command_;
+    std::string tenants_file_;
+    std::string shell_;
+    std::string password_file_;
+    std::optional<Nanos> dwell_;
+    CLI::App app_{"", "penumbra"};
+    std::map<std::string, CLI::App*> groups_;  ///< "migration", "tenant", "schema", ...; owned by app_
+};
+
+}  // namespace
+
+std::variant<Command, Say> parse_command_line(std::span<const std::string> args, const Surroundings& around) {
+    return Parser(around).parse(args);
+}
+
+std::vector<DeclaredVerb> declared_verbs(const Surroundings& around) {
+    return Parser(around).declared();
+}
+
+}  // namespace penumbra::cli

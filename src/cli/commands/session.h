@@ -1,0 +1,116 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <iosfwd>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include <boost/json.hpp>
+
+#include "cli/args/command_line.h"
+#include "cli/cli.h"
+#include "cli/client/admin_client.h"
+#include "cli/render/progress.h"
+#include "cli/render/render.h"
+
+namespace penumbra::cli {
+
+/// What was said of a job's pace, as members of a body.
+boost::json::object pace_of(const Command& command);
+
+/// The copy or verify of a migration that runs, as the answer of its own.
+std::optional<Reply> job_under_way(const boost::json::value& migration);
+
+/// One command against one server. A verb that is one request and its answer is in session.cc; those that take several
+/// have a file of their own.
+class Session {
+  public:
+    Session(Command command, AdminAddress address, const Surroundings& around, std::ostream& out, std::ostream& err);
+    Session(const Session&) = delete;
+
+    Exit run();
+
+  private:
+    /// An answer that can be gone on with, or the exit status: what was wrong is told.
+    std::variant<Reply, Exit> ask(const Request& request);
+
+    /// There is no way back: the gates and what stays behind are shown, and the name is asked for. An exit: it ends
+    /// here.
+    std::optional<Exit> confirm();
+    void print(const Reply& reply, const std::string& for_people);
+    std::string rendered(const boost::json::value& document) const;
+
+    /// Watches a job to its end, and tells how it ended.
+    Exit follow(Reply reply);
+    /// The job as it ended, or the exit status: it was lost sight of, which is told.
+    std::variant<Reply, Exit> watch(Reply reply);
+    Exit ended(const Reply& reply);
+    Exit lost(std::uint64_t job, ProgressDisplay& display, const Error& error);
+
+    Exit refused(const Reply& reply);
+    /// Between two steps: for people alone, since JSON is one document.
+    void tell(const std::string& for_people);
+    /// We refuse it ourselves; `remedy` is a line of its own.
+    Exit refuse(std::string_view code, const std::string& message, std::string_view remedy);
+    Exit unreachable(const Error& error, Method method);
+
+    // session_run.cc
+    /// One migration to a phase, and back to where it was if that takes longer than --timeout.
+    Exit run_one();
+    /// Step by step to a phase, as far as the gates allow.
+    Exit run_until();
+    /// Whether --timeout has passed, or somebody has interrupted us.
+    bool is_late();
+    Exit fall_back(const std::string& phase, Nanos after);
+    enum class Back : std::uint8_t { at_once, by_steps };
+    /// An exit: it is not in that phase, which is told. `at_once` ends in source_only.
+    std::optional<Exit> go_back(const std::string& phase, const std::string& why, Back how);
+    /// Sends an order to change the phase, and notes when.
+    Result<Reply> change_phase(const Request& request);
+    struct PhaseChange {
+        std::string from, to;
+        SteadyTime begun, ended;
+    };
+    /// Starts a copy or verify and watches it. An exit: it did not end well, which is told.
+    std::optional<Exit> do_job(std::string_view kind);
+
+    // session_waves.cc
+    /// Many, some at a time.
+    Exit run_waves();
+    class Run;
+
+    // session_rehearse.cc
+    /// A tenant of our own through every phase and back.
+    Exit rehearse();
+    class Rehearsal;
+
+    // session_bundle.cc
+    Exit bundle();
+
+    // session_top.cc
+    Exit top();
+
+    // session_jobs.cc
+    /// The job that was asked for runs already: it is watched, at the pace that was asked for. Nothing: it does not.
+    std::optional<Exit> join_running();
+    /// watch, pause, resume, stop, pace.
+    Exit order_job();
+
+    Command command_;
+    AdminClient client_;
+    const Surroundings& around_;
+    std::optional<SteadyTime> give_up_at_;  ///< by --timeout
+    bool too_late_ = false;
+    bool part_of_more_ = false;  ///< what comes next is not for the operator to type
+    std::function<bool()> interrupted_;
+    std::vector<PhaseChange> changes_;  ///< that were made
+    const Glyphs glyphs_ = Glyphs::of(around_.terminal.utf8);
+    std::ostream& out_;
+    std::ostream& err_;
+};
+
+}  // namespace penumbra::cli

@@ -1,0 +1,82 @@
+// All that a support ticket wants to know, in one archive: `penumbra debug bundle`.
+#include <cerrno>
+#include <ctime>
+#include <fstream>
+#include <ostream>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include "cli/client/json_view.h"
+#include "cli/commands/archive.h"
+#include "cli/commands/bundle.h"
+#include "cli/commands/session.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+constexpr std::size_t kMostLog = 4 << 20;
+
+struct Part {
+    const char* file;
+    const char* path;
+};
+constexpr Part kDocuments[] = {{"status.json", "/v1/status"}, {"settings.json", "/v1/settings"},
+                               {"jobs.json", "/v1/jobs"},     {"journal.json", "/v1/journal"},
+                               {"audit.json", "/v1/audit"},   {"schema-diff.json", "/v1/schema/diff"}};
+
+}  // namespace
+
+Exit Session::bundle() {
+    if (!command_.log.empty() && !std::ifstream(command_.log))
+        return refuse("not_found", fmt::format("cannot read {}", printable(command_.log)), "");
+    // The names of tenants are needed first: they stand in all the others.
+    auto asked = ask({Method::get, "/v1/migrations"});
+    if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+    const auto migrations = std::get<Reply>(std::move(asked)).document;
+    Redactor redactor({around_.token});
+    redactor.learn_tenants(migrations);
+
+    const auto now = std::time(nullptr);
+    const auto when = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(now));
+    Archive archive("penumbra-" + when, now);
+    std::string missing;
+    const auto add = [&](const json::value& document, std::string_view file) {
+        archive.add(file, json::serialize(redactor.document(document)) + "\n");
+    };
+    add(migrations, "migrations.json");
+    for (const auto& part : kDocuments) {
+        const auto reply = client_.send({Method::get, part.path});
+        if (reply) {
+            add(reply.value().document, part.file);  // a refusal tells something as well
+        } else {
+            missing += fmt::format("{}: {}\n", part.file, redactor.lines(reply.error().what));
+        }
+    }
+    if (const auto metrics = client_.fetch("/metrics")) {
+        archive.add("metrics.txt", redactor.lines(metrics.value()));
+    } else {
+        missing += fmt::format("metrics.txt: {}\n", metrics.error().what);
+    }
+    if (!command_.log.empty()) archive.add("log.txt", redactor.lines(last_lines(command_.log, kMostLog)));
+    archive.add("machine.txt", machine_facts());
+    archive.add("about.txt",
+                fmt::format("made {}\nby penumbra {}\nof {}\n{}", when, around_.version, to_string(client_.address()),
+                            missing.empty() ? "" : "\nThese did not come:\n" + missing));
+    if (const auto written = archive.write(command_.file); !written)
+        return refuse(to_string(written.error().code), written.error().what,
+                      written.error().detail == EEXIST ? "Name a file that is not there yet." : "");
+    if (command_.format == Format::json) {
+        out_ << json::serialize(json::object{{"file", command_.file}, {"complete", missing.empty()}}) << std::endl;
+    } else {
+        out_ << fmt::format("{} is written{}\n", printable(command_.file),
+                            missing.empty() ? "" : "; some of it did not come, about.txt says what")
+             << std::flush;
+    }
+    return missing.empty() ? Exit::done : Exit::refused;
+}
+
+}  // namespace penumbra::cli

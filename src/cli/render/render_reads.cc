@@ -1,0 +1,57 @@
+#include "cli/render/render_reads.h"
+
+#include <array>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cli/client/json_view.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+/// What came of a read, and what to call it.
+constexpr std::array<std::pair<const char*, const char*>, 7> kResults{{
+    {"equal", "equal"},
+    {"late", "equal once pending writes had arrived"},
+    {"different", "with rows that differed and are resynced"},
+    {"unlike", "answered differently from equal rows"},
+    {"refused", "refused by one cluster"},
+    {"unanswered", "not answered in time"},
+    {"undecided", "undecided"},
+}};
+
+std::string results_of(const boost::json::value& reads) {
+    std::string out;
+    for (const auto& [member, words] : kResults) {
+        if (const auto times = count(reads, member))
+            out += fmt::format("{}{} {}", out.empty() ? "" : ", ", grouped(times), words);
+    }
+    return out;
+}
+
+std::string speed_of(const boost::json::value& cluster) {
+    auto out = fmt::format("half of them in {:.1f} ms, 99% in {:.1f} ms", number(cluster, "latency/p50_ms"),
+                           number(cluster, "latency/p99_ms"));
+    const auto pauses = count(cluster, "pauses");
+    if (pauses == 0) return out + ", no pause over 100 ms";
+    return out + fmt::format(", {} over 100 ms (longest {:.0f} ms)", counted(pauses, "pause"),
+                             number(cluster, "longest_pause_ms"));
+}
+
+}  // namespace
+
+void add_reads(Table& table, const boost::json::value& migration) {
+    const auto* reads = find(migration, "reads");
+    if (!reads || !reads->is_object()) return;
+    table.add({"reads compared", results_of(*reads)});
+    for (const auto* side : {"source", "target"}) {
+        const auto* cluster = find(*reads, side);
+        const auto* latency = cluster ? find(*cluster, "latency") : nullptr;
+        if (latency && latency->is_object()) table.add({fmt::format("  by the {}", side), speed_of(*cluster)});
+    }
+}
+
+}  // namespace penumbra::cli

@@ -1,0 +1,13 @@
+#pragma once
+
+#include <boost/json/value.hpp>
+
+#include "cli/render/table.h"
+
+namespace penumbra::cli {
+
+/// Of `migration show`: whether both clusters answer applications alike, and how quickly. Nothing where no read was
+/// compared.
+void add_reads(Table& table, const boost::json::value& migration);
+
+}  // namespace penumbra::cli

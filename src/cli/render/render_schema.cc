@@ -1,0 +1,102 @@
+// What `penumbra schema` prints.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/client/json_view.h"
+#include "cli/render/render.h"
+#include "cli/render/table.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+std::string said(const json::value& in, std::string_view at) {
+    const auto found = text(in, at);
+    return found == "-" ? std::string() : found;
+}
+
+std::string lines(const json::array& texts, std::string_view indent) {
+    std::string out;
+    for (const auto& one : texts) out += fmt::format("{}{}\n", indent, text(one, ""));
+    return out;
+}
+
+/// What stands below the statement of a change.
+std::string details(const json::value& change) {
+    std::string out;
+    const auto error = said(change, "error");
+    if (!error.empty()) out += fmt::format("    error: {}\n", error);
+    if (text(change, "outcome") == "same") return out;
+    for (const auto& sent : list(change, "sent")) out += fmt::format("    sent: {}\n", text(sent, ""));
+    for (const auto& one : list(change, "changes"))
+        out += fmt::format("    {}: {}\n", text(one, "what"), text(one, "why"));
+    return out;
+}
+
+bool is_missing(const json::value& change) {
+    const auto outcome = text(change, "outcome");
+    return outcome == "refused" || outcome == "failed" || outcome == "unknown" || outcome == "owed";
+}
+
+}  // namespace
+
+std::string render_schema_report(const json::value& document) {
+    const auto& changes = list(document, "schema_changes");
+    if (changes.empty()) return "No schema change came through since the server started.\n";
+    std::string out;
+    for (const auto& one : changes) {
+        out += fmt::format("{}  {} on the {}\n  {}\n{}", text(one, "at"), text(one, "outcome"), text(one, "cluster"),
+                           text(one, "statement"), details(one));
+    }
+    const auto total = count(document, "total");
+    if (total > changes.size()) out += fmt::format("{} before these\n", counted(total - changes.size(), "change"));
+    return out;
+}
+
+std::string render_schema_diff(const json::value& document) {
+    const auto& differences = list(document, "differences");
+    const auto& surplus = list(document, "surplus");
+    std::string out;
+    if (differences.empty()) {
+        out = fmt::format("The {} has all that the {} has.\n", text(document, "to"), text(document, "from"));
+    } else {
+        out = fmt::format(
+            "Not on the {} as on the {}:\n{}`penumbra schema copy --dry-run` shows what would make it so.\n",
+            text(document, "to"), text(document, "from"), lines(differences, "  "));
+    }
+    if (!surplus.empty())
+        out += fmt::format("Only on the {}, which does no harm:\n{}", text(document, "to"), lines(surplus, "  "));
+    return out;
+}
+
+std::string render_schema_copy(const json::value& document) {
+    const auto& steps = list(document, "steps");
+    const auto& left = list(document, "left");
+    const bool dry_run = truth(document, "dry_run");
+    std::string out;
+    if (steps.empty()) out = fmt::format("Nothing to make on the {}.\n", text(document, "to"));
+    for (const auto& step : steps) {
+        const bool missing = is_missing(step);
+        out += fmt::format("{}  {}\n{}",
+                           missing   ? "refused  "
+                           : dry_run ? "would make"
+                                     : "made     ",
+                           text(step, "statement"), details(step));
+    }
+    if (!left.empty()) out += fmt::format("Left for you:\n{}", lines(left, "  "));
+    return out;
+}
+
+bool has_missing_change(const json::value& schema_report) {
+    return std::ranges::any_of(list(schema_report, "schema_changes"), is_missing);
+}
+
+bool has_schema_difference(const json::value& document) {
+    return !list(document, "differences").empty() || !list(document, "left").empty() ||
+           std::ranges::any_of(list(document, "steps"), is_missing);
+}
+
+}  // namespace penumbra::cli

@@ -1,0 +1,35 @@
+// What is asked before a migration begins.
+#include <fmt/format.h>
+
+#include "cli/client/json_view.h"
+#include "cli/render/render.h"
+#include "cli/render/table.h"
+
+namespace penumbra::cli {
+
+std::string render_check(const boost::json::value& document) {
+    Table table({{"CHECK"}, {"VERDICT"}, {"DETAIL"}});
+    for (const auto& one : list(document, "checks"))
+        table.add({text(one, "check"), text(one, "verdict"), text(one, "detail")});
+    return table.str() + (truth(document, "can_begin") ? "\nA migration can begin.\n"
+                                                       : "\nSolve the problems first, then check again.\n");
+}
+
+std::string render_draft(const boost::json::value& draft) {
+    const bool dry_run = truth(draft, "dry_run");
+    const auto& moves = list(draft, "moves");
+    const auto tenants = list(draft, "tenants").size();
+    auto out = fmt::format("{} {} {} of {}:\n", text(draft, "name"), dry_run ? "would move" : "moves",
+                           counted(moves.size(), "table"), tenants ? counted(tenants, "tenant") : "all tenants");
+    for (const auto& table : moves) out += fmt::format("  {}\n", text(table, ""));
+    const auto& leaves = list(draft, "leaves");
+    if (!leaves.empty()) {
+        Table table({{""}, {""}});
+        for (const auto& one : leaves) table.add({text(one, "table"), text(one, "why")});
+        out += fmt::format("{} {} on the source:\n{}", counted(leaves.size(), "table"),
+                           leaves.size() == 1 ? "stays" : "stay", table.str("  "));
+    }
+    return dry_run ? out + "Nothing was changed.\n" : out;
+}
+
+}  // namespace penumbra::cli
