@@ -16,7 +16,7 @@
 #include <boost/beast/http.hpp>
 #include <fmt/format.h>
 
-#include "admin/problem.h"
+#include "admin/documents/problem.h"
 #include "admin/rate_limit.h"
 #include "base/log.h"
 #include "metrics/cells.h"

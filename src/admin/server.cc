@@ -1,6 +1,6 @@
 #include "admin/server.h"
 
-#include "admin/problem.h"
+#include "admin/documents/problem.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
 

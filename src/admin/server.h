@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "admin/api.h"
+#include "admin/handlers/api.h"
 #include "admin/http_server.h"
 #include "runtime/shard.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "admin/access.h"
+#include "admin/routes/access.h"
 #include "app/settings.h"
 #include "base/result.h"
 

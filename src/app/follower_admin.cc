@@ -5,7 +5,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/problem.h"
+#include "admin/documents/problem.h"
 
 namespace penumbra::app {
 

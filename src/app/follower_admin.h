@@ -5,9 +5,9 @@
 #include <optional>
 #include <string>
 
-#include "admin/access.h"
 #include "admin/http_server.h"
 #include "admin/relay.h"
+#include "admin/routes/access.h"
 #include "metrics/exposition.h"
 #include "runtime/async.h"
 #include "runtime/shard.h"

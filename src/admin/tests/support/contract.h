@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "admin/http.h"
-#include "admin/pages.h"
-#include "admin/routes.h"
+#include "admin/routes/pages.h"
+#include "admin/routes/routes.h"
 
 namespace penumbra::admin::testing {
 

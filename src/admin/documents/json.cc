@@ -1,4 +1,4 @@
-#include "admin/json.h"
+#include "admin/documents/json.h"
 
 #include <algorithm>
 

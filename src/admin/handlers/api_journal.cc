@@ -3,9 +3,9 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/api.h"
-#include "admin/json.h"
-#include "admin/listing.h"
+#include "admin/documents/json.h"
+#include "admin/documents/listing.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 

@@ -1,10 +1,10 @@
-#include "admin/reads_json.h"
+#include "admin/documents/reads_json.h"
 
 #include <chrono>
 
 #include <boost/json.hpp>
 
-#include "admin/json.h"
+#include "admin/documents/json.h"
 
 namespace penumbra::admin {
 

@@ -7,8 +7,8 @@
 
 #include <boost/json/fwd.hpp>
 
-#include "admin/access.h"
 #include "admin/http.h"
+#include "admin/routes/access.h"
 #include "config/registry.h"
 #include "control/coordinator.h"
 #include "control/set_aside.h"

@@ -1,8 +1,8 @@
 // What a migration moves: named when it is created, and changed before it begins.
 #include <boost/json.hpp>
 
-#include "admin/api.h"
-#include "admin/json.h"
+#include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 

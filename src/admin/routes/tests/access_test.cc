@@ -1,4 +1,4 @@
-#include "admin/access.h"
+#include "admin/routes/access.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "admin/api.h"
+#include "admin/handlers/api.h"
 
 #include <algorithm>
 #include <array>
@@ -8,12 +8,12 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/json.h"
-#include "admin/listing.h"
-#include "admin/pages.h"
-#include "admin/problem.h"
-#include "admin/reads_json.h"
-#include "admin/routes.h"
+#include "admin/documents/json.h"
+#include "admin/documents/listing.h"
+#include "admin/documents/problem.h"
+#include "admin/documents/reads_json.h"
+#include "admin/routes/pages.h"
+#include "admin/routes/routes.h"
 
 namespace penumbra::admin {
 

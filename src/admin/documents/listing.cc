@@ -1,4 +1,4 @@
-#include "admin/listing.h"
+#include "admin/documents/listing.h"
 
 #include <algorithm>
 #include <cctype>
@@ -7,7 +7,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/json.h"
+#include "admin/documents/json.h"
 #include "routing/phase.h"
 
 namespace penumbra::admin {

@@ -1,11 +1,11 @@
-#include "admin/problem.h"
+#include "admin/documents/problem.h"
 
 #include <algorithm>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/json.h"
+#include "admin/documents/json.h"
 
 namespace penumbra::admin {
 

@@ -1,9 +1,9 @@
 // What operators did, and what was refused them: docs/admin-api.md.
 #include <boost/json.hpp>
 
-#include "admin/api.h"
-#include "admin/json.h"
-#include "admin/listing.h"
+#include "admin/documents/json.h"
+#include "admin/documents/listing.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 

@@ -3,8 +3,8 @@
 
 #include <boost/json.hpp>
 
-#include "admin/api.h"
-#include "admin/json.h"
+#include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 

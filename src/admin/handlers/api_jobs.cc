@@ -2,8 +2,8 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/api.h"
-#include "admin/json.h"
+#include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 
