@@ -8,13 +8,13 @@
 
 #include <unistd.h>
 
-#include "app/config_command.h"
-#include "app/journal_command.h"
+#include "app/commands/config_command.h"
+#include "app/commands/journal_command.h"
+#include "app/commands/other_verbs.h"
+#include "app/commands/rehearsed_tenant.h"
+#include "app/commands/state_command.h"
 #include "app/live_settings.h"
-#include "app/other_verbs.h"
-#include "app/rehearsed_tenant.h"
 #include "app/server.h"
-#include "app/state_command.h"
 #include "app/version.h"
 #include "cli/cli.h"
 #include "kube/command.h"

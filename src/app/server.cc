@@ -11,10 +11,10 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "app/addresses.h"
-#include "app/admin_tokens.h"
 #include "app/live_settings.h"
-#include "app/login_map.h"
+#include "app/settings/addresses.h"
+#include "app/settings/admin_tokens.h"
+#include "app/settings/login_map.h"
 #include "cql/ddl/datacenter_names.h"
 
 namespace penumbra::app {

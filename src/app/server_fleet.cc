@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "app/admin_tokens.h"
 #include "app/server.h"
+#include "app/settings/admin_tokens.h"
 
 // This process as one proxy of several.
 namespace penumbra::app {

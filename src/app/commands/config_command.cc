@@ -1,0 +1,155 @@
+#include "app/commands/config_command.h"
+
+#include <algorithm>
+#include <ostream>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "app/settings/addresses.h"
+#include "app/settings/admin_tokens.h"
+#include "app/settings/login_map.h"
+#include "app/settings/memory.h"
+#include "app/settings/settings_page.h"
+#include "app/settings/tls_legs.h"
+#include "config/describe.h"
+#include "config/settings_file.h"
+#include "cql/ddl/datacenter_names.h"
+
+namespace penumbra::app {
+
+namespace {
+
+constexpr const char* kHelp =
+    "penumbra config: the settings of `penumbra serve`\n\n"
+    "    penumbra config check FILE [--flag VALUE]...   whether serve would take it: names, values, files, addresses\n"
+    "    penumbra config show [FILE] [--flag VALUE]...  what holds and where it comes from; --all: defaults too\n"
+    "    penumbra config explain KEY                    one setting: meaning, default, limits, how to give it\n"
+    "    penumbra config example                        a settings file with every setting and its meaning\n"
+    "    penumbra config reference                      the same as a page in Markdown\n\n"
+    "No cluster is asked. Exit status: 0 all is right; 1 there are mistakes, each as FILE:LINE:COLUMN; 2 wrong "
+    "usage.\n";
+
+/// FILE [--flag VALUE]... as the flags of `penumbra serve`.
+std::vector<std::string> serve_flags(std::vector<std::string> words) {
+    if (!words.empty() && !words[0].starts_with("--")) words.insert(words.begin(), "--config");
+    return words;
+}
+
+/// What is wrong with a setting, at its place in the file that gave it. Checks name settings as flags do.
+std::string placed(const config::AnySetting* setting, const std::string& what) {
+    const auto& origin = setting ? setting->origin() : what;
+    const auto colon = origin.rfind(':');
+    if (!setting || colon == std::string::npos) return what;  // a flag, the environment or a default
+    const auto file = origin.substr(0, colon);
+    const auto text = config::read_text_file(file);
+    const auto entries = config::read_entries(text ? text.value() : std::string(), file);
+    for (const auto& entry : entries ? entries.value() : std::vector<config::FileEntry>{}) {
+        if (fmt::format("{}:{}", file, entry.line) == origin)
+            return fmt::format("{}:{}: {}", origin, entry.column, what.substr(2));
+    }
+    return what;
+}
+
+int check(const std::vector<std::string>& words, std::ostream& out, std::ostream& err) {
+    if (words.empty()) {
+        err << "penumbra config check: which FILE?\n";
+        return 2;
+    }
+    Settings settings;
+    auto right = settings.registry.load(serve_flags(words));
+    if (right) right = check_settings(settings);
+    if (!right) {
+        err << right.error().what << "\n";
+        return 1;
+    }
+    const auto given =
+        std::ranges::count_if(settings.registry.all(), [](const auto* setting) { return !setting->origin().empty(); });
+    out << fmt::format("{}: {} settings, all right\n", words[0], given);
+    return 0;
+}
+
+int show(std::vector<std::string> words, std::ostream& out, std::ostream& err) {
+    const bool all = std::erase(words, "--all") > 0;
+    Settings settings;
+    const auto loaded = settings.registry.load(serve_flags(std::move(words)));
+    out << config::show(settings.registry, all);
+    if (loaded) return 0;
+    err << loaded.error().what << "\n";
+    return 1;
+}
+
+int explain(const std::vector<std::string>& words, std::ostream& out, std::ostream& err) {
+    if (words.size() != 1) {
+        err << "penumbra config explain: one KEY is wanted, such as hold-timeout\n";
+        return 2;
+    }
+    const Settings settings;
+    const auto key = words[0].substr(std::min(words[0].find_first_not_of('-'), words[0].size()));
+    if (const auto* setting = settings.registry.find(key)) {
+        out << config::explain(*setting);
+        return 0;
+    }
+    const auto meant = settings.registry.nearest(key);
+    err << fmt::format(
+        "there is no setting '{}'{}\n", key,
+        meant.empty() ? "; `penumbra config reference` has them all" : fmt::format("; did you mean '{}'?", meant));
+    return 1;
+}
+
+}  // namespace
+
+Status check_settings(const Settings& settings) {
+    std::string problems;
+    const auto see = [&](const auto& result, std::string_view setting = {}) {
+        if (result) return;
+        auto what = result.error().what;
+        if (!setting.empty() && !what.starts_with("--")) what = fmt::format("--{}: {}", setting, what);
+        const auto end = std::min(what.find_first_of(" :"), what.size());
+        const auto* named = what.starts_with("--") ? settings.registry.find(what.substr(2, end - 2)) : nullptr;
+        problems += (problems.empty() ? "" : "\n") + placed(named, what);
+    };
+    see(contact_points(settings.source(), "source"));
+    see(contact_points(settings.target(), "target"));
+    const auto listen = Endpoint::parse(settings.listen(), 9042);
+    see(listen, "listen");
+    if (listen) {
+        // Names may be known on the proxy's own network alone.
+        const auto not_here = [](const HostPort&) -> Result<std::vector<Endpoint>> {
+            return fail(Errc::unavailable, "");
+        };
+        const auto ring = proxy_ring(settings, listen.value(), not_here);
+        if (ring || ring.error().code != Errc::unavailable) see(ring);
+    }
+    see(admin_access(settings), "admin");
+    see(cql::ddl::parse_datacenter_names(settings.map_datacenter()), "map-datacenter");
+    const auto tls = TlsLegs::load(settings);
+    see(tls);
+    if (tls) see(state_place(settings.state(), settings.data(), settings.state_access, tls.value().state));
+    proxy::LoginPolicy policy;
+    if (!settings.login_map().empty()) see(read_login_map(settings.login_map(), policy), "login-map");
+    const std::size_t cores = std::max(1u, std::thread::hardware_concurrency());
+    see(check_memory(settings, settings.shards() == 0 ? cores : settings.shards()));
+    if (problems.empty()) return ok();
+    return fail(Errc::invalid_argument, problems);
+}
+
+int run_config(const std::vector<std::string>& args, std::ostream& out, std::ostream& err) {
+    const auto asks = [](const std::string& word) { return word == "--help" || word == "-h"; };
+    if (args.empty() || std::ranges::any_of(args, asks)) {
+        (args.empty() ? err : out) << kHelp;
+        return args.empty() ? 2 : 0;
+    }
+    const std::vector<std::string> words(args.begin() + 1, args.end());
+    if (args[0] == "check") return check(words, out, err);
+    if (args[0] == "show") return show(words, out, err);
+    if (args[0] == "explain") return explain(words, out, err);
+    if (args[0] == "reference" || args[0] == "example") {
+        out << (args[0] == "example" ? example_file() : settings_page());
+        return 0;
+    }
+    err << fmt::format("there is no verb `config {}`\n\n{}", args[0], kHelp);
+    return 2;
+}
+
+}  // namespace penumbra::app

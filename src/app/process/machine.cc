@@ -1,0 +1,53 @@
+#include "app/process/machine.h"
+
+#include <algorithm>
+#include <fstream>
+#include <optional>
+#include <thread>
+
+#include <unistd.h>
+
+namespace penumbra::app {
+
+namespace {
+
+/// The file's first number; nothing where there is no file, and for "max" and -1, which are no limit.
+std::optional<std::size_t> number_in(std::istream& in) {
+    long long number = 0;
+    if (!(in >> number) || number <= 0) return std::nullopt;
+    return static_cast<std::size_t>(number);
+}
+std::optional<std::size_t> number_of(const std::filesystem::path& file) {
+    std::ifstream in(file);
+    return number_in(in);
+}
+
+std::optional<std::size_t> processors_of(const std::filesystem::path& group) {
+    std::ifstream both(group / "cpu.max");  // "200000 100000": microseconds of each period
+    auto quota = number_in(both);
+    auto period = quota ? number_in(both) : std::nullopt;
+    if (!quota) {
+        quota = number_of(group / "cpu/cpu.cfs_quota_us");
+        period = number_of(group / "cpu/cpu.cfs_period_us");
+    }
+    if (!quota || !period) return std::nullopt;
+    return (*quota + *period - 1) / *period;
+}
+
+}  // namespace
+
+Machine Machine::look(const std::filesystem::path& control_group) {
+    Machine machine;
+    machine.processors = std::max(1u, std::thread::hardware_concurrency());
+    if (const auto quota = processors_of(control_group)) machine.processors = std::min(machine.processors, *quota);
+    const auto pages = sysconf(_SC_PHYS_PAGES);
+    const auto page = sysconf(_SC_PAGE_SIZE);
+    if (pages > 0 && page > 0) machine.memory = static_cast<std::size_t>(pages) * static_cast<std::size_t>(page);
+    for (const auto* file : {"memory.max", "memory/memory.limit_in_bytes"}) {
+        const auto limit = number_of(control_group / file);
+        if (limit) machine.memory = machine.memory == 0 ? *limit : std::min(machine.memory, *limit);
+    }
+    return machine;
+}
+
+}  // namespace penumbra::app

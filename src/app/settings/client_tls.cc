@@ -1,0 +1,26 @@
+#include "app/settings/client_tls.h"
+
+namespace penumbra::app {
+
+TlsVersion tls_version(const std::string& text) {
+    return text == "1.3" ? TlsVersion::v1_3 : TlsVersion::v1_2;
+}
+
+Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* name) {
+    TlsOptions options;
+    options.name = name;
+    options.ca = settings.ca();
+    options.certificate = settings.certificate();
+    options.key = settings.key();
+    options.server_name = settings.server_name();
+    options.minimum = tls_version(settings.minimum());
+    if (settings.verify() == "ca") options.verify = TlsVerify::ca;
+    if (settings.verify() == "none") options.verify = TlsVerify::none;
+    const bool wanted = settings.enabled() || !options.ca.empty() || !options.certificate.empty() ||
+                        !options.key.empty() || !options.server_name.empty() || options.verify != TlsVerify::full;
+    if (!wanted) return TlsContextPtr();
+    TRY(auto context, TlsContext::make(TlsRole::client, std::move(options)));
+    return context;
+}
+
+}  // namespace penumbra::app

@@ -1,0 +1,33 @@
+#include "app/settings/state_access.h"
+
+#include <fmt/format.h>
+
+namespace penumbra::app {
+
+Result<control::StatePlace> state_place(const std::string& place, const std::filesystem::path& data,
+                                        const StateAccess& access, const TlsContextPtr& tls) {
+    if (!control::is_etcd(place)) {
+        if (place.find("://") != std::string::npos)
+            return fail(Errc::invalid_argument,
+                        fmt::format("--state {}: it is a directory, or etcd://HOST:2379,HOST2:2379/NAME", place));
+        if (!data.empty()) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("--data {} is for a --state in etcd; the directory {} has the journal too",
+                                    data.string(), place));
+        }
+        return control::StatePlace{place};
+    }
+    if (data.empty()) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("--state {} wants --data DIR: a directory on a disk of this machine for the journal, "
+                                "which has what a cluster is owed",
+                                place));
+    }
+    TRY(auto etcd, control::parse_etcd(place));
+    etcd.user = access.user();
+    etcd.password = access.password();
+    etcd.tls = tls;
+    return control::StatePlace{data, std::move(etcd)};
+}
+
+}  // namespace penumbra::app

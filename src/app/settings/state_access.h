@@ -1,0 +1,29 @@
+#pragma once
+
+#include <filesystem>
+#include <string>
+
+#include "app/settings/client_tls.h"
+#include "config/registry.h"
+#include "config/setting.h"
+#include "control/store/state_store.h"
+
+namespace penumbra::app {
+
+/// How etcd lets us in where it has the state: settings of `penumbra serve` and of `penumbra state move`.
+struct StateAccess {
+    explicit StateAccess(config::Registry& registry)
+        : user(registry, "state-user", "User for etcd; empty when it asks for none.", ""),
+          password(registry, "state-password", "Its password. A flag shows it to everybody on this machine.", "",
+                   {.secret = true}),
+          tls(registry, "state-tls", "members of etcd") {}
+    config::Setting<std::string> user, password;
+    ClientTls tls;
+};
+
+/// What `place` means, a directory or etcd://HOST:2379/NAME, which `data` belongs to. `tls` is that of etcd. An error
+/// says which flag is wrong.
+Result<control::StatePlace> state_place(const std::string& place, const std::filesystem::path& data,
+                                        const StateAccess& access, const TlsContextPtr& tls);
+
+}  // namespace penumbra::app

@@ -1,0 +1,77 @@
+#include "app/settings/tls_legs.h"
+
+#include "app/settings/client_tls.h"
+#include "control/etcd_options.h"
+
+namespace penumbra::app {
+
+namespace {
+
+/// Null when its clients speak in clear.
+Result<TlsContextPtr> port_tls(const Settings::ServerTls& settings, const char* name) {
+    TlsOptions options;
+    options.name = name;
+    options.certificate = settings.certificate();
+    options.key = settings.key();
+    options.ca = settings.client_ca();
+    options.minimum = tls_version(settings.minimum());
+    if (settings.client_auth() == "optional") options.client_auth = TlsClientAuth::optional;
+    if (settings.client_auth() == "required") options.client_auth = TlsClientAuth::required;
+    const bool wanted = !options.certificate.empty() || !options.key.empty() || !options.ca.empty() ||
+                        options.client_auth != TlsClientAuth::none;
+    if (!wanted) return TlsContextPtr();
+    TRY(auto context, TlsContext::make(TlsRole::server, std::move(options)));
+    return context;
+}
+
+/// The other proxies speak to applications as we do, so they are asked in TLS where we listen in it. They are shown the
+/// certificate that we have, and theirs is not looked at: they are asked whether they are there and told nothing.
+Result<TlsContextPtr> proxies_tls(const Settings& settings, const TlsContextPtr& listen) {
+    TRY(auto context, make_client_tls(settings.proxies_tls, "proxies-tls"));
+    if (context || !listen) return context;
+    TlsOptions options;
+    options.name = "proxies-tls";
+    options.certificate = settings.listen_tls.certificate();
+    options.key = settings.listen_tls.key();
+    options.verify = TlsVerify::none;
+    options.minimum = tls_version(settings.listen_tls.minimum());
+    TRY(context, TlsContext::make(TlsRole::client, std::move(options)));
+    return context;
+}
+
+}  // namespace
+
+Result<TlsLegs> TlsLegs::load(const Settings& settings) {
+    TlsLegs legs;
+    TRY(legs.listen, port_tls(settings.listen_tls, "listen-tls"));
+    TRY(legs.source, make_client_tls(settings.source_tls, "source-tls"));
+    TRY(legs.target, make_client_tls(settings.target_tls, "target-tls"));
+    TRY(legs.admin, port_tls(settings.admin_tls, "admin-tls"));
+    if (control::is_etcd(settings.state())) {
+        TRY(legs.state, make_client_tls(settings.state_access.tls, "state-tls"));
+    }
+    if (!settings.proxies().empty() || !settings.fleet_address().empty()) {
+        TRY(legs.proxies, proxies_tls(settings, legs.listen));
+    }
+    return legs;
+}
+
+std::vector<TlsContextPtr> TlsLegs::all() const {
+    std::vector<TlsContextPtr> used;
+    for (const auto& leg : {listen, source, target, proxies, state, admin}) {
+        if (leg) used.push_back(leg);
+    }
+    return used;
+}
+
+void TlsLegs::collect(metrics::MetricWriter& out) const {
+    for (const auto& leg : all()) {
+        if (const auto certificate = leg->certificate()) {
+            out.gauge("penumbra_tls_certificate_not_after_seconds",
+                      "When the first certificate of our own chain expires, in seconds since 1970-01-01 UTC.",
+                      static_cast<double>(certificate->not_after), {{"leg", leg->options().name}});
+        }
+    }
+}
+
+}  // namespace penumbra::app
