@@ -7,7 +7,7 @@ foreach(cloud aws-us-east-1 gcp-us-west1 azure-eastus)
   file(READ ${file} text)
   string(APPEND PENUMBRA_PRICES "    {\"deploy/prices/${cloud}.yaml (built in)\", R\"PRICES(${text})PRICES\"},\n")
 endforeach()
-configure_file(builtin_prices.cc.in ${CMAKE_CURRENT_BINARY_DIR}/builtin_prices.cc @ONLY)
+configure_file(plan/builtin_prices.cc.in ${CMAKE_CURRENT_BINARY_DIR}/builtin_prices.cc @ONLY)
 target_sources(penumbra_kube PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/builtin_prices.cc)
 
 if(PENUMBRA_TESTS)

@@ -7,17 +7,17 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include "kube/cloud.h"
 #include "kube/command.h"
-#include "kube/files.h"
-#include "kube/output.h"
-#include "kube/planned.h"
-#include "kube/prices.h"
-#include "kube/quantity.h"
-#include "kube/results.h"
-#include "kube/rules.h"
-#include "kube/siblings.h"
-#include "kube/yaml.h"
+#include "kube/manifests/output.h"
+#include "kube/manifests/planned.h"
+#include "kube/manifests/results.h"
+#include "kube/manifests/siblings.h"
+#include "kube/model/cloud.h"
+#include "kube/plan/prices.h"
+#include "kube/validate/rules.h"
+#include "kube/yaml/files.h"
+#include "kube/yaml/quantity.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

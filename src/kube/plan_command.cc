@@ -10,11 +10,11 @@
 #include <fmt/format.h>
 
 #include "kube/command.h"
-#include "kube/files.h"
-#include "kube/measured.h"
-#include "kube/plan.h"
-#include "kube/validate.h"
-#include "kube/yaml.h"
+#include "kube/plan/measured.h"
+#include "kube/plan/plan.h"
+#include "kube/validate/validate.h"
+#include "kube/yaml/files.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -3,12 +3,12 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "kube/convert.h"
-#include "kube/fix.h"
-#include "kube/measured.h"
-#include "kube/output.h"
-#include "kube/prices.h"
-#include "kube/yaml.h"
+#include "kube/convert/convert.h"
+#include "kube/manifests/fix.h"
+#include "kube/manifests/output.h"
+#include "kube/plan/measured.h"
+#include "kube/plan/prices.h"
+#include "kube/yaml/yaml.h"
 
 using namespace penumbra::kube;
 

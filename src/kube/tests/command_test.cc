@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "kube/tests/run.h"
-#include "kube/yaml.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 namespace {

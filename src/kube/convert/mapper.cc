@@ -1,0 +1,68 @@
+#include "kube/convert/mapper.h"
+
+#include <algorithm>
+
+#include "kube/yaml/yaml.h"
+
+namespace penumbra::kube {
+
+namespace {
+
+std::size_t find_password(std::string_view text) {
+    constexpr std::string_view word = "password";
+    const auto same = [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a - 'A' + 'a' : a) == b; };
+    const auto found = std::search(text.begin(), text.end(), word.begin(), word.end(), same);
+    return found == text.end() ? std::string_view::npos : static_cast<std::size_t>(found - text.begin());
+}
+
+/// A value as the report shows it. People hand reports on, so passwords stay out: those of keys, of variables in a
+/// container's environment, and of Java's options (-D...Password=...).
+Node without_passwords(Node node, std::string_view key) {
+    if (node.is_scalar() && !node.text.empty()) {
+        const auto equals = node.text.find('=', std::min(find_password(node.text), node.text.size()));
+        if (find_password(key) != std::string_view::npos) node.text = "***";
+        if (equals < node.text.size()) node.text = node.text.substr(0, equals + 1) + "***";
+    }
+    const Node* name = node.find("name");
+    const std::string variable = name ? name->text : std::string();
+    for (auto& entry : node.entries)
+        entry.value = without_passwords(std::move(entry.value), entry.key == "value" ? variable : entry.key);
+    for (auto& item : node.items) item = without_passwords(std::move(item), key);
+    return node;
+}
+
+}  // namespace
+
+void Mapper::add(Verdict verdict, std::string_view from, std::string to, std::string now, std::string why) {
+    ReportEntry entry;
+    entry.verdict = verdict;
+    entry.from = from;
+    if (const Node* node = from.empty() ? nullptr : at(from)) {
+        entry.mark = node->mark;
+        const Node shown = without_passwords(*node, from.substr(from.rfind('.') + 1));
+        if (shown.is_scalar()) entry.was = shown.text;
+        if (shown.is_list() || shown.is_map()) entry.was = write_json(shown, 0);
+        // A comment that stands at a field without a counterpart would be lost in silence.
+        if (verdict == Verdict::dropped) {
+            for (const auto& comment : node->comments) why += fmt::format(" (its comment: \"{}\")", comment);
+            if (!node->trailing.empty()) why += fmt::format(" (its comment: \"{}\")", node->trailing);
+        }
+    }
+    entry.to = std::move(to);
+    entry.now = std::move(now);
+    entry.why = std::move(why);
+    report_.add(std::move(entry));
+}
+
+void Mapper::account_for_rest(std::string_view root_path) {
+    const Node* root = at(root_path);
+    if (!root) return;
+    for_each_leaf(*root, root_path, [&](const std::string& path, const Node&) {
+        if (!report_.covers(path))
+            decision(
+                path, {}, {},
+                "not carried over: there is no rule for this field. Check by hand whether the cluster depends on it");
+    });
+}
+
+}  // namespace penumbra::kube

@@ -1,0 +1,121 @@
+#include "kube/convert/rack_volumes.h"
+
+#include <algorithm>
+#include <array>
+
+namespace penumbra::kube {
+
+namespace {
+
+constexpr std::string_view kVolumes = "ScyllaCluster spec.datacenter.racks[].volumes";
+
+/// What cass-operator and k8ssandra-operator call their own volumes, ConfigMaps and Secrets.
+bool is_operators_volume(const Node& volume) {
+    constexpr std::array<std::string_view, 13> marks{
+        "medusa",        "metrics-agent-config",    "metric-collector", "cass-vector", "vector-lib",
+        "vector-config", "jmx-credentials",         "server-config",    "server-logs", "per-node-config",
+        "cassandra-tmp", "encryption-cred-storage", "management-api-"};
+    for (const auto* path : {"name", "configMap.name", "secret.secretName", "persistentVolumeClaim.claimName"}) {
+        const Node* name = volume.at(path);
+        if (name && std::any_of(marks.begin(), marks.end(),
+                                [&](std::string_view mark) { return name->text.find(mark) != std::string::npos; }))
+            return true;
+    }
+    return false;
+}
+
+void add(Node& extra, const std::string& name, const Node& source, std::vector<Node> mounts) {
+    Node volume = Node::map();
+    volume.set("name", Node::string(name));
+    for (const auto& entry : source.entries) {
+        if (entry.key != "name") volume.set(entry.key, entry.value);
+    }
+    extra["volumes"].push(std::move(volume));
+    for (auto& mount : mounts) extra["volumeMounts"].push(std::move(mount));
+}
+
+void of_storage_config(Mapper& map, Node& extra) {
+    const Node* volumes = map.at("spec.storageConfig.additionalVolumes");
+    if (!volumes || !volumes->is_list()) return;
+    for (std::size_t i = 0; i < volumes->items.size(); ++i) {
+        const auto path = join_path("spec.storageConfig.additionalVolumes", i);
+        const auto mount = map.text(path + ".mountPath");
+        const Node* source = volumes->items[i].find("volumeSource");
+        if (!source) {
+            if (map.accounted_for(path)) continue;  // its size went into the rack's claim
+            if (mount.find("commitlog") != std::string::npos) {
+                map.dropped(path,
+                            "a disk of its own for the commit log gains nothing on NVMe, and a rack has one claim per "
+                            "node");
+            } else {
+                map.decision(path, {}, {},
+                             "a rack has one claim per node, so there is no second volume from a claim. If it holds "
+                             "data, --storage has to make room for it");
+            }
+            continue;
+        }
+        Node volume = *source;
+        volume.set("name", Node::string(map.text(path + ".name")));
+        if (is_operators_volume(volume)) {
+            map.dropped(path, "belongs to K8ssandra's parts, and goes away with them");
+            continue;
+        }
+        Node place = Node::map();
+        place.set("name", Node::string(map.text(path + ".name")));
+        place.set("mountPath", Node::string(mount));
+        add(extra, map.text(path + ".name"), *source, {std::move(place)});
+        if (mount.find("cassandra") != std::string::npos) {
+            map.decision(path, std::string(kVolumes) + ", .volumeMounts", mount,
+                         "mounted where Cassandra looks for it; ScyllaDB reads /etc/scylla and /var/lib/scylla");
+        } else {
+            map.mapped(path, std::string(kVolumes) + ", .volumeMounts", "the same volume at the same place");
+        }
+    }
+}
+
+/// How Cassandra's container mounts a volume of the pod's template.
+std::vector<Node> mounts_of(const Mapper& map, const std::string& volume) {
+    std::vector<Node> found;
+    const Node* containers = map.at("spec.podTemplateSpec.spec.containers");
+    for (const auto& container : containers ? containers->items : std::vector<Node>{}) {
+        const Node* name = container.find("name");
+        const Node* mounts = container.find("volumeMounts");
+        if (!name || name->text != "cassandra" || !mounts) continue;
+        for (const auto& mount : mounts->items) {
+            const Node* which = mount.find("name");
+            if (which && which->text == volume && mount.find("mountPath")) found.push_back(mount);
+        }
+    }
+    return found;
+}
+
+}  // namespace
+
+Node rack_volumes(Mapper& map) {
+    Node extra = Node::map();
+    of_storage_config(map, extra);
+    const Node* volumes = map.at("spec.podTemplateSpec.spec.volumes");
+    for (std::size_t i = 0; volumes && i < volumes->items.size(); ++i) {
+        const auto path = join_path("spec.podTemplateSpec.spec.volumes", i);
+        const auto name = map.text(path + ".name");
+        auto mounts = mounts_of(map, name);
+        if (is_operators_volume(volumes->items[i])) {
+            map.dropped(path, "belongs to K8ssandra's parts, and goes away with them");
+        } else if (mounts.empty()) {
+            map.dropped(path, "nothing mounts it: the containers that did do not come along");
+        } else {
+            add(extra, name, volumes->items[i], std::move(mounts));
+            map.mapped(path, std::string(kVolumes), "the same volume");
+        }
+    }
+    return extra;
+}
+
+bool belongs_to_another_operator(std::string_view name) {
+    constexpr std::array<std::string_view, 4> marks{"cassandra.datastax.com/", "k8ssandra.io/", "app.kubernetes.io/",
+                                                    "kubectl.kubernetes.io/"};
+    return std::any_of(marks.begin(), marks.end(),
+                       [&](std::string_view mark) { return name.find(mark) != std::string_view::npos; });
+}
+
+}  // namespace penumbra::kube

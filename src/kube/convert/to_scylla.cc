@@ -1,0 +1,803 @@
+#include <algorithm>
+
+#include "kube/convert/access.h"
+#include "kube/convert/cluster_names.h"
+#include "kube/convert/convert.h"
+#include "kube/convert/mapper.h"
+#include "kube/convert/placement.h"
+#include "kube/convert/rack_sizes.h"
+#include "kube/convert/rack_volumes.h"
+#include "kube/convert/scylla_config.h"
+#include "kube/convert/scylla_objects.h"
+#include "kube/convert/to_scylla_parts.h"
+#include "kube/model/cloud.h"
+#include "kube/model/model.h"
+
+namespace penumbra::kube {
+
+namespace {
+
+constexpr std::string_view kRacks = "ScyllaCluster spec.datacenter.racks[]";
+
+class ToScylla {
+  public:
+    ToScylla(const Input& input, const Manifest& source, const ConvertOptions& options)
+        : input_(input), options_(options), root_(source.root()), map_(root_, result_.report) {
+        cluster_ = make_object(kScyllaApi, "ScyllaCluster", {}, {});
+        cluster_.comments = root_.entries.empty() ? std::vector<std::string>{} : root_.entries.front().value.comments;
+    }
+
+    Result<Conversion> run() {
+        const auto server_type = map_.text("spec.serverType");
+        if (server_type != "cassandra") {
+            return fail(
+                Errc::unsupported,
+                fmt::format(
+                    "{} is {}, not Apache Cassandra: its SSTables, graph and search have no counterpart in ScyllaDB",
+                    map_.text("metadata.name"), server_type));
+        }
+        find_racks();
+        metadata();
+        version();
+        config();
+        racks();
+        network();
+        pods();
+        operations();
+        tasks();
+        roles();
+        leftovers();
+        map_.account_for_rest("metadata");
+        map_.account_for_rest("spec");
+        assemble();
+        return std::move(result_);
+    }
+
+  private:
+    Node& spec() { return cluster_["spec"]; }
+
+    /// The racks of the source, or those that --racks names, and what all of them may be called.
+    void find_racks() {
+        if (const Node* list = root_.at("spec.racks"); list && list->is_list() && options_.racks.empty()) {
+            for (std::size_t i = 0; i < list->items.size(); ++i) {
+                const Node* name = list->items[i].find("name");
+                racks_.push_back({name ? name->text : "rack", &list->items[i], join_path("spec.racks", i), {}});
+            }
+        }
+        for (const auto& text : options_.racks) {
+            const auto [name, zone] = split_rack(text);
+            racks_.push_back({name, nullptr, {}, zone});
+        }
+        if (racks_.empty()) racks_.push_back({"default", nullptr, {}, {}});
+        const auto overridden = map_.text("spec.datacenterName");
+        ClusterNames wanted{options_.name.empty() ? map_.text("spec.clusterName") : options_.name,
+                            overridden.empty() ? map_.text("metadata.name") : overridden,
+                            {}};
+        for (const auto& rack : racks_) wanted.racks.push_back(rack.name);
+        names_ = wanted.fitted();
+        too_long_ = ClusterNames{to_dns_label(wanted.cluster), to_dns_label(wanted.datacenter), wanted.racks}
+                        .longest_joined() > kLongestRackName;
+    }
+
+    /// Why a name is not the one of the source: alone it is no label, or joined with the others it is too long.
+    std::string why_renamed(const std::string& was, const std::string& consequence) const {
+        if (is_dns_label(was) && too_long_)
+            return fmt::format("scylla-operator joins the names of cluster, datacenter and rack, and more than {} "
+                               "characters start no pod. {}",
+                               kLongestRackName, consequence);
+        return "it becomes a part of the pods' names, so it has to be a DNS label. " + consequence;
+    }
+
+    void metadata() {
+        map_.changed("apiVersion", "ScyllaCluster apiVersion", std::string(kScyllaApi), "another operator's object");
+        map_.changed("kind", "ScyllaCluster kind", "ScyllaCluster", "another operator's object");
+        const auto cluster_name = map_.text("spec.clusterName");
+        id_.name = names_.cluster;
+        id_.name_space = options_.name_space;
+        if (id_.name_space.empty()) id_.name_space = map_.text("metadata.namespace");
+        const bool default_namespace = id_.name_space.empty();
+        if (default_namespace) id_.name_space = "scylla";
+        Node& metadata = cluster_["metadata"];
+        metadata.set("name", Node::string(id_.name));
+        metadata.set("namespace", Node::string(id_.name_space));
+        if (const Node* node = map_.at("spec.clusterName")) Mapper::carry_comments(*node, *metadata.find("name"));
+        if (!options_.siblings.empty()) {
+            map_.decision("spec.clusterName", "ScyllaCluster metadata.name", id_.name,
+                          fmt::format("one of the datacenters {} of one cluster in this input. scylla-operator names a "
+                                      "cluster after its object, so these become clusters of their own, each with its own "
+                                      "copy of the data. For one cluster over all of them, give each the same --name and a "
+                                      "--namespace of its own, and the later ones externalSeeds with the first one's "
+                                      "Service",
+                                      fmt::join(options_.siblings, ", ")));
+        } else if (!options_.taken_name.empty()) {
+            map_.decision("spec.clusterName", "ScyllaCluster metadata.name", id_.name,
+                          fmt::format("another cluster of this input is called {} in this namespace. Clients that check "
+                                      "the cluster's name see this one; convert the two one by one to say yours (--name)",
+                                      options_.taken_name));
+        } else if (id_.name == cluster_name) {
+            map_.mapped("spec.clusterName", "ScyllaCluster metadata.name",
+                        "scylla-operator names the cluster after the object; clients see the same cluster name");
+        } else if (too_long_ && options_.name.empty()) {
+            map_.decision("spec.clusterName", "ScyllaCluster metadata.name", id_.name,
+                          why_renamed(to_dns_label(cluster_name),
+                                      "Clients that check the cluster's name see this one; --name says another"));
+        } else {
+            map_.changed("spec.clusterName", "ScyllaCluster metadata.name", id_.name,
+                         "an object's name is a DNS label, and it is the cluster's name: clients that check the old "
+                         "name see another one");
+        }
+        if (!options_.elsewhere.empty()) {
+            map_.decision({}, "ScyllaCluster spec.externalSeeds", "none",
+                          fmt::format("{} {} the same clusterName. Each becomes a ScyllaDB cluster with its own copy of the "
+                                      "data. If they are datacenters of one cluster, give all of them one name (--name), and "
+                                      "the later ones externalSeeds with the first one's Service",
+                                      fmt::join(options_.elsewhere, ", "), options_.elsewhere.size() == 1 ? "has" : "have"));
+        }
+        if (map_.at("metadata.namespace")) {
+            if (options_.name_space.empty()) {
+                map_.mapped("metadata.namespace", "ScyllaCluster metadata.namespace", "the same");
+            } else {
+                map_.changed("metadata.namespace", "ScyllaCluster metadata.namespace", id_.name_space,
+                             "by --namespace");
+            }
+        } else {
+            map_.added(
+                "Namespace metadata.name", id_.name_space,
+                default_namespace ? "the source names no namespace; --namespace says another" : "by --namespace");
+        }
+        Node& datacenter = spec()["datacenter"];
+        const bool overridden = !map_.text("spec.datacenterName").empty();
+        const auto dc = overridden ? map_.text("spec.datacenterName") : map_.text("metadata.name");
+        datacenter.set("name", Node::string(names_.datacenter));
+        const std::string why =
+            "must stay what the keyspaces' NetworkTopologyStrategy names, or the data has no replicas in it";
+        const auto* named_by = overridden ? "spec.datacenterName" : "metadata.name";
+        if (names_.datacenter == dc) {
+            map_.mapped(named_by, "ScyllaCluster spec.datacenter.name", why);
+        } else {
+            map_.decision(named_by, "ScyllaCluster spec.datacenter.name", names_.datacenter,
+                          why_renamed(dc, fmt::format("The new cluster's keyspaces have to name it in their replication: "
+                                                      "`--map-datacenter {}={}` of penumbra serve translates it",
+                                                      dc, names_.datacenter)));
+        }
+        if (overridden) map_.dropped("metadata.name", "the object's name; datacenterName names the datacenter");
+        // What belongs to cass-operator or to the API server would confuse its new owner.
+        for (const auto* what : {"labels", "annotations"}) {
+            const Node* entries = root_.at(fmt::format("metadata.{}", what));
+            if (!entries || !entries->is_map()) continue;
+            for (const auto& entry : entries->entries) {
+                const auto path = join_path(fmt::format("metadata.{}", what), entry.key);
+                if (belongs_to_another_operator(entry.key)) {
+                    map_.dropped(path, "speaks to cass-operator, K8ssandra or a tool, and is wrong for the new object");
+                } else {
+                    cluster_["metadata"][what].set(entry.key, entry.value);
+                    map_.mapped(path, fmt::format("ScyllaCluster metadata.{}", what), "the same");
+                }
+            }
+            if (entries->empty()) map_.dropped(fmt::format("metadata.{}", what), "empty");
+        }
+        for (const auto* field : {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
+                                  "deletionGracePeriodSeconds", "managedFields", "selfLink", "ownerReferences",
+                                  "finalizers", "generateName"}) {
+            map_.drop_if_there(fmt::format("metadata.{}", field), "the API server's or the operator's to write");
+        }
+        map_.drop_if_there("status", "an operator writes it");
+    }
+
+    void version() {
+        spec().set("version", Node::string(options_.scylla_version));
+        const auto remark = scylla_version_remark(options_.scylla_version);
+        map_.changed("spec.serverVersion", "ScyllaCluster spec.version", options_.scylla_version,
+                     remark.empty() ? "ScyllaDB's long-term release; --scylla-version says another" : remark);
+        map_.mapped("spec.serverType", "ScyllaCluster kind", "`cassandra` is what can be moved");
+        spec().set("agentVersion", Node::string(options_.agent_version));
+        map_.added("ScyllaCluster spec.agentVersion", options_.agent_version,
+                   "pinned, since the default is `latest`; --agent-version says another");
+        if (const auto image = map_.text("spec.serverImage"); !image.empty()) {
+            map_.decision("spec.serverImage", "ScyllaCluster spec.repository", {},
+                          "an image of Cassandra. If it comes from a registry of your own, mirror "
+                          "docker.io/scylladb/scylla there and set spec.repository and spec.agentRepository");
+        } else if (map_.at("spec.serverImage")) {
+            map_.dropped("spec.serverImage", "empty");
+        }
+    }
+
+    void config() {
+        if (const Node* config = root_.at("spec.config")) config_sections_of(*config, "spec.config");
+        const auto secret_name = map_.text("spec.configSecret");
+        if (secret_name.empty()) return;
+        const auto from_secret = read_config_secret(input_, secret_name, map_.text("metadata.namespace"));
+        if (!from_secret) {
+            map_.decision("spec.configSecret", "ConfigMap scylla.yaml", "PasswordAuthenticator, CassandraAuthorizer",
+                          "the Secret is not in this input, so its settings could not be read: add it to the file "
+                          "(kubectl get secret -o yaml), or write scylla.yaml by hand. It may ask for passwords, so the "
+                          "result does");
+            for (const auto& [key, value] :
+                 {std::pair{"authenticator", "PasswordAuthenticator"}, {"authorizer", "CassandraAuthorizer"}})
+                scylla_yaml_.set(key, Node::string(value));
+            return;
+        }
+        map_.changed("spec.configSecret", "ConfigMap scylla.yaml", {},
+                     "decoded from the Secret in this input; ScyllaDB's settings come from a ConfigMap, and secrets "
+                     "belong into the agent's Secret");
+        config_source_ = *from_secret;
+        Mapper map(config_source_, result_.report);
+        scylla_yaml_ = Node::map();
+        if (const Node* yaml = config_source_.find("cassandra-yaml"))
+            scylla_yaml_ = to_scylla_yaml(*yaml, "cassandra-yaml", map);
+        for (const auto& entry : config_source_.entries) {
+            if (entry.key.starts_with("jvm")) drop_jvm_options(entry.value, entry.key, map);
+        }
+    }
+
+    void config_sections_of(const Node& config, const std::string& path) {
+        for (const auto& entry : config.entries) {
+            const auto below = join_path(path, entry.key);
+            if (entry.key == "cassandra-yaml" && entry.value.is_map()) {
+                scylla_yaml_ = to_scylla_yaml(entry.value, below, map_);
+                if (entry.value.empty()) map_.dropped(below, "empty");
+            } else if (entry.key.starts_with("jvm") || entry.key == "cassandra-env-sh") {
+                drop_jvm_options(entry.value, below, map_);
+            } else if (entry.key == "logback-xml") {
+                map_.dropped(
+                    below,
+                    "ScyllaDB logs to standard output; default_log_level and logger_log_level of scylla.yaml set what");
+            } else {
+                map_.dropped(below, "a file of Cassandra's that ScyllaDB does not have");
+            }
+        }
+        if (config.empty()) map_.dropped(path, "empty");
+    }
+
+    /// Labels of the workers: those of the rack win over the datacenter's, and --racks over both.
+    void worker_labels(WorkerLabels& workers, const std::string& path, const std::string& why, bool of_today) {
+        const Node* labels = root_.at(path);
+        if (!labels || !labels->is_map()) return;
+        std::vector<std::string> left_out;
+        for (const auto& entry : labels->entries) {
+            if (!workers.set(entry.key, entry.value.text)) left_out.push_back(entry.key);
+        }
+        if (result_.report.covers(path)) return;
+        const auto target = std::string(kRacks) + ".placement.nodeAffinity";
+        if (!left_out.empty()) {
+            map_.decision(path, target, {},
+                          fmt::format("left out: {}. They name today's workers, and ScyllaDB gets workers of its own with "
+                                      "local NVMe",
+                                      fmt::join(left_out, ", ")));
+        } else if (of_today) {
+            map_.decision(path, target, {}, why);
+        } else {
+            map_.changed(path, target, {}, why);
+        }
+    }
+
+    Node placement(const Node* rack, const std::string& rack_path, const std::string& zone_by_option) {
+        WorkerLabels workers;
+        workers.set(kNodeTypeLabel, "scylla");
+        const auto target = std::string(kRacks) + ".placement";
+        const Node* zone = rack ? rack->find("zone") : nullptr;
+        if (zone && zone->is_scalar()) {
+            workers.set(kZoneLabel, zone->text);
+            map_.changed(rack_path + ".zone", target + ".nodeAffinity", fmt::format("{} In [{}]", kZoneLabel, zone->text),
+                         "the deprecated zone is this label");
+        }
+        worker_labels(workers, "spec.nodeAffinityLabels", "required labels of the workers, as a node affinity of every rack",
+                      false);
+        for (const auto* selector : {"spec.nodeSelector", "spec.podTemplateSpec.spec.nodeSelector"})
+            worker_labels(workers, selector,
+                          "carried over, since a ScyllaCluster has no nodeSelector. These labels choose today's Cassandra "
+                          "workers: give them to the new workers with local NVMe too, or take them out",
+                          true);
+        if (zone && zone->is_scalar()) workers.set(kZoneLabel, zone->text);  // over the datacenter's
+        if (rack)
+            worker_labels(workers, rack_path + ".nodeAffinityLabels",
+                          "required labels of the rack's workers, as a node affinity", false);
+        if (!zone_by_option.empty()) workers.set(kZoneLabel, zone_by_option);
+        Node placement = Node::map();
+        merge_affinity(placement, workers.requirements());
+        const auto affinity = [&](const std::string& path) {
+            const Node* node = root_.at(path);
+            if (!node || !node->is_map()) return;
+            const auto left_out = merge_source_affinity(placement, *node);
+            if (result_.report.covers(path)) return;
+            if (left_out.empty()) {
+                map_.mapped(path, target, "the same rules, merged with those of the rack");
+            } else {
+                map_.decision(path, target, {},
+                              fmt::format("merged with those of the rack, but for {}: that names today's workers or pods, "
+                                          "or contradicts the rack's labels",
+                                          fmt::join(left_out, ", ")));
+            }
+        };
+        if (rack) affinity(rack_path + ".affinity");
+        affinity("spec.podTemplateSpec.spec.affinity");
+        if (!map_.is_true("spec.allowMultipleNodesPerWorker")) {
+            const Node own = make_anti_affinity(id_);
+            Node& anti = placement["podAntiAffinity"];
+            anti["requiredDuringSchedulingIgnoredDuringExecution"].push(
+                own.find("requiredDuringSchedulingIgnoredDuringExecution")->items.front());
+        }
+        Node& tolerations = placement["tolerations"];
+        tolerations.push(make_dedicated_toleration());
+        for (const auto* path : {"spec.tolerations", "spec.podTemplateSpec.spec.tolerations"}) {
+            const Node* list = root_.at(path);
+            if (!list || !list->is_list()) continue;
+            for (const auto& item : list->items) {
+                if (std::none_of(tolerations.items.begin(), tolerations.items.end(),
+                                 [&](const Node& t) { return t.same(item); }))
+                    tolerations.push(item);
+            }
+            if (!result_.report.covers(path))
+                map_.mapped(path, target + ".tolerations", "the same for every rack");
+        }
+        return placement;
+    }
+
+    void racks() {
+        auto& racks = racks_;
+        const bool no_racks = options_.racks.empty() && !racks.front().source;
+        bool zones = true;
+        for (std::size_t i = 0; i < racks.size(); ++i) {
+            zones = zones && (racks[i].source || no_racks || !racks[i].zone.empty());
+            const auto target = std::string(kRacks) + ".name";
+            const auto from = racks[i].source ? racks[i].path + ".name" : std::string();
+            if (names_.racks[i] != racks[i].name) {
+                map_.decision(from, target, names_.racks[i],
+                              why_renamed(racks[i].name, "The copy places the rows anew, so the name is free; --racks says "
+                                                         "yours"));
+            } else if (racks[i].source) {
+                map_.mapped(from, target, "the same name, so that replicas keep their place");
+            }
+        }
+        if (!zones)
+            map_.decision({}, std::string(kRacks) + ".placement.nodeAffinity", {},
+                          "racks without a zone: the scheduler may put all of them into one. Write --racks "
+                          "a=us-east-1a,b=us-east-1b,c=us-east-1c");
+        if (!options_.racks.empty() && root_.at("spec.racks"))
+            map_.changed("spec.racks", std::string(kRacks), fmt::format("{}", fmt::join(options_.racks, ", ")),
+                         "replaced by --racks");
+        const auto size = root_.at("spec.size") ? root_.at("spec.size")->as_integer().value_or(1) : 1;
+        const auto nodes = options_.replicas.value_or(size);
+        const auto members = spread(nodes, racks.size());
+        const auto members_text = fmt::format("{}", fmt::join(members, " + "));
+        if (options_.replicas) {
+            map_.changed("spec.size", std::string(kRacks) + ".members", members_text,
+                         options_.is_planned
+                             ? fmt::format("{} nodes by --plan instead of {}", nodes, size)
+                             : fmt::format("{} nodes by --replicas instead of {}. How many are enough follows from load "
+                                           "and data: `penumbra plan` reckons it",
+                                           nodes, size));
+        } else {
+            map_.mapped("spec.size", std::string(kRacks) + ".members",
+                        fmt::format("{} nodes, spread as {}. Fewer may do (`penumbra plan`), but that is a sizing "
+                                    "decision and never ours (--replicas)",
+                                    nodes, members_text));
+        }
+        if (no_racks) {
+            map_.added(std::string(kRacks) + ".name", "default",
+                       "the source has no racks, so cass-operator calls its one rack `default`");
+        }
+        if (static_cast<std::int64_t>(racks.size()) < options_.rf) {
+            map_.decision(
+                {}, std::string(kRacks), fmt::format("{} rack{}", racks.size(), racks.size() == 1 ? "" : "s"),
+                fmt::format(
+                    "fewer racks than the replication factor {}: replicas share a failure domain, and keyspaces with "
+                    "tablets want as many racks as replicas. Name one per zone with --racks, or set --rf",
+                    options_.rf));
+        }
+        if (nodes % static_cast<std::int64_t>(racks.size()) != 0) {
+            map_.decision({}, std::string(kRacks) + ".members", members_text,
+                          "racks of different size: with a replica in each rack the smallest rack's nodes hold more "
+                          "data than the others. Keep them equal (--replicas)");
+        }
+        const Node resources = rack_resources(options_, map_);
+        const Node storage = rack_storage(options_, size, nodes, map_);
+        const auto extra = rack_volumes(map_);
+        Node& list = spec()["datacenter"].set("racks", Node::list());
+        for (std::size_t i = 0; i < racks.size(); ++i) {
+            Node& rack = list.push(Node::map());
+            rack.set("name", Node::string(names_.racks[i]));
+            if (racks[i].source) Mapper::carry_comments(*racks[i].source, rack);
+            rack.set("members", Node::integer(members[i]));
+            if (const Node* node = root_.at("spec.size"); node && i == 0)
+                Mapper::carry_comments(*node, *rack.find("members"));
+            rack.set("storage", storage);
+            rack.set("resources", resources);
+            Node& agent = rack["agentResources"];
+            for (const auto* part : {"requests", "limits"}) {
+                agent[part].set("cpu", Node::string("100m"));
+                agent[part].set("memory", Node::string("256Mi"));
+            }
+            rack.set("placement", placement(racks[i].source, racks[i].path, racks[i].zone));
+            if (!scylla_yaml_.empty()) rack.set("scyllaConfig", Node::string(id_.name + "-config"));
+            for (const auto* field : {"volumes", "volumeMounts"}) {
+                if (const Node* volumes = extra.find(field)) rack.set(field, *volumes);
+            }
+        }
+        map_.added(std::string(kRacks) + ".agentResources", "100m, 256Mi",
+                   "requests equal to limits: the default has no limits, which silently turns CPU pinning off");
+        map_.added(std::string(kRacks) + ".placement.nodeAffinity", fmt::format("{} In [scylla]", kNodeTypeLabel),
+                   "ScyllaDB's pods run on workers that the NodeConfig has prepared, and nowhere else");
+        map_.added(std::string(kRacks) + ".placement.tolerations", std::string(kDedicatedTaint),
+                   "so that such workers can be tainted against everything else");
+        if (map_.is_true("spec.allowMultipleNodesPerWorker")) {
+            map_.decision("spec.allowMultipleNodesPerWorker", std::string(kRacks) + ".placement.podAntiAffinity",
+                          "none",
+                          "several ScyllaDB nodes may share a worker, as Cassandra's do: each is an own failure less, "
+                          "and CPU pinning means little");
+        } else {
+            map_.drop_if_there("spec.allowMultipleNodesPerWorker", "false is written as a pod anti-affinity");
+            map_.added(std::string(kRacks) + ".placement.podAntiAffinity", std::string(kHostnameLabel),
+                       "one node per worker, which cass-operator enforces by itself and scylla-operator does not");
+        }
+    }
+
+    void network() {
+        std::string service = "ClusterIP", nodes = "ServiceClusterIP", clients = "ServiceClusterIP";
+        const bool host = map_.is_true("spec.networking.hostNetwork");
+        const bool node_port = root_.at("spec.networking.nodePort") != nullptr;
+        if (host) {
+            service = "Headless";
+            nodes = clients = "PodIP";
+            map_.decision("spec.networking.hostNetwork", "ScyllaCluster spec.exposeOptions", "Headless, PodIP",
+                          "host networking is deprecated in scylla-operator: nodes broadcast their pod's address "
+                          "instead, which has to be reachable for whoever reached the worker's address before");
+        } else {
+            map_.drop_if_there("spec.networking.hostNetwork", "false is the default in both");
+        }
+        if (node_port) {
+            service = "LoadBalancer";
+            nodes = "ServiceClusterIP";
+            clients = "ServiceLoadBalancerIngress";
+            map_.decision("spec.networking.nodePort", "ScyllaCluster spec.exposeOptions",
+                          "LoadBalancer, ServiceLoadBalancerIngress",
+                          "scylla-operator has no node ports: a load balancer per node takes their place, with its own "
+                          "price and addresses. If all clients come through the proxy, take this out");
+        }
+        if (map_.at("spec.networking") && map_.at("spec.networking")->empty()) map_.dropped("spec.networking", "empty");
+        Node& expose = spec()["exposeOptions"];
+        expose["nodeService"].set("type", Node::string(service));
+        expose["broadcastOptions"]["nodes"].set("type", Node::string(nodes));
+        expose["broadcastOptions"]["clients"].set("type", Node::string(clients));
+        map_.added("ScyllaCluster spec.exposeOptions", fmt::format("{}, nodes {}, clients {}", service, nodes, clients),
+                   "cannot be changed later, so it is written out. Clients, or the proxy, connect to the Service " +
+                       id_.name + "-client: 9042, 9142 with TLS, 19042 and 19142 shard-aware");
+        if (map_.at("spec.additionalSeeds")) {
+            map_.decision("spec.additionalSeeds", {}, {},
+                          "not carried to externalSeeds: those join another ScyllaDB datacenter, and a ScyllaDB node "
+                          "that gossips with Cassandra nodes harms both");
+        }
+        for (const auto* name :
+             {"dcService", "seedService", "allpodsService", "additionalSeedService", "nodePortService"}) {
+            const auto path = fmt::format("spec.additionalServiceConfig.{}", name);
+            const Node* service_config = root_.at(path);
+            if (!service_config || !service_config->is_map()) continue;
+            if (std::string_view(name) != "nodePortService" && std::string_view(name) != "allpodsService") {
+                map_.dropped(path,
+                             "scylla-operator makes the client Service itself and takes no labels or annotations for "
+                             "it; there is no seed Service");
+                continue;
+            }
+            for (const auto& [from, to] :
+                 {std::pair{"additionalLabels", "labels"}, {"additionalAnnotations", "annotations"}}) {
+                const Node* entries = service_config->find(from);
+                for (const auto& entry : entries ? entries->entries : std::vector<Node::Entry>{}) {
+                    if (!belongs_to_another_operator(entry.key)) expose["nodeService"][to].set(entry.key, entry.value);
+                }
+            }
+            map_.changed(path, "ScyllaCluster spec.exposeOptions.nodeService", {},
+                         "the Service of each node is where such labels and annotations go");
+        }
+    }
+
+    /// Containers that cass-operator and k8ssandra-operator run beside or before Cassandra.
+    static bool is_operators_container(std::string_view name) {
+        return name == "cassandra" || name == "server-config-init" || name == "server-config-init-base" ||
+               name == "server-system-logger" || name == "jmx-credentials" || name == "vector-agent" ||
+               name == "per-node-config" || name.starts_with("medusa");
+    }
+
+    void pods() {
+        const auto into_pods = [&](std::string_view path, std::string_view what, std::string why) {
+            const Node* entries = root_.at(path);
+            if (!entries || !entries->is_map()) return;
+            std::vector<std::string> foreign;
+            for (const auto& entry : entries->entries) {
+                if (belongs_to_another_operator(entry.key)) {
+                    foreign.push_back(entry.key);
+                } else {
+                    spec()["podMetadata"][what].set(entry.key, entry.value);
+                }
+            }
+            if (!foreign.empty())
+                why += fmt::format("; without {}, by which cass-operator, K8ssandra and tools find what is theirs",
+                                   fmt::join(foreign, ", "));
+            if (foreign.size() == entries->entries.size()) {
+                map_.dropped(path, foreign.empty() ? "empty" : std::move(why));
+            } else {
+                map_.changed(path, fmt::format("ScyllaCluster spec.podMetadata.{}", what), {}, std::move(why));
+            }
+        };
+        into_pods("spec.additionalLabels", "labels",
+                  "on the pods alone; cass-operator puts them on everything that it makes");
+        into_pods("spec.additionalAnnotations", "annotations",
+                  "on the pods alone; cass-operator puts them on everything that it makes");
+        into_pods("spec.podTemplateSpec.metadata.labels", "labels", "the pods' labels");
+        into_pods("spec.podTemplateSpec.metadata.annotations", "annotations", "the pods' annotations");
+        const std::string pod = "spec.podTemplateSpec.spec.";
+        if (const Node* secrets = root_.at(pod + "imagePullSecrets")) {
+            spec().set("imagePullSecrets", *secrets);
+            map_.mapped(pod + "imagePullSecrets", "ScyllaCluster spec.imagePullSecrets",
+                        "the same; the registry has to hold ScyllaDB's images now");
+        }
+        if (const Node* policy = root_.at(pod + "dnsPolicy")) {
+            spec()["network"].set("dnsPolicy", *policy);
+            map_.mapped(pod + "dnsPolicy", "ScyllaCluster spec.network.dnsPolicy", "the same");
+        }
+        if (const Node* gates = root_.at(pod + "readinessGates")) {
+            spec().set("readinessGates", *gates);
+            map_.mapped(pod + "readinessGates", "ScyllaCluster spec.readinessGates", "the same");
+        }
+        for (const auto* field : {"containers", "initContainers", "ephemeralContainers"}) {
+            const Node* list = root_.at(pod + field);
+            if (!list || !list->is_list()) continue;
+            for (std::size_t i = 0; i < list->items.size(); ++i) {
+                const auto path = join_path(pod + field, i);
+                const auto name = map_.text(path + ".name");
+                if (is_operators_container(name)) {
+                    map_.dropped(
+                        path,
+                        "a container of cass-operator's that does not exist; its resources and mounts were carried over");
+                } else {
+                    map_.decision(path, {}, {},
+                                  "a ScyllaCluster takes no containers of yours: run it as a Deployment or DaemonSet, "
+                                  "or inject it by a webhook");
+                }
+            }
+            if (list->empty()) map_.dropped(pod + field, "empty");
+        }
+        if (const Node* rest = root_.at("spec.podTemplateSpec.spec"); rest && rest->is_map()) {
+            for (const auto& entry : rest->entries) {
+                const auto path = join_path("spec.podTemplateSpec.spec", entry.key);
+                if (!result_.report.covers(path) && entry.key != "affinity" && entry.key != "volumes" &&
+                    entry.key != "tolerations" && !entry.key.ends_with("ontainers")) {
+                    map_.dropped(path, "scylla-operator writes the pod itself and has no field for this");
+                }
+            }
+        }
+        if (const Node* metadata = root_.at("spec.podTemplateSpec.metadata"); metadata && metadata->is_map()) {
+            for (const auto& entry : metadata->entries) {
+                if (entry.key != "labels" && entry.key != "annotations")
+                    map_.dropped(join_path("spec.podTemplateSpec.metadata", entry.key),
+                                 "scylla-operator names its pods itself");
+            }
+        }
+        if (const Node* seconds = root_.at("spec.minReadySeconds")) {
+            spec().set("minReadySeconds", *seconds);
+            map_.mapped("spec.minReadySeconds", "ScyllaCluster spec.minReadySeconds", "the same");
+        }
+        map_.drop_if_there("spec.serviceAccountName", "scylla-operator makes and uses " + id_.name +
+                                                          "-member; bind what your account may do to that one");
+        map_.drop_if_there("spec.serviceAccount", "scylla-operator makes and uses " + id_.name + "-member");
+        for (const auto* field : {"systemLoggerResources", "systemLoggerImage", "disableSystemLoggerSidecar"})
+            map_.drop_if_there(fmt::format("spec.{}", field),
+                               "there is no log sidecar: ScyllaDB logs to standard output");
+        for (const auto* field : {"configBuilderResources", "configBuilderImage"})
+            map_.drop_if_there(fmt::format("spec.{}", field), "there is no config builder");
+        map_.drop_if_there("spec.readOnlyRootFilesystem", "no field for it");
+        map_.drop_if_there("spec.dockerImageRunsAsCassandra", "does nothing in cass-operator either");
+    }
+
+    void operations() {
+        if (map_.is_true("spec.stopped")) {
+            map_.decision("spec.stopped", {}, {},
+                          "a ScyllaCluster cannot be stopped with its volumes kept; local NVMe is lost with its "
+                          "worker. Apply these objects when it is to run");
+        } else {
+            map_.drop_if_there("spec.stopped", "false is how a ScyllaCluster always is");
+        }
+        if (map_.is_true("spec.rollingRestartRequested")) {
+            map_.decision("spec.rollingRestartRequested", "ScyllaCluster spec.forceRedeploymentReason", {},
+                          "a restart that is asked for now means nothing to a new cluster; later, any new text in "
+                          "forceRedeploymentReason starts one");
+        } else {
+            map_.drop_if_there("spec.rollingRestartRequested",
+                               "a new text in forceRedeploymentReason is what restarts a ScyllaCluster");
+        }
+        for (const auto* field : {"canaryUpgrade", "canaryUpgradeCount", "maxUnavailable", "forceUpgradeRacks"}) {
+            map_.drop_if_there(fmt::format("spec.{}", field),
+                               "scylla-operator upgrades one node after the other, rack by rack");
+        }
+        map_.drop_if_there("spec.replaceNodes",
+                           "a ScyllaDB node is replaced by a label on its Service (scylla/replace)");
+        map_.drop_if_there("spec.managementApiAuth",
+                           "there is no management API: the agent's token is made by the operator");
+        if (map_.at("spec.cdc"))
+            map_.decision(
+                "spec.cdc", {}, {},
+                "ships changes to Pulsar through an agent in Cassandra's pod. In ScyllaDB changes are a table (option "
+                "cdc = {'enabled': true}); turn it on after the copy, and read it by a connector");
+        map_.drop_if_there("spec.dseWorkloads", "DSE's");
+    }
+
+    void tasks() {
+        const auto dc = map_.text("metadata.name");
+        Node repairs = Node::list(), backups = Node::list();
+        convert_reaper_and_medusa(input_, dc, map_.text("metadata.namespace"), result_.report, repairs, backups, options_.backup_location);
+        if (repairs.empty()) {
+            Node& task = repairs.push(Node::map());
+            task.set("name", Node::string("weekly"));
+            task.set("cron", Node::string("0 2 * * 6"));
+            task.set("intensity", Node::string("1"));
+            task.set("parallel", Node::integer(0));
+            task.set("smallTableThreshold", Node::string("1GiB"));
+            map_.added("ScyllaCluster spec.repairs", "weekly, Saturday 02:00 UTC",
+                       "every table has to be repaired within its gc_grace_seconds (10 days unless you changed it). "
+                       "ScyllaDB Manager runs it, and has to be installed");
+        }
+        if (backups.empty() && !options_.backup_location.empty()) {
+            Node& task = backups.push(Node::map());
+            task.set("name", Node::string("daily"));
+            task.set("cron", Node::string("0 4 * * *"));
+            task.set("location", Node::strings({options_.backup_location}));
+            task.set("retention", Node::integer(3));
+            map_.added("ScyllaCluster spec.backups", options_.backup_location,
+                       "by --backup-location: daily, three kept. ScyllaDB Manager runs it, and the agent needs rights "
+                       "on the bucket");
+        }
+        spec().set("repairs", std::move(repairs));
+        if (backups.empty()) {
+            const auto place = medusa_location(input_, map_.text("metadata.namespace"));
+            map_.decision(
+                {}, "ScyllaCluster spec.backups", "none",
+                fmt::format("{}: --backup-location {} adds a daily one. Cassandra's own backups (Medusa) cannot be "
+                            "restored into ScyllaDB",
+                            place.empty() ? "nothing here says where backups go" : "nothing here says when to back up",
+                            place.empty() ? "s3:bucket" : place));
+        } else {
+            spec().set("backups", std::move(backups));
+        }
+    }
+
+    void roles() {
+        const auto authenticator = [&] {
+            const Node* found = scylla_yaml_.find("authenticator");
+            return found ? found->text : std::string();
+        };
+        users_ = users_of(authenticator(), map_);
+        const bool open = authenticator().empty() || authenticator() == "AllowAllAuthenticator";
+        if (!users_.empty() && open) {
+            scylla_yaml_.set("authenticator", Node::string("PasswordAuthenticator"));
+            scylla_yaml_.set("authorizer", Node::string("CassandraAuthorizer"));
+            map_.added("ConfigMap scylla.yaml authenticator", "PasswordAuthenticator",
+                       "the source makes users, and ScyllaDB asks nobody for a password unless told to");
+        } else if (open) {
+            map_.decision(
+                {}, "ConfigMap scylla.yaml authenticator", "none",
+                "ScyllaDB asks nobody for a password by default. Set authenticator: PasswordAuthenticator and "
+                "authorizer: CassandraAuthorizer in config.cassandra-yaml, and superuserSecretName, and convert again");
+        }
+        if (users_.empty()) return;
+        if (!scylla_yaml_.empty()) {
+            for (auto& rack : spec()["datacenter"]["racks"].items)
+                rack.set("scyllaConfig", Node::string(id_.name + "-config"));
+        }
+        if (has_default_superuser(options_.scylla_version)) {
+            map_.added("Job env ADMIN_USER", "cassandra",
+                       "the Job logs in as the role `cassandra` that a new cluster has, and takes that role's login away "
+                       "once your superuser works");
+        } else {
+            map_.decision(
+                {}, "Job env ADMIN_USER", id_.name + "-bootstrap-superuser",
+                "from 2026.2 a new cluster has no default role: set auth_superuser_name and "
+                "auth_superuser_salted_password in scylla.yaml, and put the same name and password into this Secret");
+        }
+        // So that the way back finds them again.
+        Node annotations = Node::map();
+        std::string list;
+        for (const auto& user : users_) {
+            if (user.implied) continue;  // cass-operator makes it again by itself
+            if (user.superuser && user.secret == map_.text("spec.superuserSecretName") && &user == &users_.front()) {
+                annotations.set(kSuperuserAnnotation, Node::string(user.secret));
+            } else {
+                list +=
+                    fmt::format("{}{}:{}", list.empty() ? "" : ",", user.secret, user.superuser ? "superuser" : "user");
+            }
+        }
+        if (!list.empty()) annotations.set(kUsersAnnotation, Node::string(list));
+        for (auto& entry : annotations.entries)
+            cluster_["metadata"]["annotations"].set(entry.key, std::move(entry.value));
+    }
+
+    void leftovers() {
+        if (!scylla_yaml_.empty())
+            map_.added(std::string(kRacks) + ".scyllaConfig", id_.name + "-config", "the ConfigMap with scylla.yaml");
+        node_config();
+        map_.added("ScyllaDBMonitoring spec", id_.name + "-monitoring",
+                   "Prometheus and Grafana with ScyllaDB's dashboards; needs Prometheus Operator");
+    }
+
+    /// Which disks the NodeConfig takes depends on how the cloud calls them.
+    void node_config() {
+        for (const auto& rack : options_.racks) {
+            if (cloud_ == Cloud::unknown) cloud_ = cloud_of_name(split_rack(rack).second);
+        }
+        if (cloud_ == Cloud::unknown) cloud_ = cloud_of_name(options_.instance_type);
+        if (cloud_ == Cloud::unknown) cloud_ = cloud_of_datacenter(root_);
+        if (cloud_ == Cloud::unknown) cloud_ = options_.cloud;
+        const std::string what =
+            "RAID 0 over the local NVMe disks, XFS, kernel parameters and perftune; without it ScyllaDB's I/O and CPUs are "
+            "not set up. The kubelet needs cpuManagerPolicy: static besides";
+        if (cloud_ == Cloud::aws) {
+            map_.added("NodeConfig spec", id_.name + "-nodes", what);
+        } else if (cloud_ == Cloud::unknown) {
+            map_.decision({}, "NodeConfig spec.localDiskSetup", id_.name + "-nodes",
+                          what + ". Nothing here says which cloud the workers are in: modelRegex takes Amazon's local disks "
+                                 "and no others. Elsewhere, write the model that `lsblk -o NAME,MODEL` shows for yours");
+        } else {
+            map_.decision({}, "NodeConfig spec.localDiskSetup", id_.name + "-nodes",
+                          fmt::format("{}. It takes every /dev/nvme disk of its workers, as scylla-operator's example for "
+                                      "{} does. Where the boot disk is NVMe too (`lsblk -o NAME,MODEL`), add a modelRegex "
+                                      "that leaves it out",
+                                      what, to_string(cloud_)));
+        }
+    }
+
+    void assemble() {
+        const auto wanted = [&](std::string_view what) {
+            return std::find(options_.without.begin(), options_.without.end(), what) == options_.without.end();
+        };
+        auto& objects = result_.objects;
+        if (wanted("namespace")) objects.push_back(make_namespace(id_));
+        if (wanted("nodeconfig")) objects.push_back(make_node_config(id_, cloud_));
+        if (!scylla_yaml_.empty()) {
+            Node config = make_object("v1", "ConfigMap", id_.name + "-config", id_.name_space);
+            config["data"].set("scylla.yaml", Node::string(write_yaml(scylla_yaml_)));
+            objects.push_back(std::move(config));
+        }
+        order_keys(spec(), {"version", "repository", "agentVersion", "podMetadata", "imagePullSecrets", "network",
+                            "exposeOptions", "datacenter", "repairs", "backups"});
+        for (auto& object : bring_along(input_, cluster_, users_, id_.name_space, map_))
+            objects.push_back(std::move(object));
+        objects.push_back(std::move(cluster_));
+        if (!users_.empty() && wanted("roles")) objects.push_back(make_roles_job(id_, options_.scylla_version, users_));
+        if (wanted("monitoring")) objects.push_back(make_monitoring(id_));
+    }
+
+    struct Rack {
+        std::string name;
+        const Node* source = nullptr;
+        std::string path;
+        std::string zone;
+    };
+
+    const Input& input_;
+    const ConvertOptions& options_;
+    const Node& root_;
+    std::vector<Rack> racks_;
+    ClusterNames names_;
+    bool too_long_ = false;
+    Conversion result_;
+    Mapper map_;
+    Node cluster_;
+    Node scylla_yaml_ = Node::map();
+    Node config_source_;
+    ClusterId id_;
+    Cloud cloud_ = Cloud::unknown;
+    std::vector<RoleUser> users_;
+};
+
+}  // namespace
+
+std::vector<std::int64_t> spread(std::int64_t nodes, std::size_t racks) {
+    const auto count = static_cast<std::int64_t>(std::max<std::size_t>(racks, 1));
+    std::vector<std::int64_t> members;
+    for (std::int64_t i = 0; i < count; ++i) members.push_back(nodes / count + (i < nodes % count ? 1 : 0));
+    return members;
+}
+
+Result<Conversion> convert_to_scylla(const Input& input, const Manifest& datacenter, const ConvertOptions& options) {
+    return ToScylla(input, datacenter, options).run();
+}
+
+}  // namespace penumbra::kube
