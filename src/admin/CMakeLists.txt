@@ -5,7 +5,7 @@ penumbra_module(admin
 # The dashboard: one script out of web/src, and all of it as a source of this module (pages.h).
 find_program(PENUMBRA_ESBUILD esbuild REQUIRED)
 set(web ${CMAKE_SOURCE_DIR}/web)
-file(GLOB scripts CONFIGURE_DEPENDS ${web}/src/*.ts)
+file(GLOB_RECURSE scripts CONFIGURE_DEPENDS ${web}/src/*.ts)
 set(script ${CMAKE_CURRENT_BINARY_DIR}/app.js)
 add_custom_command(OUTPUT ${script}
   COMMAND ${PENUMBRA_ESBUILD} ${web}/src/main.ts --bundle --format=esm --target=es2022 --log-level=warning --outfile=${script}

@@ -1,11 +1,11 @@
 // What the buttons do: a request at once where it can be taken back, a dialog before it where it cannot.
 
-import { api, type Migration, type RejectedReport } from "./api.js";
-import { asking } from "./dialog.js";
-import { confirm, planRun, sure } from "./order.js";
+import { api, type Migration, type RejectedReport } from "./api/api.js";
+import { asking } from "./components/dialog.js";
+import { confirm, planRun, sure } from "./components/order.js";
 import { drive, type Run, type Steps } from "./run.js";
-import { shape } from "./scope.js";
-import { plural } from "./text.js";
+import { shape } from "./components/scope.js";
+import { plural } from "./lib/text.js";
 
 export interface Around {
   dialog: HTMLDialogElement;

@@ -1,15 +1,15 @@
 // The page: one stream of snapshots in, one view out, and the few things that a person can do.
 
 import { act, setPace } from "./actions.js";
-import { api, ApiError, type Change, type Check, type Migration, type Snapshot, token } from "./api.js";
-import { checkPage } from "./check.js";
-import { h, show } from "./dom.js";
-import { History } from "./history.js";
-import { type Details, migrationPage } from "./migration.js";
-import { overview } from "./overview.js";
+import { api, ApiError, type Change, type Check, type Migration, type Snapshot, token } from "./api/api.js";
+import { checkPage } from "./pages/check.js";
+import { h, show } from "./lib/dom.js";
+import { History } from "./lib/history.js";
+import { type Details, migrationPage } from "./pages/migration.js";
+import { overview } from "./pages/overview.js";
 import type { Run } from "./run.js";
-import { watch } from "./stream.js";
-import { duration } from "./text.js";
+import { watch } from "./api/stream.js";
+import { duration } from "./lib/text.js";
 
 const element = (id: string): HTMLElement => document.getElementById(id) as HTMLElement;
 const main = element("main"), head = element("top"), news = element("news"), dialog = element("dialog") as HTMLDialogElement;

@@ -1,7 +1,7 @@
 // What a snapshot means for a person: one place decides which row is calm, busy or in trouble, and what comes next.
 
-import { PHASES, type Job, type Migration, type Phase, type Side, type Snapshot, type Status } from "./api.js";
-import { duration, plural, words } from "./text.js";
+import { PHASES, type Job, type Migration, type Phase, type Side, type Snapshot, type Status } from "./api/api.js";
+import { duration, plural, words } from "./lib/text.js";
 
 export type Mood = "trouble" | "busy" | "calm" | "done";
 export interface Standing { mood: Mood; text: string }

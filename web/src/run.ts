@@ -1,7 +1,7 @@
 // `penumbra run` for the page: each step that is due, until the phase is reached or a gate stays closed.
 
-import { ApiError, type Change, type Job, type JobKind, type Migration, type Phase, PHASES } from "./api.js";
-import { count, millis, plural, words } from "./text.js";
+import { ApiError, type Change, type Job, type JobKind, type Migration, type Phase, PHASES } from "./api/api.js";
+import { count, millis, plural, words } from "./lib/text.js";
 
 export interface Run {
   name: string; until: Phase; repair: boolean;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 
-import { pathOf } from "../src/chart.ts";
-import { eventsOf } from "../src/stream.ts";
-import { split } from "../src/scope.ts";
-import { duration, shorten } from "../src/text.ts";
+import { pathOf } from "../src/components/chart.ts";
+import { eventsOf } from "../src/api/stream.ts";
+import { split } from "../src/components/scope.ts";
+import { duration, shorten } from "../src/lib/text.ts";
 
 test("events arrive in pieces", () => {
   assert.deepEqual(eventsOf('data: {"a":1}\n\n:\n\ndata: {"a"'), { data: ['{"a":1}'], rest: 'data: {"a"' });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 
-import { ApiError, PHASES } from "../src/api.ts";
+import { ApiError, PHASES } from "../src/api/api.ts";
 import { drive } from "../src/run.ts";
 import { job, migration } from "./snapshots.js";
 

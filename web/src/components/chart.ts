@@ -1,7 +1,7 @@
 // Lines without axes. What they show is also said in words: the newest value beside the name, the highest in the label.
 
-import { h } from "./dom.js";
-import type { Sample } from "./history.js";
+import { h } from "../lib/dom.js";
+import type { Sample } from "../lib/history.js";
 
 export interface Line { name: string; pick: (sample: Sample) => number | null }
 

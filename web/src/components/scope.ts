@@ -1,9 +1,9 @@
 // The dialog that makes a migration or edits one: a dry run names the tables before anything is stored.
 
-import { api, ApiError, type Draft, type Migration, type Scope } from "./api.js";
+import { api, ApiError, type Draft, type Migration, type Scope } from "../api/api.js";
 import { ask, type Fields, input } from "./dialog.js";
-import { type Child, h } from "./dom.js";
-import { count, plural } from "./text.js";
+import { type Child, h } from "../lib/dom.js";
+import { count, plural } from "../lib/text.js";
 
 /** One a line, or separated by commas: as people paste them. */
 export const split = (text: string): string[] => text.split(/[\n,]/).map((one) => one.trim()).filter(Boolean);

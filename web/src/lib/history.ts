@@ -1,6 +1,6 @@
 // The last minutes of what changes, kept in the page: enough for a line that goes up or down.
 
-import type { Snapshot } from "./api.js";
+import type { Snapshot } from "../api/api.js";
 
 export interface Sample {
   at: number; requests: number; errors: number; pending: number; source: number | null; target: number | null;

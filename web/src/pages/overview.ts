@@ -1,11 +1,11 @@
 // The first page: both clusters, the traffic, and where each migration stands.
 
-import type { Cluster, Latency, Migration, Side, Snapshot } from "./api.js";
-import { chart } from "./chart.js";
-import { type Child, h, table } from "./dom.js";
-import type { History } from "./history.js";
-import { copied, headline, inOrder, primaryOf, type Standing, tenantShown, verified } from "./model.js";
-import { count, duration, millis, plural, shorten, words } from "./text.js";
+import type { Cluster, Latency, Migration, Side, Snapshot } from "../api/api.js";
+import { chart } from "../components/chart.js";
+import { type Child, h, table } from "../lib/dom.js";
+import type { History } from "../lib/history.js";
+import { copied, headline, inOrder, primaryOf, type Standing, tenantShown, verified } from "../model.js";
+import { count, duration, millis, plural, shorten, words } from "../lib/text.js";
 
 const ROWS = 200;
 

@@ -1,15 +1,15 @@
 // One migration: where it stands, what stands in its way, what was done to it, and the buttons that do what the verbs do.
 
-import { PHASES, type AuditEntry, type Change, type Gate, type Job, type Migration, type Phase, type Snapshot } from "./api.js";
-import { chart } from "./chart.js";
-import { type Child, h } from "./dom.js";
-import type { History } from "./history.js";
-import { differences, jobSection } from "./jobs.js";
-import { nextStep, opener, primaryOf, shadowOf, standing, type Step, stepBack } from "./model.js";
-import { readsSection } from "./reads.js";
-import { rejectedSection, type RejectedList } from "./rejected.js";
-import type { Run } from "./run.js";
-import { ago, count, duration, millis, plural, words } from "./text.js";
+import { PHASES, type AuditEntry, type Change, type Gate, type Job, type Migration, type Phase, type Snapshot } from "../api/api.js";
+import { chart } from "../components/chart.js";
+import { type Child, h } from "../lib/dom.js";
+import type { History } from "../lib/history.js";
+import { differences, jobSection } from "../components/jobs.js";
+import { nextStep, opener, primaryOf, shadowOf, standing, type Step, stepBack } from "../model.js";
+import { readsSection } from "../components/reads.js";
+import { rejectedSection, type RejectedList } from "../components/rejected.js";
+import type { Run } from "../run.js";
+import { ago, count, duration, millis, plural, words } from "../lib/text.js";
 
 /** What is asked for when the page opens and after each change; the snapshot has the rest. */
 export interface Details { name: string; audit: AuditEntry[]; rejected: RejectedList; ahead: Change | null; job: Job | null }

@@ -1,9 +1,9 @@
 // A migration's copy or verify: how far it is, what it found, and the orders that it takes while it runs.
 
-import type { Difference, Job } from "./api.js";
-import { type Child, h, table } from "./dom.js";
-import { shareOf } from "./model.js";
-import { count, duration, plural, words } from "./text.js";
+import type { Difference, Job } from "../api/api.js";
+import { type Child, h, table } from "../lib/dom.js";
+import { shareOf } from "../model.js";
+import { count, duration, plural, words } from "../lib/text.js";
 
 function speed({ progress }: Job): string {
   const { rows, rows_expected, rows_per_second, seconds_left, waits } = progress;

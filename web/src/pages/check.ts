@@ -1,8 +1,8 @@
 // Whether a migration can begin: what `penumbra check` prints.
 
-import type { Check } from "./api.js";
-import { type Child, h, table } from "./dom.js";
-import { words } from "./text.js";
+import type { Check } from "../api/api.js";
+import { type Child, h, table } from "../lib/dom.js";
+import { words } from "../lib/text.js";
 
 const MOODS: Record<string, string> = { good: "calm", advice: "busy", problem: "trouble" };
 

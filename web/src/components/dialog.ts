@@ -1,6 +1,6 @@
 // A question in the page's one dialog. It stays open after the answer, so that what follows can be said there.
 
-import { type Child, h } from "./dom.js";
+import { type Child, h } from "../lib/dom.js";
 
 export type Fields = Record<string, string>;
 export interface Yes { text: string; isAllowed: boolean }

@@ -1,9 +1,9 @@
 // What shadow reads found: both clusters' latency on the applications' own reads, and whether they answer alike.
 
-import type { Migration, Reads, Side } from "./api.js";
-import { type Child, h, table } from "./dom.js";
-import { shadowOf } from "./model.js";
-import { count, millis } from "./text.js";
+import type { Migration, Reads, Side } from "../api/api.js";
+import { type Child, h, table } from "../lib/dom.js";
+import { shadowOf } from "../model.js";
+import { count, millis } from "../lib/text.js";
 
 const RESULTS: [Exclude<keyof Reads, Side | "compared">, string][] = [
   ["equal", "equal"], ["late", "equal once pending writes had arrived"], ["different", "with rows that differed and are resynced"],

@@ -1,8 +1,8 @@
 // Writes that a cluster refused for good, until an operator decides about them.
 
-import type { Rejected } from "./api.js";
-import { type Child, h, table } from "./dom.js";
-import { ago, count } from "./text.js";
+import type { Rejected } from "../api/api.js";
+import { type Child, h, table } from "../lib/dom.js";
+import { ago, count } from "../lib/text.js";
 
 export interface RejectedList { total: number; set_aside: Rejected[] }
 

@@ -1,11 +1,11 @@
 // The dialogs before a change of phase: a dry run first, its gates, and the migration's name typed to confirm.
 
-import { api, ApiError, type Change, type Phase, PHASES } from "./api.js";
+import { api, ApiError, type Change, type Phase, PHASES } from "../api/api.js";
 import { ask, busy, input, typedName } from "./dialog.js";
-import { type Child, h } from "./dom.js";
-import { gates } from "./migration.js";
-import type { Run } from "./run.js";
-import { millis, plural, words } from "./text.js";
+import { type Child, h } from "../lib/dom.js";
+import { gates } from "../pages/migration.js";
+import type { Run } from "../run.js";
+import { millis, plural, words } from "../lib/text.js";
 
 export interface Order { name: string; verb: string; to: string }
 
