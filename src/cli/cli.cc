@@ -8,8 +8,8 @@
 #include "cli/args/command_line.h"
 #include "cli/args/completion.h"
 #include "cli/client/admin_client.h"
-#include "cli/client/json_view.h"
 #include "cli/commands/session.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

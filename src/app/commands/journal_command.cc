@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/clock.h"
-#include "cli/render/table.h"
+#include "cli/text/table.h"
 #include "control/model/migration.h"
 #include "control/model/surroundings.h"
 #include "control/store/state_store.h"

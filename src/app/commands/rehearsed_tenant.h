@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "cli/commands/rehearsed_tenant.h"
+#include "cli/environment/rehearsed_tenant.h"
 
 namespace penumbra::app {
 

@@ -13,8 +13,8 @@
 #include "cli/args/man_page.h"
 #include "cli/args/tenants_file.h"
 #include "cli/args/verbs.h"
-#include "cli/client/json_view.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 #include "config/codec.h"
 
 namespace penumbra::cli {

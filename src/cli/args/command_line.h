@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "cli/cli.h"
+#include "cli/environment/surroundings.h"
 
 namespace penumbra::cli {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/args/declared.h"
+#include "cli/environment/declared.h"
 
 /// The shells ask `penumbra completion words`, so that all of them offer the same, names of migrations included.
 namespace penumbra::cli {

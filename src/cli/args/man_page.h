@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "cli/args/declared.h"
+#include "cli/environment/declared.h"
 
 namespace penumbra::cli {
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "cli/cli.h"
+#include "cli/environment/surroundings.h"
 #include "runtime/tls_context.h"
 
 namespace penumbra::cli {

@@ -12,7 +12,7 @@
 #include <sys/utsname.h>
 
 #include "base/redact.h"
-#include "cli/client/json_view.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/render/progress.h"
 #include "cli/render/remedy.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

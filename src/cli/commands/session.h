@@ -12,8 +12,8 @@
 #include <boost/json.hpp>
 
 #include "cli/args/command_line.h"
-#include "cli/cli.h"
 #include "cli/client/admin_client.h"
+#include "cli/environment/surroundings.h"
 #include "cli/render/progress.h"
 #include "cli/render/render.h"
 

@@ -7,10 +7,10 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/commands/archive.h"
 #include "cli/commands/bundle.h"
 #include "cli/commands/session.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/commands/session.h"
 #include "cli/render/progress.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
-#include "cli/commands/rehearsed_tenant.h"
 #include "cli/commands/session.h"
-#include "cli/render/table.h"
+#include "cli/environment/rehearsed_tenant.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/commands/session.h"
 #include "cli/render/remedy.h"
 #include "cli/render/standing.h"
+#include "cli/text/json_view.h"
 #include "config/codec.h"
 
 namespace penumbra::cli {

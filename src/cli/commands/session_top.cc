@@ -6,8 +6,8 @@
 #include <stop_token>
 #include <thread>
 
-#include "cli/client/json_view.h"
 #include "cli/commands/session.h"
+#include "cli/text/json_view.h"
 #include "cli/top/top.h"
 #include "cli/top/top_screen.h"
 

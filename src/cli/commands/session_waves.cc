@@ -12,12 +12,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "cli/client/json_view.h"
 #include "cli/commands/session.h"
 #include "cli/commands/soak.h"
 #include "cli/commands/waves.h"
 #include "cli/render/standing.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

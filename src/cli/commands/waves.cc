@@ -5,8 +5,8 @@
 #include <set>
 #include <unordered_map>
 
-#include "cli/client/json_view.h"
 #include "cli/render/standing.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

@@ -6,7 +6,7 @@
 #include <boost/json.hpp>
 
 #include "base/clock.h"
-#include "cli/cli.h"
+#include "cli/environment/surroundings.h"
 
 namespace penumbra::cli {
 

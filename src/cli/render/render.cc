@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/render/progress.h"
 #include "cli/render/remedy.h"
 #include "cli/render/render_reads.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -2,8 +2,8 @@
 #include <fmt/format.h>
 
 #include "base/html.h"
-#include "cli/client/json_view.h"
 #include "cli/render/render.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 

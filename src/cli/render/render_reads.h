@@ -2,7 +2,7 @@
 
 #include <boost/json/value.hpp>
 
-#include "cli/render/table.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -1,9 +1,9 @@
 // What is asked before a migration begins.
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/render/render.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/json_view.h"
 #include "cli/render/remedy.h"
 #include "cli/render/standing.h"
-#include "cli/render/table.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 

@@ -6,7 +6,7 @@
 
 #include <termios.h>
 
-#include "cli/cli.h"
+#include "cli/environment/surroundings.h"
 #include "cli/top/top.h"
 
 namespace penumbra::cli {

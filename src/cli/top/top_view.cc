@@ -4,8 +4,8 @@
 #include <tuple>
 
 #include "base/utf8.h"
-#include "cli/client/json_view.h"
 #include "cli/render/standing.h"
+#include "cli/text/json_view.h"
 #include "cli/top/top.h"
 
 namespace penumbra::cli {

@@ -2,10 +2,10 @@
 #include <gtest/gtest.h>
 
 #include "cli/client/admin_client.h"
-#include "cli/client/json_view.h"
 #include "cli/render/progress.h"
-#include "cli/render/table.h"
 #include "cli/tests/documents.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 namespace {

@@ -5,11 +5,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cli/client/json_view.h"
 #include "cli/render/standing.h"
-#include "cli/render/table.h"
 #include "cli/tests/documents.h"
 #include "cli/tests/ran.h"
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 namespace {

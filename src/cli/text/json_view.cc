@@ -1,4 +1,4 @@
-#include "cli/client/json_view.h"
+#include "cli/text/json_view.h"
 
 #include <cmath>
 

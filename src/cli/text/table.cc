@@ -1,4 +1,4 @@
-#include "cli/render/table.h"
+#include "cli/text/table.h"
 
 #include <algorithm>
 #include <cmath>
