@@ -19,10 +19,10 @@
 #include "control/model/workflow.h"
 #include "control/monitors/pending_watch.h"
 #include "control/store/book.h"
-#include "control/turnstile.h"
 #include "metrics/exposition.h"
 #include "proxy/data_plane.h"
 #include "runtime/gate.h"
+#include "runtime/turnstile.h"
 
 namespace penumbra::control {
 

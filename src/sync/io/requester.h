@@ -10,8 +10,8 @@
 #include "cluster/session.h"
 #include "cql/protocol/write_error.h"
 #include "runtime/async.h"
+#include "runtime/permits.h"
 #include "sync/io/options.h"
-#include "sync/permits.h"
 #include "sync/rows/report.h"
 #include "sync/rows/row_writes.h"
 
@@ -50,8 +50,8 @@ class Requester {
     /// At the consistency of the options, unless another one is named.
     Task<Result<cql::Rows>> read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                  std::int32_t page_size, std::optional<cql::Consistency> consistency = std::nullopt);
-    /// A page of several rows. What the replicas fail at, or do not answer in time though others do, comes back at once:
-    /// the caller asks for less.
+    /// A page of several rows. What the replicas fail at, or do not answer in time though others do, comes back at
+    /// once: the caller asks for less.
     Task<Result<cql::Rows>> read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                       std::int32_t page_size,
                                       std::optional<cql::Consistency> consistency = std::nullopt);

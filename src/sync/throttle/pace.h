@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "runtime/async.h"
-#include "sync/permits.h"
+#include "runtime/permits.h"
 #include "sync/throttle/job_pace.h"
 
 namespace penumbra::sync {

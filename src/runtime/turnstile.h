@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "runtime/async.h"
 
-namespace penumbra::control {
+namespace penumbra {
 
 /// Lets one coroutine of a shard through at a time, in the order in which they came.
 class Turnstile {
@@ -53,4 +53,4 @@ class Turnstile {
     std::deque<OneShot<Unit>> waiting_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra

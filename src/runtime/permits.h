@@ -7,7 +7,7 @@
 
 #include "runtime/async.h"
 
-namespace penumbra::sync {
+namespace penumbra {
 
 /// So many of something at a time: bytes under way, portions at work. The first to ask goes first; what is larger
 /// than all of it goes alone. One shard.
@@ -51,4 +51,4 @@ class Permits {
     std::deque<std::pair<std::size_t, OneShot<Unit>>> waiting_;
 };
 
-}  // namespace penumbra::sync
+}  // namespace penumbra
