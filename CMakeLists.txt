@@ -24,11 +24,10 @@ if(PENUMBRA_TESTS)
   enable_testing()
 endif()
 
-# The layers of docs/architecture.md, bottom first. A module whose folder has no CMakeLists yet is not there yet.
-foreach(module base runtime config metrics cql routing fleet cluster journal sync proxy control member admin kube cli app)
-  if(EXISTS ${CMAKE_SOURCE_DIR}/src/${module}/CMakeLists.txt)
-    add_subdirectory(src/${module})
-  endif()
+# The layers of docs/architecture.md, bottom first.
+foreach(module base runtime config metrics storage cql routing fleet cluster journal sync proxy control
+    member admin kube cli app)
+  add_subdirectory(src/${module})
 endforeach()
 if(PENUMBRA_BENCH AND EXISTS ${CMAKE_SOURCE_DIR}/bench/CMakeLists.txt)
   add_subdirectory(bench)

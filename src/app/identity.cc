@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "app/whole_file.h"
+#include "storage/whole_file.h"
 
 namespace penumbra::app {
 
@@ -32,7 +32,7 @@ void Identity::learn(const cluster::Topology& source) {
         rack_ = node.rack;
         break;
     }
-    const auto written = write_whole(
+    const auto written = storage::write_whole(
         file_, fmt::format("{}cluster_name {}\ndatacenter {}\nrack {}\n", kHeading, cluster_name_, datacenter_, rack_));
     if (!written) {
         log_.warn("cannot note what the source is called; say it by --cluster-name and --datacenter before it is gone",

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "app/whole_file.h"
+#include "storage/whole_file.h"
 
 namespace penumbra::app {
 
@@ -114,7 +114,7 @@ Status KnownClusters::write() const {
         for (const auto& host : known.hosts) text += ' ' + to_string(host);
         text += '\n';
     }
-    return write_whole(file_, text);
+    return storage::write_whole(file_, text);
 }
 
 }  // namespace penumbra::app

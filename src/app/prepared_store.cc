@@ -45,7 +45,7 @@ PreparedStore::PreparedStore(const std::filesystem::path& directory, proxy::Prep
 PreparedStore::~PreparedStore() = default;  // the worker, made last, ends its jobs first
 
 Status PreparedStore::load(const std::filesystem::path& file, proxy::PreparedRegistry& registry) {
-    TRY(auto opened, control::Database::open(file));
+    TRY(auto opened, storage::Database::open(file));
     database_.emplace(std::move(opened));
     TRY(database_->execute(kSchema));
     bytes_ = loaded_ = 0;

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/log.h"
-#include "control/sqlite.h"
 #include "proxy/plan/prepared.h"
 #include "runtime/async.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::app {
 
@@ -46,7 +46,7 @@ class PreparedStore {
 
     const Limits limits_;
     Log log_{"prepared"};
-    std::optional<control::Database> database_;  // of the worker, once there is one
+    std::optional<storage::Database> database_;  // of the worker, once there is one
     std::size_t bytes_ = 0;                      // the same
     bool failing_ = false;                       // the same
     std::size_t loaded_ = 0;

@@ -24,7 +24,6 @@
 #include "control/monitors/clock_watch.h"
 #include "control/schema_ledger.h"
 #include "control/set_aside.h"
-#include "control/state_directory.h"
 #include "control/store/state_store.h"
 #include "journal/journal.h"
 #include "member/membership.h"
@@ -33,6 +32,7 @@
 #include "proxy/schema_keeper.h"
 #include "proxy/stats/recent_answers.h"
 #include "runtime/tls_reloader.h"
+#include "storage/state_directory.h"
 #include "sync/jobs/marker_watch.h"
 #include "sync/locks/transit.h"
 #include "sync/replay/replayer.h"
@@ -81,7 +81,7 @@ class Server {
 
     // server_fleet.cc: one proxy of several. Only the one that leads has the store, the workflow and the upkeep.
     bool is_in_fleet() const { return !settings_.fleet_address().empty(); }
-    Result<std::unique_ptr<control::StateDirectory>> open_fleet_directory() const;
+    Result<std::unique_ptr<storage::StateDirectory>> open_fleet_directory() const;
     Task<Status> join_fleet();
     Result<Endpoint> start_follower_admin();
     /// Whether the cluster that answers applications in this phase has a node up.
@@ -164,12 +164,12 @@ class Server {
     Endpoint listening_;
 
     // Of a proxy in a fleet.
-    std::shared_ptr<control::StateDirectory> fleet_directory_;  ///< while the store does not have it
+    std::shared_ptr<storage::StateDirectory> fleet_directory_;  ///< while the store does not have it
     std::unique_ptr<member::Membership> member_;
     std::unique_ptr<FollowerAdmin> follower_admin_;
     std::vector<control::Migration> known_migrations_;  ///< as followed last
     std::shared_ptr<const fleet::Record> followed_;
-    bool journal_is_old_ = false;                       ///< of a time when this proxy led before
+    bool journal_is_old_ = false;  ///< of a time when this proxy led before
     Worker fleet_reader_{"fleet-reader"};
     Gate leading_;
     StopSignal stop_leading_;

@@ -14,7 +14,7 @@ namespace {
 constexpr int kTakeTries = 3;
 }
 
-Result<std::unique_ptr<control::StateDirectory>> Server::open_fleet_directory() const {
+Result<std::unique_ptr<storage::StateDirectory>> Server::open_fleet_directory() const {
     if (!place_.etcd) {
         return fail(Errc::invalid_argument,
                     "--fleet-address: the proxies of a fleet have their --state in etcd: etcd://HOST:2379/NAME");
@@ -32,7 +32,7 @@ Result<std::unique_ptr<control::StateDirectory>> Server::open_fleet_directory() 
             "--proxies-tls.ca: the proxies of a fleet give each other logins and data, so each has to prove who "
             "it is; name the CA that signs their certificates");
     }
-    return control::StateDirectory::open(directory_);
+    return storage::StateDirectory::open(directory_);
 }
 
 namespace {
@@ -54,7 +54,7 @@ std::string admin_for_others(const std::string& listen, const Endpoint& fleet_ad
 }
 
 /// A fleet that begins with a state that was moved into etcd.
-Result<fleet::Record> record_of(const control::EtcdOptions& etcd, control::StateDirectory& directory) {
+Result<fleet::Record> record_of(const control::EtcdOptions& etcd, storage::StateDirectory& directory) {
     TRY(const auto migrations, control::StateStore::peek(etcd, directory));
     fleet::Record record;
     for (const auto& migration : migrations) {
@@ -214,7 +214,7 @@ Task<void> Server::leave_fleet(Deadline by) {
     coordinator_started_ = false;
     store_.reset();
     // For as long as requests are under way this proxy follows the next leader.
-    auto directory = control::StateDirectory::open(directory_);
+    auto directory = storage::StateDirectory::open(directory_);
     if (!directory) {
         log_.warn("the lead is not handed over; another proxy takes it", {kv("error", directory.error())});
         co_return;

@@ -237,7 +237,7 @@ class Coordinator {
     ReplayScopes replay_scopes_;
     EndedRows ended_rows_;
     std::optional<WallMicros> default_shadow_since_;
-    DiskRoom::Look disk_;
+    storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;
     std::set<routing::ScopeId> copied_;  ///< as last told
     StopSignal stop_watching_;

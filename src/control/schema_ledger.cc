@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "control/sqlite.h"
 #include "runtime/async.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::control {
 
@@ -29,7 +29,7 @@ Result<routing::Side> side_named(std::string_view name) {
     return fail(Errc::corrupt, fmt::format("'{}' is neither source nor target", name));
 }
 
-Result<OwedSchemaChange> read_change(Database::Query& query) {
+Result<OwedSchemaChange> read_change(storage::Database::Query& query) {
     OwedSchemaChange change;
     change.id = static_cast<std::uint64_t>(query.integer(0));
     TRY(change.to, side_named(query.text(1)));
@@ -43,7 +43,7 @@ Result<OwedSchemaChange> read_change(Database::Query& query) {
     return change;
 }
 
-Result<std::vector<OwedSchemaChange>> read_changes(Database& db) {
+Result<std::vector<OwedSchemaChange>> read_changes(storage::Database& db) {
     auto query = db.query(
         "SELECT id, cluster, statement, keyspace, at, state, error, primary_table, other_table FROM changes ORDER BY "
         "id");
@@ -56,7 +56,7 @@ Result<std::vector<OwedSchemaChange>> read_changes(Database& db) {
     }
 }
 
-Status write_change(Database& db, const OwedSchemaChange& change) {
+Status write_change(storage::Database& db, const OwedSchemaChange& change) {
     auto query = db.query(
         "INSERT OR REPLACE INTO changes (id, cluster, statement, keyspace, at, state, error, primary_table, "
         "other_table) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)");
@@ -72,7 +72,7 @@ Status write_change(Database& db, const OwedSchemaChange& change) {
         .run();
 }
 
-Result<std::vector<SeenTable>> read_tables(Database& db) {
+Result<std::vector<SeenTable>> read_tables(storage::Database& db) {
     auto query = db.query("SELECT cluster, keyspace, name, identity FROM tables");
     std::vector<SeenTable> all;
     for (;;) {
@@ -87,7 +87,7 @@ Result<std::vector<SeenTable>> read_tables(Database& db) {
     }
 }
 
-Status write_tables(Database& db, const std::vector<SeenTable>& tables) {
+Status write_tables(storage::Database& db, const std::vector<SeenTable>& tables) {
     TRY(auto transaction, db.begin());
     for (const auto& table : tables) {
         const bool gone = table.identity.empty();
@@ -104,7 +104,7 @@ Status write_tables(Database& db, const std::vector<SeenTable>& tables) {
 }  // namespace
 
 struct SqliteSchemaLedger::State {
-    Database db;
+    storage::Database db;
     Worker worker{"schema"};  // last: its thread has ended before the file is closed
 };
 
@@ -113,7 +113,7 @@ SqliteSchemaLedger::~SqliteSchemaLedger() = default;
 
 Result<std::unique_ptr<SqliteSchemaLedger>> SqliteSchemaLedger::open(const std::filesystem::path& directory) {
     const auto file = directory / "schema.db";
-    TRY(auto db, Database::open(file));
+    TRY(auto db, storage::Database::open(file));
     int version = 0;
     {
         auto query = db.query("PRAGMA user_version");

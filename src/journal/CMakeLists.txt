@@ -1,4 +1,4 @@
-penumbra_module(journal USES base runtime LIBS fmt::fmt Threads::Threads)
+penumbra_module(journal USES base runtime storage LIBS fmt::fmt Threads::Threads)
 
 add_executable(journal_bench EXCLUDE_FROM_ALL bench/journal_bench.cc)
 target_link_libraries(journal_bench PRIVATE penumbra_journal fmt::fmt Threads::Threads)

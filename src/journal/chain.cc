@@ -29,8 +29,8 @@ Error damaged(const std::filesystem::path& path, Error error) {
 
 }  // namespace
 
-Chain::Chain(FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory, std::uint8_t stream,
-             Limits limits)
+Chain::Chain(storage::FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory,
+             std::uint8_t stream, Limits limits)
     : files_(&files),
       clock_(&clock),
       index_(&index),
@@ -256,7 +256,7 @@ Result<Segment*> Chain::start_segment(std::uint64_t next_sequence) {
     segment->path = directory_ / segment_name(segment->header.id);
     segment->opened_at = clock_->now();
     if (auto made = make_file(*segment); !made) {
-        auto error = with_remedy(std::move(made).error());
+        auto error = storage::with_remedy(std::move(made).error());
         failed(error);
         return fail(std::move(error));
     }
@@ -285,7 +285,7 @@ Status Chain::write(Segment& segment, std::span<const BytesView> parts, std::uin
         segment.clean = false;  // whatever the size says now: what a crash leaves of it is open
         writable_ = false;
         index_->tell_when_drained(segment);
-        auto error = with_remedy(std::move(done).error());
+        auto error = storage::with_remedy(std::move(done).error());
         failed(error);
         return fail(std::move(error));
     }

@@ -9,9 +9,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/result.h"
-#include "journal/file_system.h"
 #include "journal/format.h"
 #include "journal/index.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -28,8 +28,8 @@ class Chain {
         bool small = false;  ///< replace the newest segment as soon as all of it is settled
     };
 
-    Chain(FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory, std::uint8_t stream,
-          Limits limits);
+    Chain(storage::FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory,
+          std::uint8_t stream, Limits limits);
     Chain(Chain&&) = default;
 
     /// Reads what there is into the index. `next_sequence` is raised above all that were ever used here.
@@ -70,7 +70,7 @@ class Chain {
     /// The segments that may go as things are on disk now; true when one could not be deleted.
     bool delete_settled(bool& deleted);
 
-    FileSystem* files_;
+    storage::FileSystem* files_;
     const Clock* clock_;
     Index* index_;
     std::filesystem::path directory_;

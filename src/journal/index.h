@@ -14,9 +14,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "journal/file_system.h"
 #include "journal/format.h"
 #include "journal/journal.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -24,11 +24,11 @@ namespace penumbra::journal {
 struct Segment {
     SegmentHeader header;
     std::filesystem::path path;
-    std::shared_ptr<File> file;  ///< whoever reads keeps it open, also after the file was deleted
-    std::uint64_t size = 0;      ///< of the file, as far as we know
-    std::uint64_t end = 0;       ///< of what is on disk for certain and counts; a tail beyond it does not
-    bool clean = true;           ///< nothing beyond `end` can be in the file
-    bool clean_before = true;    ///< so was the one before it
+    std::shared_ptr<storage::File> file;  ///< whoever reads keeps it open, also after the file was deleted
+    std::uint64_t size = 0;               ///< of the file, as far as we know
+    std::uint64_t end = 0;                ///< of what is on disk for certain and counts; a tail beyond it does not
+    bool clean = true;                    ///< nothing beyond `end` can be in the file
+    bool clean_before = true;             ///< so was the one before it
     SteadyTime opened_at{};
     std::set<std::uint32_t> scopes;  ///< that have records in here, settled or not
     /// Scopes of the records in here that must not go before older ones of their scope: retries, forgets, lasting
@@ -97,7 +97,7 @@ class Index {
         EntryInfo info;
         SegmentId segment;
         std::filesystem::path path;
-        std::shared_ptr<File> file;
+        std::shared_ptr<storage::File> file;
         std::uint32_t offset = 0;
         std::uint32_t length = 0;
     };

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "journal/file_system.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -135,7 +135,7 @@ Result<SegmentHeader> header_of(const fs::path& path, std::uint8_t stream, Bytes
 /// The segments of a stream with their headers, oldest first.
 Result<std::vector<InspectedSegment>> segments_of(const fs::path& directory, std::uint8_t stream,
                                                   std::vector<std::string>& strangers) {
-    TRY(const auto names, FileSystem::system().list(directory));
+    TRY(const auto names, storage::FileSystem::system().list(directory));
     std::vector<InspectedSegment> segments;
     for (const auto& name : names) {
         const auto path = directory / name;
@@ -212,7 +212,7 @@ bool Inspection::damaged() const {
 
 Result<Inspection> inspect(const fs::path& directory,
                            const std::function<void(const EntryInfo&, BytesView payload)>& show) {
-    TRY(const auto names, FileSystem::system().list(directory));
+    TRY(const auto names, storage::FileSystem::system().list(directory));
     Inspection out;
     for (const auto& name : names) {
         const auto stream = stream_named(name);

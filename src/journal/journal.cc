@@ -8,10 +8,10 @@
 #include <fmt/format.h>
 
 #include "journal/crc32c.h"
-#include "journal/file_system.h"
 #include "journal/format.h"
 #include "journal/index.h"
 #include "journal/writer.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -24,7 +24,7 @@ constexpr std::uint64_t kMaxSegmentBytes = std::uint64_t{1}
                                            << 30;  // offsets in it are 32 bits, one record more included
 
 /// The directory and those above it, each known to its parent on disk.
-Status make_directories(FileSystem& files, const fs::path& directory) {
+Status make_directories(storage::FileSystem& files, const fs::path& directory) {
     const auto parent = directory.has_parent_path() ? directory.parent_path() : fs::path(".");
     const bool top = parent == directory || parent == ".";
     auto made = files.make_directory(directory);
@@ -65,7 +65,7 @@ struct Journal::State {
     // In this order: the lock goes last, when the writer has ended.
     Options options;
     const Clock& clock;
-    std::unique_ptr<FileLock> lock;
+    std::unique_ptr<storage::FileLock> lock;
     std::shared_ptr<Index> index;
     std::unique_ptr<Writer> writer;
     std::atomic<std::uint64_t> refused{0};
@@ -104,11 +104,13 @@ Journal::Journal(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Journal::~Journal() = default;
 
 Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clock) {
-    return open(std::move(options), clock, FileSystem::system());
+    return open(std::move(options), clock, storage::FileSystem::system());
 }
 
-Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clock, FileSystem& files) {
-    const auto context = [](Error error) { return with_remedy(std::move(error)).in("cannot open the journal"); };
+Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clock, storage::FileSystem& files) {
+    const auto context = [](Error error) {
+        return storage::with_remedy(std::move(error)).in("cannot open the journal");
+    };
     options.directory = options.directory.lexically_normal();
     if (!options.directory.has_filename()) options.directory = options.directory.parent_path();  // "a/b/"
     if (auto checked = check(options); !checked) return fail(context(checked.error()));

@@ -14,6 +14,7 @@
 #include "base/strong.h"
 #include "runtime/shard.h"
 #include "runtime/task.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -69,8 +70,6 @@ struct Figures {
     Nanos writing{};                   ///< time in write and sync
 };
 
-class FileSystem;
-
 /// The durable log of shadow writes that the shadow has not acknowledged: append, group commit by fdatasync, recovery,
 /// deletion of segments whose records are all settled. What a record holds is the caller's business.
 ///
@@ -81,7 +80,7 @@ class Journal {
     /// Opens or creates; recovers what is owed. A torn tail of the last segment is its end; damage elsewhere is
     /// Errc::corrupt and names file and offset. A directory in use by another process is Errc::conflict.
     static Result<std::unique_ptr<Journal>> open(Options options, const Clock& clock);
-    static Result<std::unique_ptr<Journal>> open(Options options, const Clock& clock, FileSystem& files);
+    static Result<std::unique_ptr<Journal>> open(Options options, const Clock& clock, storage::FileSystem& files);
     /// Writes and syncs what was appended. The shards must still be there: they are sent the answers.
     ~Journal();
 

@@ -31,7 +31,7 @@ thread_local LastLane last_lane;
 
 }  // namespace
 
-Writer::Writer(Options options, const Clock& clock, FileSystem& files, std::shared_ptr<Index> index)
+Writer::Writer(Options options, const Clock& clock, storage::FileSystem& files, std::shared_ptr<Index> index)
     : options_(std::move(options)), clock_(clock), files_(files), index_(std::move(index)), instance_(++instances) {
     wakeup_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 }

@@ -34,7 +34,7 @@ struct Note {
 /// nothing.
 class Writer {
   public:
-    Writer(Options options, const Clock& clock, FileSystem& files, std::shared_ptr<Index> index);
+    Writer(Options options, const Clock& clock, storage::FileSystem& files, std::shared_ptr<Index> index);
     /// Writes what is pending and ends the thread.
     ~Writer();
     Writer(const Writer&) = delete;
@@ -87,7 +87,7 @@ class Writer {
 
     const Options options_;
     const Clock& clock_;
-    FileSystem& files_;
+    storage::FileSystem& files_;
     const std::shared_ptr<Index> index_;
     const std::uint64_t instance_;
     Log log_{"journal"};

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "app/settings/state_access.h"
-#include "control/sqlite.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::app {
 
@@ -36,7 +36,7 @@ bool is_done(const Error& error, const MoveSettings& settings) {
     if (error.code == Errc::not_found) return true;
     if (error.code != Errc::conflict || control::is_etcd(settings.from())) return false;
     // The server may be running from there by now, and keeps everybody else out.
-    auto left = control::Database::open_to_read(std::filesystem::path(settings.from()) / "state.db");
+    auto left = storage::Database::open_to_read(std::filesystem::path(settings.from()) / "state.db");
     if (!left) return false;
     auto query = left.value().query("SELECT value FROM notes WHERE key = 'moved_to'");
     const auto found = query.step();

@@ -43,7 +43,7 @@ Finding about_gate(std::string about, const GateResult& gate) {
     return {std::move(about), gate.passed ? Verdict::good : Verdict::problem, gate.detail};
 }
 
-Finding about_disk(const DiskRoom::Look& disk, std::uint64_t journal, std::uint64_t quota) {
+Finding about_disk(const storage::DiskRoom::Look& disk, std::uint64_t journal, std::uint64_t quota) {
     const auto verdict = disk.low ? Verdict::problem : disk.free + journal < quota ? Verdict::advice : Verdict::good;
     return {
         "disk", verdict,

@@ -92,7 +92,7 @@ struct EtcdOwner::Seen {
     }
 };
 
-EtcdOwner::EtcdOwner(EtcdOptions options, StateDirectory& directory, std::string directory_id)
+EtcdOwner::EtcdOwner(EtcdOptions options, storage::StateDirectory& directory, std::string directory_id)
     : options_(std::move(options)),
       host_(host_name()),
       path_(std::filesystem::absolute(directory.path()).lexically_normal().string()),
@@ -165,7 +165,8 @@ Error EtcdOwner::refusal(const Seen& seen) {
                     to_string(options_), seen.who(), wait)};
 }
 
-Result<std::unique_ptr<EtcdOwner>> EtcdOwner::find(EtcdOptions options, StateDirectory& directory, Found* found) {
+Result<std::unique_ptr<EtcdOwner>> EtcdOwner::find(EtcdOptions options, storage::StateDirectory& directory,
+                                                   Found* found) {
     TRY(auto directory_id, directory.id());
     std::unique_ptr<EtcdOwner> made(new EtcdOwner(std::move(options), directory, std::move(directory_id)));
     TRY(auto addresses, EtcdClient::look_up(made->options_));

@@ -10,8 +10,8 @@
 
 #include "base/log.h"
 #include "control/etcd_client.h"
-#include "control/state_directory.h"
 #include "control/store/state_tables.h"
+#include "storage/state_directory.h"
 
 namespace penumbra::control {
 
@@ -35,7 +35,8 @@ class EtcdOwner {
     };
     /// Errc::conflict when another process owns the name: says which one and for how long at most. One of this very
     /// directory is dead, since we have the directory's lock.
-    static Result<std::unique_ptr<EtcdOwner>> find(EtcdOptions options, StateDirectory& directory, Found* found);
+    static Result<std::unique_ptr<EtcdOwner>> find(EtcdOptions options, storage::StateDirectory& directory,
+                                                   Found* found);
     /// Becomes the owner of what find() found. Errc::conflict when it has changed since.
     Status take();
     /// Gives the name back, where etcd can be reached; else the lease ends by itself.
@@ -50,7 +51,7 @@ class EtcdOwner {
 
   private:
     struct Seen;  // owner and head as they are in etcd
-    EtcdOwner(EtcdOptions options, StateDirectory& directory, std::string directory_id);
+    EtcdOwner(EtcdOptions options, storage::StateDirectory& directory, std::string directory_id);
 
     std::string key(std::string_view below) const;
     boost::json::object compare_owner() const;

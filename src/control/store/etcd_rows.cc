@@ -9,15 +9,15 @@ namespace penumbra::control {
 namespace {
 
 /// Whether anything is shadowed, so that the journal may owe writes.
-Result<bool> may_owe(Database& db) {
+Result<bool> may_owe(storage::Database& db) {
     auto query = db.query(
         "SELECT 1 FROM migrations WHERE phase NOT IN ('source_only', 'target_only') UNION ALL "
         "SELECT 1 FROM notes WHERE key = 'default_phase' AND value NOT IN ('source_only', 'target_only')");
     return query.step();
 }
 
-Result<Database> in_memory(const EtcdOptions& options, const std::vector<StoredRow>& rows) {
-    TRY(auto db, Database::in_memory());
+Result<storage::Database> in_memory(const EtcdOptions& options, const std::vector<StoredRow>& rows) {
+    TRY(auto db, storage::Database::in_memory());
     TRY(make_tables(db));
     TRY(auto transaction, db.begin());
     RowWriter writer(db);
@@ -30,14 +30,14 @@ Result<Database> in_memory(const EtcdOptions& options, const std::vector<StoredR
 
 }  // namespace
 
-Result<Database> EtcdRows::look(EtcdOptions options, StateDirectory& directory) {
+Result<storage::Database> EtcdRows::look(EtcdOptions options, storage::StateDirectory& directory) {
     options.take_over = true;  // whoever owns them: nothing is taken here
     EtcdOwner::Found found;
     TRY(const auto owner, EtcdOwner::find(options, directory, &found));
     return in_memory(options, found.rows);
 }
 
-Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const EtcdOptions& options, StateDirectory& directory,
+Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const EtcdOptions& options, storage::StateDirectory& directory,
                                                   bool journal_is_lost) {
     EtcdOwner::Found found;
     TRY(auto owner, EtcdOwner::find(options, directory, &found));
@@ -59,7 +59,7 @@ Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const EtcdOptions& options, St
         new EtcdRows(std::move(db), std::move(owner), found.cut_off || (elsewhere && owes)));
 }
 
-EtcdRows::EtcdRows(Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off)
+EtcdRows::EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off)
     : db_(std::move(db)), owner_(std::move(owner)), cut_off_(cut_off) {
     db_.keep_by([this] { return keep(); });
 }

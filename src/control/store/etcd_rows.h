@@ -15,22 +15,22 @@ class EtcdRows final : public RowKeeper {
   public:
     /// `directory` has the journal that belongs to the rows. When the last owner's was another one and scopes are
     /// shadowed, writes may be owed that are only there: Errc::conflict, unless `journal_is_lost`.
-    static Result<std::unique_ptr<RowKeeper>> open(const EtcdOptions& options, StateDirectory& directory,
+    static Result<std::unique_ptr<RowKeeper>> open(const EtcdOptions& options, storage::StateDirectory& directory,
                                                    bool journal_is_lost);
 
     /// The rows as they are now, which another process may own; changes nothing.
-    static Result<Database> look(EtcdOptions options, StateDirectory& directory);
+    static Result<storage::Database> look(EtcdOptions options, storage::StateDirectory& directory);
 
-    Database& rows() override { return db_; }
+    storage::Database& rows() override { return db_; }
     bool was_cut_off() const override { return cut_off_; }
     Status clear() override;
     void when_lost(std::function<void(const Error&)> tell) override { owner_->when_lost(std::move(tell)); }
 
   private:
-    EtcdRows(Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off);
+    EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off);
     Status keep();
 
-    Database db_;
+    storage::Database db_;
     std::unique_ptr<EtcdOwner> owner_;
     bool cut_off_;
     bool clearing_ = false;

@@ -11,7 +11,7 @@ Result<std::unique_ptr<RowKeeper>> FileRows::open(const std::filesystem::path& f
     // stays until what follows from that is stored.
     std::error_code unknown;
     const bool cut_off = std::filesystem::exists(file.string() + "-wal", unknown);
-    TRY(auto db, Database::open(file));
+    TRY(auto db, storage::Database::open(file));
     if (auto made = make_tables(db); !made) return fail(std::move(made).error().in(file.string()));
     return std::unique_ptr<RowKeeper>(new FileRows(std::move(db), cut_off));
 }

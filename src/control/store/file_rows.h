@@ -12,13 +12,13 @@ class FileRows final : public RowKeeper {
     /// Makes the file where it is missing.
     static Result<std::unique_ptr<RowKeeper>> open(const std::filesystem::path& file);
 
-    Database& rows() override { return db_; }
+    storage::Database& rows() override { return db_; }
     bool was_cut_off() const override { return cut_off_; }
     Status clear() override;
 
   private:
-    FileRows(Database db, bool cut_off) : db_(std::move(db)), cut_off_(cut_off) {}
-    Database db_;
+    FileRows(storage::Database db, bool cut_off) : db_(std::move(db)), cut_off_(cut_off) {}
+    storage::Database db_;
     bool cut_off_;
 };
 

@@ -3,7 +3,7 @@
 #include <functional>
 
 #include "base/result.h"
-#include "control/sqlite.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::control {
 
@@ -13,7 +13,7 @@ class RowKeeper {
   public:
     virtual ~RowKeeper() = default;
     /// The tables of state_tables.h. They are written in transactions only: what commit() returned well for is kept.
-    virtual Database& rows() = 0;
+    virtual storage::Database& rows() = 0;
     /// The last process that had these rows did not end in good order.
     virtual bool was_cut_off() const = 0;
     /// Removes every row, but in a file the note that a state is being moved there.

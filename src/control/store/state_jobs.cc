@@ -183,7 +183,7 @@ Status StateStore::State::write(const JobRecord& job) {
     return query.run();
 }
 
-Result<std::vector<JobRecord>> StateStore::State::read_jobs(Database::Query query) {
+Result<std::vector<JobRecord>> StateStore::State::read_jobs(storage::Database::Query query) {
     std::vector<JobRecord> jobs;
     for (;;) {
         TRY(const bool row, query.step());

@@ -43,7 +43,7 @@ constexpr std::string_view kMigrationColumns =
     "COALESCE((SELECT value FROM notes WHERE key = 'verify_error:' || migrations.id), "
     "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'verify' ORDER BY jobs.id DESC LIMIT 1))";
 
-Result<Migration> read_migration(const Database::Query& row) {
+Result<Migration> read_migration(const storage::Database::Query& row) {
     Migration migration;
     migration.id = ScopeId(static_cast<std::uint32_t>(row.integer(0)));
     migration.name = row.text(1);
@@ -78,7 +78,7 @@ Result<Migration> read_migration(const Database::Query& row) {
     return migration;
 }
 
-void bind_last_switch(Database::Query& query, const std::optional<LastSwitch>& last) {
+void bind_last_switch(storage::Database::Query& query, const std::optional<LastSwitch>& last) {
     if (!last) {
         for (int i = 0; i < 5; ++i) query.bind(std::optional<std::int64_t>());
         return;
@@ -94,7 +94,7 @@ void bind_last_switch(Database::Query& query, const std::optional<LastSwitch>& l
 
 namespace {
 
-Result<std::vector<Migration>> migrations_in(Database& db) {
+Result<std::vector<Migration>> migrations_in(storage::Database& db) {
     auto query = db.query(fmt::format("SELECT {} FROM migrations ORDER BY id", kMigrationColumns));
     std::vector<Migration> all;
     for (;;) {
@@ -109,11 +109,11 @@ Result<std::vector<Migration>> migrations_in(Database& db) {
 }  // namespace
 
 Result<std::vector<Migration>> StateStore::peek(const std::filesystem::path& directory) {
-    TRY(auto db, Database::open_to_read(directory / "state.db"));
+    TRY(auto db, storage::Database::open_to_read(directory / "state.db"));
     return migrations_in(db);
 }
 
-Result<std::vector<Migration>> StateStore::peek(const EtcdOptions& etcd, StateDirectory& directory) {
+Result<std::vector<Migration>> StateStore::peek(const EtcdOptions& etcd, storage::StateDirectory& directory) {
     TRY(auto db, EtcdRows::look(etcd, directory));
     return migrations_in(db);
 }

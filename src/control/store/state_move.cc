@@ -44,7 +44,7 @@ Status StateStore::State::check_not_moved(const StatePlace& place) {
     const auto file = place.directory / "state.db";
     std::error_code unknown;
     if (!std::filesystem::exists(file, unknown)) return ok();
-    TRY(auto left, Database::open_to_read(file));
+    TRY(auto left, storage::Database::open_to_read(file));
     // Every state that a process has served from has notes.
     auto query = left.query("SELECT 1 FROM notes WHERE NOT EXISTS (SELECT 1 FROM notes WHERE key = ?)");
     TRY(const bool in_use, query.bind(kMovedTo).step());
@@ -72,7 +72,7 @@ Result<std::size_t> StateStore::move(const StatePlace& from, const StatePlace& t
     std::error_code unknown;
     if (!from.etcd && !std::filesystem::exists(from.directory / "state.db", unknown))
         return fail(Errc::not_found, fmt::format("there is no state in {}", from.directory.string()));
-    TRY(const std::shared_ptr<StateDirectory> directory, StateDirectory::open(from.directory));
+    TRY(const std::shared_ptr<storage::StateDirectory> directory, storage::StateDirectory::open(from.directory));
     TRY(const auto source, State::open(directory, from));
     TRY(const auto target, State::open(directory, to));
     TRY(const auto begun_from, target->note(kMovingFrom));

@@ -5,25 +5,26 @@
 #include <string_view>
 #include <vector>
 
-#include "control/sqlite.h"
-#include "control/state_directory.h"
 #include "control/store/row_keeper.h"
 #include "control/store/state_store.h"
+#include "storage/sqlite.h"
+#include "storage/state_directory.h"
 
 namespace penumbra::control {
 
 /// What the files of StateStore share: state_store.cc, state_migrations.cc, state_jobs.cc, state_audit.cc,
 /// state_move.cc.
 struct StateStore::State {
-    State(std::shared_ptr<StateDirectory> in, std::unique_ptr<RowKeeper> kept)
+    State(std::shared_ptr<storage::StateDirectory> in, std::unique_ptr<RowKeeper> kept)
         : directory(std::move(in)), keeper(std::move(kept)), db(keeper->rows()) {}
 
     /// A store without a look at whether its state was moved away.
-    static Result<std::unique_ptr<State>> open(std::shared_ptr<StateDirectory> directory, const StatePlace& place);
+    static Result<std::unique_ptr<State>> open(std::shared_ptr<storage::StateDirectory> directory,
+                                               const StatePlace& place);
 
-    std::shared_ptr<StateDirectory> directory;  // let go of last
+    std::shared_ptr<storage::StateDirectory> directory;  // let go of last
     std::unique_ptr<RowKeeper> keeper;
-    Database& db;
+    storage::Database& db;
 
     /// Errc::conflict where the state has gone elsewhere, or has not wholly come.
     Status check_not_moved(const StatePlace& place);
@@ -47,7 +48,7 @@ struct StateStore::State {
     /// Runs `sql`, which has a LIMIT, until it changes no row: each time a transaction. For any number of rows that do
     /// not depend on each other, since etcd takes about a hundred at once.
     Status in_steps(const std::string& sql);
-    Result<std::vector<JobRecord>> read_jobs(Database::Query query);
+    Result<std::vector<JobRecord>> read_jobs(storage::Database::Query query);
 };
 
 }  // namespace penumbra::control

@@ -27,18 +27,18 @@ std::string to_string(const StatePlace& place) {
 
 Result<StateStore> StateStore::open(const StatePlace& place) {
     const auto open_once = [&]() -> Result<StateStore> {
-        TRY(auto directory, StateDirectory::open(place.directory));
+        TRY(auto directory, storage::StateDirectory::open(place.directory));
         TRY(auto state, State::open(std::move(directory), place));
         TRY(state->check_not_moved(place));
         return StateStore(std::move(state));
     };
     auto opened = open_once();
     // A full disk must not keep a process from coming up: what is kept for this is given up.
-    if (!opened && opened.error().code == Errc::io && DiskRoom(place.directory).give_up()) return open_once();
+    if (!opened && opened.error().code == Errc::io && storage::DiskRoom(place.directory).give_up()) return open_once();
     return opened;
 }
 
-Result<std::unique_ptr<StateStore::State>> StateStore::State::open(std::shared_ptr<StateDirectory> directory,
+Result<std::unique_ptr<StateStore::State>> StateStore::State::open(std::shared_ptr<storage::StateDirectory> directory,
                                                                    const StatePlace& place) {
     std::unique_ptr<RowKeeper> keeper;
     if (place.etcd) {
@@ -60,7 +60,7 @@ void StateStore::when_lost(std::function<void(const Error&)> tell) {
     state_->keeper->when_lost(std::move(tell));
 }
 
-DiskRoom& StateStore::disk() {
+storage::DiskRoom& StateStore::disk() {
     return state_->directory->room();
 }
 

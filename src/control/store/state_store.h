@@ -10,12 +10,13 @@
 #include <vector>
 
 #include "base/result.h"
-#include "control/disk_room.h"
 #include "control/etcd_options.h"
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
+#include "storage/disk_room.h"
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
+#include "storage/state_directory.h"
 
 namespace penumbra::control {
 
@@ -64,7 +65,6 @@ struct StatePlace {
 };
 std::string to_string(const StatePlace& place);
 
-class StateDirectory;
 
 /// What a process that died must find again: phases, epoch, finished work, audit. One process at a time has it.
 /// RowKeeper is the interface to where the rows are: an SQLite file, or etcd.
@@ -88,12 +88,12 @@ class StateStore {
     /// The migrations as they are in a directory that somebody else may have; changes nothing.
     static Result<std::vector<Migration>> peek(const std::filesystem::path& directory);
     /// The same in etcd; `directory` is the caller's own.
-    static Result<std::vector<Migration>> peek(const EtcdOptions& etcd, StateDirectory& directory);
+    static Result<std::vector<Migration>> peek(const EtcdOptions& etcd, storage::StateDirectory& directory);
     StateStore(StateStore&&) noexcept;
     ~StateStore();
 
     /// Of the disk that the directory is on.
-    DiskRoom& disk();
+    storage::DiskRoom& disk();
 
     /// What holds for everything that no migration names, as the last process left it.
     struct Rest {

@@ -50,7 +50,7 @@ struct Columns {
     std::vector<std::string> key;
 };
 
-Result<Columns> columns_of(Database& db, std::string_view table) {
+Result<Columns> columns_of(storage::Database& db, std::string_view table) {
     Columns columns;
     auto query = db.query("SELECT name, pk FROM pragma_table_info(?) ORDER BY cid");
     query.bind(table);
@@ -78,7 +78,7 @@ std::string json_sql(const Columns& columns, std::string_view row) {
 
 }  // namespace
 
-Status make_tables(Database& db) {
+Status make_tables(storage::Database& db) {
     int version = 0;
     {
         auto query = db.query("PRAGMA user_version");
@@ -96,18 +96,18 @@ Status make_tables(Database& db) {
     TRY(db.execute(fmt::format("PRAGMA user_version = {}", kVersion)));
     return transaction.commit();
 }
-Status mark_as_moved(Database& db, bool moved) {
+Status mark_as_moved(storage::Database& db, bool moved) {
     return db.execute(fmt::format("PRAGMA user_version = {}", moved ? kMovedVersion : kVersion));
 }
 
-Status delete_rows(Database& db) {
+Status delete_rows(storage::Database& db) {
     for (const std::string_view table : kTables) {
         TRY(db.execute(fmt::format("DELETE FROM {}{}", table, table == "notes" ? " WHERE key <> 'moving_from'" : "")));
     }
     return ok();
 }
 
-Result<std::vector<StoredRow>> read_rows(Database& db) {
+Result<std::vector<StoredRow>> read_rows(storage::Database& db) {
     std::vector<StoredRow> rows;
     const auto read = [&](std::string_view sql) -> Status {
         auto query = db.query(sql);
@@ -164,7 +164,7 @@ Status RowWriter::put(const StoredRow& row) {
     return ok();
 }
 
-Status note_changes(Database& db) {
+Status note_changes(storage::Database& db) {
     // Without recursive triggers a REPLACE does not tell of the row that it removes.
     TRY(
         db.execute("PRAGMA recursive_triggers = ON; CREATE TABLE changes (id INTEGER PRIMARY KEY, key TEXT NOT NULL, "
@@ -192,7 +192,7 @@ Status note_changes(Database& db) {
     return ok();
 }
 
-Result<std::vector<RowChange>> take_changes(Database& db) {
+Result<std::vector<RowChange>> take_changes(storage::Database& db) {
     std::vector<RowChange> changes;
     std::map<std::string, std::size_t, std::less<>> places;
     {

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "journal/file_system.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 
@@ -21,7 +21,7 @@ namespace penumbra::journal {
 /// machine finds when it comes back. Any call can be made to fail, or to be the last that happened. Thread safe.
 ///
 /// A sync that failed behaves as on Linux: what was dirty then is taken for clean, and never written by a later sync.
-class MemoryFileSystem final : public FileSystem {
+class MemoryFileSystem final : public storage::FileSystem {
   public:
     /// What becomes of what was not synced.
     enum class Loses { everything, nothing, some };
@@ -137,20 +137,20 @@ class MemoryFileSystem final : public FileSystem {
         return std::ranges::all_of(directories_, [](const auto& at) { return at.second.unsynced.empty(); });
     }
 
-    Result<std::shared_ptr<File>> create(const std::filesystem::path& path) override {
+    Result<std::shared_ptr<storage::File>> create(const std::filesystem::path& path) override {
         const std::lock_guard lock(mutex_);
         if (const int error = enter("create", path.native())) return fail(system_error("create", path.native(), error));
         auto& directory = directories_.at(parent_of(path));
         auto inode = std::make_shared<Inode>();
         directory.change({name_of(path), inode, ""});
-        return std::shared_ptr<File>(std::make_shared<Handle>(*this, inode, path.native()));
+        return std::shared_ptr<storage::File>(std::make_shared<Handle>(*this, inode, path.native()));
     }
-    Result<std::shared_ptr<File>> open(const std::filesystem::path& path) override {
+    Result<std::shared_ptr<storage::File>> open(const std::filesystem::path& path) override {
         const std::lock_guard lock(mutex_);
         if (const int error = enter("open", path.native())) return fail(system_error("open", path.native(), error));
         auto inode = find(path.native());
         if (!inode) return fail(system_error("open", path.native(), ENOENT));
-        return std::shared_ptr<File>(std::make_shared<Handle>(*this, inode, path.native()));
+        return std::shared_ptr<storage::File>(std::make_shared<Handle>(*this, inode, path.native()));
     }
     Status rename(const std::filesystem::path& from, const std::filesystem::path& to) override {
         const std::lock_guard lock(mutex_);
@@ -194,10 +194,10 @@ class MemoryFileSystem final : public FileSystem {
         }
         return names(path.native());
     }
-    Result<std::unique_ptr<FileLock>> lock(const std::filesystem::path& path) override {
+    Result<std::unique_ptr<storage::FileLock>> lock(const std::filesystem::path& path) override {
         const std::lock_guard lock(mutex_);
         if (const int error = enter("lock", path.native())) return fail(system_error("lock", path.native(), error));
-        return std::make_unique<FileLock>();
+        return std::make_unique<storage::FileLock>();
     }
 
   private:
@@ -228,7 +228,7 @@ class MemoryFileSystem final : public FileSystem {
         }
     };
 
-    class Handle final : public File {
+    class Handle final : public storage::File {
       public:
         Handle(MemoryFileSystem& disk, std::shared_ptr<Inode> inode, std::string path)
             : disk_(disk), inode_(std::move(inode)), path_(std::move(path)) {}

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "journal/file_system.h"
 #include "journal/journal.h"
+#include "storage/file_system.h"
 
 namespace penumbra::journal {
 namespace {
@@ -160,7 +160,7 @@ TEST(SystemJournal, AWriteThatTheKernelCutsShortIsAnErrorAndTheNextSegmentWorks)
 
 TEST(SystemFile, ManyPartsArriveInOrder) {
     const TemporaryDirectory temporary;
-    auto& files = FileSystem::system();
+    auto& files = storage::FileSystem::system();
     auto file = files.create(temporary.path() / "f").value();
     Bytes bytes(5000);
     for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<Byte>(i * 7);
@@ -176,7 +176,7 @@ TEST(SystemFile, ManyPartsArriveInOrder) {
 
 TEST(SystemFile, ErrorsNameCallAndPath) {
     const TemporaryDirectory temporary;
-    auto& files = FileSystem::system();
+    auto& files = storage::FileSystem::system();
     const auto nowhere = temporary.path() / "nowhere" / "f";
     const auto text = [&](const char* what) {
         return fmt::format("{}: No such file or directory", fmt::format(fmt::runtime(what), nowhere.native()));
@@ -193,7 +193,7 @@ TEST(SystemFile, ErrorsNameCallAndPath) {
 }
 
 TEST(SystemFile, RemediesFitTheirCause) {
-    const auto remedy = [](int error) { return with_remedy(system_error("write", "f", error)).what; };
+    const auto remedy = [](int error) { return storage::with_remedy(system_error("write", "f", error)).what; };
     EXPECT_THAT(remedy(ENOSPC),
                 HasSubstr("free space on that file system; the journal goes on by itself once there is room"));
     EXPECT_THAT(remedy(EDQUOT), HasSubstr("free space"));
@@ -202,7 +202,7 @@ TEST(SystemFile, RemediesFitTheirCause) {
                 HasSubstr("let the user that runs penumbra write there, or choose another directory with --state"));
     EXPECT_THAT(remedy(EMFILE), HasSubstr("raise the limit of open files"));
     EXPECT_THAT(remedy(EIO), HasSubstr("check the disk and the kernel's log"));
-    EXPECT_EQ(with_remedy({Errc::corrupt, "x"}).what, "x");
+    EXPECT_EQ(storage::with_remedy({Errc::corrupt, "x"}).what, "x");
 }
 
 // What a killed process had been told is on disk is owed by the next one.

@@ -313,7 +313,7 @@ TEST(VerifiedNow, WhatHappensToATableVoidsWhoseItIs) {
 
 TEST(DiskRoom, IsKeptGivenUpOnceAndTakenBack) {
     const TempDirectory directory;
-    DiskRoom room(directory.path());
+    storage::DiskRoom room(directory.path());
     EXPECT_FALSE(room.give_up()) << "nothing is kept yet";
     EXPECT_FALSE(room.look().low);
     const auto kept = std::filesystem::file_size(directory.path() / "state.reserve");

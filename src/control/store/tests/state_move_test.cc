@@ -8,11 +8,11 @@
 #include <gtest/gtest.h>
 
 #include "control/etcd_client.h"
-#include "control/sqlite.h"
 #include "control/store/state_store.h"
 #include "control/store/state_tables.h"
 #include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
@@ -24,7 +24,7 @@ using testing::TempDirectory;
 
 /// Everything that a file holds, in an order of its own.
 std::map<std::string, std::string> rows_in(const std::filesystem::path& directory) {
-    auto db = Database::open_to_read(directory / "state.db").value();
+    auto db = storage::Database::open_to_read(directory / "state.db").value();
     std::map<std::string, std::string> rows;
     const auto read = read_rows(db).value();
     for (const auto& row : read) rows.emplace(row.key, row.json);
@@ -38,7 +38,7 @@ void make_released_state(const std::filesystem::path& directory) {
     std::ifstream in(root / "src/control/store/tests/data/released_state.sql");
     ASSERT_TRUE(in) << "run this from the root of the sources, or set PENUMBRA_SOURCE_DIR";
     const std::string sql(std::istreambuf_iterator<char>(in), {});
-    auto db = Database::open(directory / "state.db").value();
+    auto db = storage::Database::open(directory / "state.db").value();
     ASSERT_TRUE(db.execute(sql));
 }
 

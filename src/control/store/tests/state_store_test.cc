@@ -5,9 +5,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "control/sqlite.h"
 #include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
@@ -287,7 +287,7 @@ TEST(StateStore, ADamagedNumberIsNamedAndEndsNothing) {
     const TempDirectory directory;
     ASSERT_TRUE(StateStore::open(directory.path()).value().begin(Phase::shadow_async, "tenant", 100));
     {
-        auto db = Database::open(directory.path() / "state.db").value();
+        auto db = storage::Database::open(directory.path() / "state.db").value();
         ASSERT_TRUE(db.execute("UPDATE notes SET value = 'yesterday' WHERE key = 'default_since'"));
     }
     auto store = StateStore::open(directory.path()).value();
@@ -321,7 +321,7 @@ TEST(StateStore, BadFilesAreNamed) {
 
     const TempDirectory newer;
     {
-        auto db = Database::open(newer.path() / "state.db").value();
+        auto db = storage::Database::open(newer.path() / "state.db").value();
         ASSERT_TRUE(db.execute("PRAGMA user_version = 99"));
     }
     const auto refused = StateStore::open(newer.path());

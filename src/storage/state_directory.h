@@ -5,9 +5,9 @@
 #include <string>
 
 #include "base/result.h"
-#include "control/disk_room.h"
+#include "storage/disk_room.h"
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 /// A directory that one process has at a time, until the object or the process ends. Blocks on the disk.
 class StateDirectory {
@@ -30,4 +30,4 @@ class StateDirectory {
     DiskRoom room_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

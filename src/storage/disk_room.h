@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <filesystem>
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 /// Keeps some of the state directory's disk for when nothing else is left of it: a change of phase must be possible
 /// then, and orders to resync ranges, by which applications go on. Two files hold the space. `state.reserve` is given
@@ -28,4 +28,4 @@ class DiskRoom {
     Look last_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

@@ -5,9 +5,9 @@
 
 #include "base/result.h"
 
-namespace penumbra::app {
+namespace penumbra::storage {
 
 /// Puts `text` in the place of the file's contents: all of it or nothing, also over a power cut.
 Status write_whole(const std::filesystem::path& file, std::string_view text);
 
-}  // namespace penumbra::app
+}  // namespace penumbra::storage

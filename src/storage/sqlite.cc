@@ -1,4 +1,4 @@
-#include "control/sqlite.h"
+#include "storage/sqlite.h"
 
 #include <cerrno>
 #include <system_error>
@@ -8,7 +8,7 @@
 #include <sqlite3.h>
 #include <unistd.h>
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 namespace {
 
@@ -180,4 +180,4 @@ std::int64_t Database::changes() const {
     return sqlite3_changes64(db_.get());
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

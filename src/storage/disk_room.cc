@@ -1,4 +1,4 @@
-#include "control/disk_room.h"
+#include "storage/disk_room.h"
 
 #include <algorithm>
 #include <system_error>
@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 namespace {
 
@@ -53,4 +53,4 @@ bool DiskRoom::keep(const char* name, std::uint64_t bytes) const {
     return kept;
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

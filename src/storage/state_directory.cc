@@ -1,4 +1,4 @@
-#include "control/state_directory.h"
+#include "storage/state_directory.h"
 
 #include <algorithm>
 #include <array>
@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 namespace {
 
@@ -92,4 +92,4 @@ StateDirectory::~StateDirectory() {
     ::close(lock_);
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

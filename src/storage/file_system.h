@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 
-namespace penumbra::journal {
+namespace penumbra::storage {
 
 /// One open file. Errors are Errc::io, name call and path, and hold the errno in Error::detail.
 class File {
@@ -61,4 +61,4 @@ class FileSystem {
 /// The same error with what the operator can do about it.
 Error with_remedy(Error error);
 
-}  // namespace penumbra::journal
+}  // namespace penumbra::storage

@@ -13,7 +13,7 @@
 struct sqlite3;
 struct sqlite3_stmt;
 
-namespace penumbra::control {
+namespace penumbra::storage {
 
 /// One SQLite file that is ours alone: WAL, synchronous=FULL, so that what a commit returned for survives power loss.
 /// Blocks on the disk. One thread at a time.
@@ -82,4 +82,4 @@ class Database {
     std::function<Status()> keep_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra::storage

@@ -1,4 +1,4 @@
-#include "journal/file_system.h"
+#include "storage/file_system.h"
 
 #include <algorithm>
 #include <array>
@@ -13,7 +13,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-namespace penumbra::journal {
+namespace penumbra::storage {
 
 namespace {
 
@@ -201,4 +201,4 @@ Error with_remedy(Error error) {
     return error;
 }
 
-}  // namespace penumbra::journal
+}  // namespace penumbra::storage

@@ -1,11 +1,11 @@
-#include "app/whole_file.h"
+#include "storage/whole_file.h"
 
-#include "journal/file_system.h"
+#include "storage/file_system.h"
 
-namespace penumbra::app {
+namespace penumbra::storage {
 
 Status write_whole(const std::filesystem::path& file, std::string_view text) {
-    auto& files = journal::FileSystem::system();
+    auto& files = FileSystem::system();
     auto fresh = file;
     fresh += ".new";
     TRY(const auto written, files.create(fresh));
@@ -16,4 +16,4 @@ Status write_whole(const std::filesystem::path& file, std::string_view text) {
     return files.sync_directory(file.parent_path());
 }
 
-}  // namespace penumbra::app
+}  // namespace penumbra::storage

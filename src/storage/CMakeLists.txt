@@ -1,0 +1,1 @@
+penumbra_module(storage USES base LIBS fmt::fmt SQLite::SQLite3)
