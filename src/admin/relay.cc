@@ -19,7 +19,7 @@
 namespace penumbra::admin {
 
 namespace asio = boost::asio;
-namespace http = boost::beast::http;
+namespace wire = boost::beast::http;
 using boost::system::error_code;
 
 namespace {
@@ -53,17 +53,17 @@ class Passing : public std::enable_shared_from_this<Passing> {
           to_(to),
           done_(std::move(done)) {}
 
-    void start(const HttpRequest& request) {
+    void start(const http::Request& request) {
         request_.version(11);
         request_.method_string(request.method);
-        request_.target(target_of(request));
-        for (const auto& [field, value] : {std::pair(http::field::host, &request.host),
-                                           {http::field::origin, &request.origin},
-                                           {http::field::if_none_match, &request.if_none_match},
-                                           {http::field::authorization, &request.authorization}}) {
+        request_.target(http::target_of(request));
+        for (const auto& [field, value] : {std::pair(wire::field::host, &request.host),
+                                           {wire::field::origin, &request.origin},
+                                           {wire::field::if_none_match, &request.if_none_match},
+                                           {wire::field::authorization, &request.authorization}}) {
             if (!value->empty()) request_.set(field, *value);
         }
-        request_.set(kRelayedHeader, "1");
+        request_.set(http::kRelayedHeader, "1");
         request_.keep_alive(false);
         request_.body() = request.body;
         request_.prepare_payload();
@@ -87,27 +87,27 @@ class Passing : public std::enable_shared_from_this<Passing> {
     }
     void send() {
         stream_.tcp().expires_after(kToAnswer);
-        http::async_write(stream_, request_, [self = shared_from_this()](error_code error, std::size_t) {
+        wire::async_write(stream_, request_, [self = shared_from_this()](error_code error, std::size_t) {
             if (error) return self->end(Errc::closed, error);
             self->read();
         });
     }
     void read() {
-        http::async_read_some(stream_, buffer_, parser_, [self = shared_from_this()](error_code error, std::size_t) {
+        wire::async_read_some(stream_, buffer_, parser_, [self = shared_from_this()](error_code error, std::size_t) {
             if (error) return self->end(error == boost::beast::error::timeout ? Errc::timeout : Errc::closed, error);
             if (self->parser_.is_done() || self->has_event()) return self->answer();
             self->read();
         });
     }
     bool is_stream() const {
-        return parser_.is_header_done() && parser_.get()[http::field::content_type] == "text/event-stream";
+        return parser_.is_header_done() && parser_.get()[wire::field::content_type] == "text/event-stream";
     }
     bool has_event() const { return is_stream() && parser_.get().body().find("\n\n") != std::string::npos; }
 
     void answer() {
         const bool is_event = is_stream();
         auto message = parser_.release();
-        HttpResponse response;
+        http::Response response;
         response.status = message.result_int();
         response.body = std::move(message.body());
         if (is_event) {
@@ -116,10 +116,10 @@ class Passing : public std::enable_shared_from_this<Passing> {
             response.again_after = kEventPause;
         }
         for (const auto& field : message) {
-            if (field.name() == http::field::content_type) {
+            if (field.name() == wire::field::content_type) {
                 response.content_type = field.value();
-            } else if (field.name() != http::field::connection && field.name() != http::field::content_length &&
-                       field.name() != http::field::transfer_encoding) {
+            } else if (field.name() != wire::field::connection && field.name() != wire::field::content_length &&
+                       field.name() != wire::field::transfer_encoding) {
                 response.headers.emplace_back(field.name_string(), field.value());
             }
         }
@@ -139,8 +139,8 @@ class Passing : public std::enable_shared_from_this<Passing> {
     const std::string certificate_;
     const Endpoint to_;
     const Relay::Done done_;
-    http::request<http::string_body> request_;
-    http::response_parser<http::string_body> parser_;
+    wire::request<wire::string_body> request_;
+    wire::response_parser<wire::string_body> parser_;
     boost::beast::flat_buffer buffer_;
 };
 
@@ -169,7 +169,7 @@ Relay::~Relay() {
     thread_.join();
 }
 
-void Relay::pass_on(HttpRequest request, const Endpoint& to, Done done) {
+void Relay::pass_on(http::Request request, const Endpoint& to, Done done) {
     asio::post(state_->loop, [state = state_.get(), request = std::move(request), to, done = std::move(done)] {
         auto own = state->own ? certificate_in(state->own->options().certificate) : std::string();
         std::make_shared<Passing>(state->loop, state->tls, std::move(own), to, done)->start(request);

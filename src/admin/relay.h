@@ -4,8 +4,8 @@
 #include <memory>
 #include <thread>
 
-#include "admin/http.h"
 #include "base/result.h"
+#include "http/message.h"
 #include "runtime/endpoint.h"
 #include "runtime/tls_context.h"
 
@@ -23,9 +23,9 @@ class Relay {
 
     /// Errc::unavailable: the other one did not get the request. Errc::unsupported: nor will it, for TLS. Errc::closed
     /// and timeout: it may have carried it out.
-    using Done = std::function<void(Result<HttpResponse>)>;
+    using Done = std::function<void(Result<http::Response>)>;
     /// Any thread; `done` is called on the relay's own.
-    void pass_on(HttpRequest request, const Endpoint& to, Done done);
+    void pass_on(http::Request request, const Endpoint& to, Done done);
 
   private:
     struct State;

@@ -11,15 +11,15 @@ struct AdminServer::State {
     Api& api;
     Shard& control;
     Gate gate;
-    std::unique_ptr<HttpServer> server;
+    std::unique_ptr<http::Server> server;
 
-    static Task<void> answer(Api* api, HttpRequest request, HttpServer::Reply reply) {
+    static Task<void> answer(Api* api, http::Request request, http::Server::Reply reply) {
         auto response = co_await api->handle(std::move(request));
         reply(std::move(response));
     }
-    void take(HttpRequest request, HttpServer::Reply reply) {
+    void take(http::Request request, http::Server::Reply reply) {
         if (gate.is_closed()) {
-            reply(error_response({Errc::unavailable, "penumbra is stopping"}));
+            reply(http::error_response({Errc::unavailable, "penumbra is stopping"}));
             return;
         }
         gate.spawn(answer(&api, std::move(request), std::move(reply)));
@@ -29,10 +29,10 @@ struct AdminServer::State {
 AdminServer::AdminServer(Api& api, Shard& control) : state_(std::make_unique<State>(api, control)) {}
 AdminServer::~AdminServer() = default;
 
-Result<Endpoint> AdminServer::listen(const Endpoint& at, HttpOptions options) {
+Result<Endpoint> AdminServer::listen(const Endpoint& at, http::ServerOptions options) {
     options.listen = at;
     auto* state = state_.get();
-    auto started = HttpServer::start(std::move(options), [state](HttpRequest request, HttpServer::Reply reply) {
+    auto started = http::Server::start(std::move(options), [state](http::Request request, http::Server::Reply reply) {
         state->control.post([state, request = std::move(request), reply = std::move(reply)]() mutable {
             state->take(std::move(request), std::move(reply));
         });

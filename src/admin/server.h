@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "admin/handlers/api.h"
-#include "admin/http_server.h"
+#include "http/server.h"
 #include "runtime/shard.h"
 
 namespace penumbra::admin {
@@ -18,7 +18,7 @@ class AdminServer {
     AdminServer(const AdminServer&) = delete;
 
     /// Answers from now on. Port 0 takes a free one; the address that it is comes back.
-    Result<Endpoint> listen(const Endpoint& at, HttpOptions options = {});
+    Result<Endpoint> listen(const Endpoint& at, http::ServerOptions options = {});
     /// Where listen() succeeded.
     void collect(metrics::MetricWriter& out) const;
     /// What is under way gets its answer, what comes later 503; then nobody listens any more.

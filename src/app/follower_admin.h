@@ -5,9 +5,9 @@
 #include <optional>
 #include <string>
 
-#include "admin/http_server.h"
 #include "admin/relay.h"
 #include "admin/routes/access.h"
+#include "http/server.h"
 #include "metrics/exposition.h"
 #include "runtime/async.h"
 #include "runtime/shard.h"
@@ -27,13 +27,13 @@ class FollowerAdmin {
     };
     FollowerAdmin(Shard& control, admin::Access access, const metrics::Collectors& collectors, Fleet fleet);
 
-    Result<Endpoint> listen(const Endpoint& at, admin::HttpOptions options);
+    Result<Endpoint> listen(const Endpoint& at, http::ServerOptions options);
     Task<void> stop();
 
   private:
     /// Nothing: the leader is to answer.
-    std::optional<admin::HttpResponse> own_answer(const admin::HttpRequest& request) const;
-    void answer(admin::HttpRequest request, admin::HttpServer::Reply reply) const;
+    std::optional<http::Response> own_answer(const http::Request& request) const;
+    void answer(http::Request request, http::Server::Reply reply) const;
 
     Shard& control_;
     const admin::Access access_;
@@ -41,7 +41,7 @@ class FollowerAdmin {
     const Fleet fleet_;
     bool speaks_tls_ = false;
     std::unique_ptr<admin::Relay> relay_;
-    std::unique_ptr<admin::HttpServer> server_;
+    std::unique_ptr<http::Server> server_;
 };
 
 }  // namespace penumbra::app

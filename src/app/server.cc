@@ -465,7 +465,7 @@ Result<Endpoint> Server::start_admin() {
     api_ = std::make_unique<admin::Api>(*coordinator_, std::move(api));
     admin_ = std::make_unique<admin::AdminServer>(*api_, control_);
     collectors_.add([this](metrics::MetricWriter& out) { admin_->collect(out); });
-    admin::HttpOptions http;
+    http::ServerOptions http;
     http.tls = tls_.admin;
     return admin_->listen(admin_at.value(), std::move(http));
 }

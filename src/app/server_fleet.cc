@@ -158,7 +158,7 @@ Result<Endpoint> Server::start_follower_admin() {
         return std::ranges::any_of(known_migrations_, [this](const auto& one) { return is_up(one.phase); });
     };
     follower_admin_ = std::make_unique<FollowerAdmin>(control_, std::move(access), collectors_, std::move(fleet));
-    admin::HttpOptions http;
+    http::ServerOptions http;
     http.tls = tls_.admin;
     return follower_admin_->listen(admin_at.value(), std::move(http));
 }

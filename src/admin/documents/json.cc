@@ -5,8 +5,6 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "base/utf8.h"
-
 namespace penumbra::admin {
 
 namespace json = boost::json;
@@ -57,39 +55,12 @@ json::array gates_json(const std::vector<control::GateResult>& gates) {
 
 }  // namespace
 
-namespace {
-
-/// Texts of servers and clients may hold any bytes; a JSON document is UTF-8, or no parser takes it. All outside of
-/// texts is ASCII, so the whole document can be mended: each byte that begins no character becomes U+FFFD.
-std::string valid_utf8(std::string text) {
-    std::string mended;
-    std::size_t good = 0;  // text[good, at) is valid and not copied yet
-    std::size_t at = 0;
-    while (at < text.size()) {
-        if (const auto point = code_point_at(text, at); point.valid) {
-            at += point.length;
-            continue;
-        }
-        mended.append(text, good, at - good);
-        mended += "\xEF\xBF\xBD";
-        good = ++at;
-    }
-    if (good == 0) return text;
-    return mended.append(text, good);
-}
-
-}  // namespace
-
 json::string_view as_json(std::string_view text) {
     return {text.data(), text.size()};
 }
 
 double seconds_since(std::int64_t wall_micros, std::int64_t now) {
     return wall_micros == 0 ? 0.0 : std::max(0.0, static_cast<double>(now - wall_micros) / 1e6);
-}
-
-HttpResponse json_response(const json::object& object, unsigned status) {
-    return {status, "application/json", valid_utf8(json::serialize(object)) + "\n"};
 }
 
 json::object to_json(const control::Migration& migration, const journal::Owed& owed, std::int64_t now) {

@@ -10,8 +10,8 @@
 #include <boost/json/object.hpp>
 #include <boost/json/value.hpp>
 
-#include "admin/http.h"
 #include "control/coordinator.h"
+#include "http/problem.h"
 #include "metrics/cells.h"
 
 /// The objects of docs/admin-api.md.
@@ -33,7 +33,6 @@ boost::json::value failure_of(const control::Migration& migration);
 /// Seconds since then; 0 for 0, which is "never".
 double seconds_since(std::int64_t wall_micros, std::int64_t now);
 
-HttpResponse json_response(const boost::json::object& object, unsigned status = 200);
 boost::json::string_view as_json(std::string_view text);
 
 /// The members of a request's body. Reading marks a member as known; finish() refuses what nobody read, with its name,

@@ -39,7 +39,7 @@ std::string_view text_of(const json::value& one, std::string_view name) {
 
 }  // namespace
 
-Result<Listing> Listing::parse(const HttpQuery& query, std::initializer_list<std::string_view> filters,
+Result<Listing> Listing::parse(const http::Query& query, std::initializer_list<std::string_view> filters,
                                std::string_view searched, UnknownParameter unknown) {
     Listing listing;
     listing.searched_ = searched;

@@ -9,7 +9,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include "admin/http.h"
+#include "http/message.h"
 
 namespace penumbra::admin {
 
@@ -22,7 +22,7 @@ class Listing {
   public:
     /// `filters`: members of the listed objects whose texts may be asked for. `searched`: the one that `q` looks into,
     /// whatever the case of its letters.
-    static Result<Listing> parse(const HttpQuery& query, std::initializer_list<std::string_view> filters,
+    static Result<Listing> parse(const http::Query& query, std::initializer_list<std::string_view> filters,
                                  std::string_view searched, UnknownParameter unknown);
 
     /// {"total": how many match, "next_offset": where the next page begins, or null, `name`: this page}
@@ -31,7 +31,7 @@ class Listing {
   private:
     bool matches(const boost::json::value& one) const;
 
-    HttpQuery wanted_;  ///< member and text
+    http::Query wanted_;  ///< member and text
     std::string searched_, text_;
     std::size_t offset_ = 0;
     std::size_t limit_ = std::string_view::npos;

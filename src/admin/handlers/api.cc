@@ -23,13 +23,13 @@ using control::JobKind;
 
 namespace {
 
-std::string path_of(const HttpRequest& request) {
+std::string path_of(const http::Request& request) {
     std::string path;
-    for (const auto& segment : request.path) path += "/" + encode_segment(segment);
+    for (const auto& segment : request.path) path += "/" + http::encode_segment(segment);
     return path.empty() ? "/" : path;
 }
 
-auto no_such_path(const HttpRequest& request) {
+auto no_such_path(const http::Request& request) {
     return fail(Errc::not_found, fmt::format("there is no {} {}", request.method, path_of(request)));
 }
 
@@ -48,7 +48,7 @@ bool can_be_a_strangers(std::string_view name) {
 
 /// A web page of another origin can send a POST to this API through its reader's browser; the browser then names the
 /// page's origin, which programs do not.
-Status check_origin(const HttpRequest& request) {
+Status check_origin(const http::Request& request) {
     if (request.method == "GET" || request.origin.empty()) return ok();
     const auto scheme = request.origin.find("://");
     if (scheme == std::string::npos || request.origin.substr(scheme + 3) != request.host) {
@@ -61,7 +61,7 @@ Status check_origin(const HttpRequest& request) {
 /// A page may have its own name lead here: origin and host are the same then, and its GETs look like any program's.
 /// Where a token is asked for, such a page has none to read with; where a client certificate may stand in for it, the
 /// browser finds that our own is not for the page's name.
-Status check_host(const HttpRequest& request, const ApiOptions& options) {
+Status check_host(const http::Request& request, const ApiOptions& options) {
     const bool changes_from_page = request.method != "GET" && !request.origin.empty();
     if (!options.access.is_open() && !changes_from_page) return ok();
     const auto name = host_name(request.host);
@@ -72,18 +72,18 @@ Status check_host(const HttpRequest& request, const ApiOptions& options) {
                             name, name));
 }
 
-HttpResponse who_are_you(const HttpRequest& request) {
+http::Response who_are_you(const http::Request& request) {
     const bool is_stranger = request.authorization.empty() && !request.certificate.empty();
     auto response =
-        is_stranger
-            ? error_response({Errc::invalid_argument,
-                              fmt::format("no common-name in --admin-tokens is '{}', as that of the client certificate",
-                                          request.certificate)},
-                             "add the name to the file that --admin-tokens names, or set PENUMBRA_TOKEN", 401)
-            : error_response({Errc::invalid_argument,
-                              "the admin API wants `Authorization: Bearer TOKEN` with a token of "
-                              "--admin-tokens; the command line takes it from PENUMBRA_TOKEN"},
-                             "set PENUMBRA_TOKEN to a token of the file that --admin-tokens names", 401);
+        is_stranger ? http::error_response(
+                          {Errc::invalid_argument,
+                           fmt::format("no common-name in --admin-tokens is '{}', as that of the client certificate",
+                                       request.certificate)},
+                          "add the name to the file that --admin-tokens names, or set PENUMBRA_TOKEN", 401)
+                    : http::error_response({Errc::invalid_argument,
+                                            "the admin API wants `Authorization: Bearer TOKEN` with a token of "
+                                            "--admin-tokens; the command line takes it from PENUMBRA_TOKEN"},
+                                           "set PENUMBRA_TOKEN to a token of the file that --admin-tokens names", 401);
     response.headers = {{"WWW-Authenticate", "Bearer"}};
     return response;
 }
@@ -101,7 +101,7 @@ struct SetAsidePath {
 };
 
 /// /v1/set-aside[/VERB] and /v1/migrations/NAME/set-aside[/VERB].
-std::optional<SetAsidePath> set_aside_order(const HttpRequest& request) {
+std::optional<SetAsidePath> set_aside_order(const http::Request& request) {
     const auto& path = request.path;
     SetAsidePath found;
     std::size_t at = 1;
@@ -124,11 +124,11 @@ constexpr const char* kPolicy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
     "form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-std::optional<HttpResponse> page_of(const HttpRequest& request) {
+std::optional<http::Response> page_of(const http::Request& request) {
     const auto all = pages();
     const auto page = std::ranges::find(all, path_of(request), &Page::path);
     if (page == all.end()) return std::nullopt;
-    HttpResponse response;
+    http::Response response;
     response.content_type = page->content_type;
     response.headers = {{"ETag", std::string(page->etag)},
                         {"Cache-Control", "no-cache"},
@@ -175,14 +175,14 @@ Result<control::JobId> parse_job_id(std::string_view text) {
 Api::Api(control::Coordinator& coordinator, ApiOptions options)
     : coordinator_(coordinator), options_(std::move(options)) {}
 
-Task<HttpResponse> Api::handle(HttpRequest request) {
+Task<http::Response> Api::handle(http::Request request) {
     const bool get = request.method == "GET";
     const auto name = request.path.size() == 1 ? request.path[0] : std::string();
     // Probes and browsers come without a token; neither learns anything of the clusters here.
-    if (get && name == "livez") co_return json_response({{"live", true}});
+    if (get && name == "livez") co_return http::json_response({{"live", true}});
     if (get && name == "readyz") {
         auto ready = readiness();
-        co_return ready ? std::move(ready).value() : error_response(ready.error());
+        co_return ready ? std::move(ready).value() : http::error_response(ready.error());
     }
     if (get) {
         if (auto page = page_of(request)) co_return std::move(*page);
@@ -190,7 +190,7 @@ Task<HttpResponse> Api::handle(HttpRequest request) {
     auto identity = options_.access.identify(request.authorization, request.certificate);
     if (!identity) co_return who_are_you(request);
     if (!get && identity->role == Role::viewer) {
-        co_return error_response(
+        co_return http::error_response(
             {Errc::invalid_argument, fmt::format("'{}' is a viewer and can change nothing", identity->name)},
             "use the token of an operator", 403);
     }
@@ -201,10 +201,10 @@ Task<HttpResponse> Api::handle(HttpRequest request) {
     const auto path = request.path;
     auto answer = co_await route(std::move(request), identity->role);
     if (answer) co_return std::move(answer).value();
-    co_return error_response(answer.error(), remedy_of(answer.error().code, path));
+    co_return http::error_response(answer.error(), remedy_of(answer.error().code, path));
 }
 
-Result<HttpResponse> Api::readiness() const {
+Result<http::Response> Api::readiness() const {
     // The tenants of a cluster that is up must go on: without the other one only its own tenants fail, here as at any
     // other proxy.
     const auto& surroundings = coordinator_.surroundings();
@@ -212,12 +212,12 @@ Result<HttpResponse> Api::readiness() const {
     for (const auto& migration : coordinator_.list()) primaries.insert(routing::primary_of(migration.phase));
     for (const auto side : primaries) {
         const auto& cluster = side == routing::Side::source ? surroundings.source : surroundings.target;
-        if (cluster.status().nodes_up > 0) return json_response({{"ready", true}});
+        if (cluster.status().nodes_up > 0) return http::json_response({{"ready", true}});
     }
     return fail(Errc::unavailable, "no cluster that answers applications has a node up");
 }
 
-Task<Result<HttpResponse>> Api::route(HttpRequest request, Role role) {
+Task<Result<http::Response>> Api::route(http::Request request, Role role) {
     auto own_page = check_origin(request);
     CO_TRY(std::move(own_page));
     auto own_name = check_host(request, options_);
@@ -225,7 +225,7 @@ Task<Result<HttpResponse>> Api::route(HttpRequest request, Role role) {
     if (!find_route(request.method, request.path)) {
         const auto methods = methods_of(request.path);
         if (methods.empty()) co_return no_such_path(request);
-        auto response = error_response(
+        auto response = http::error_response(
             {Errc::not_found, fmt::format("{} takes {}, not {}", path_of(request), methods, request.method)}, {}, 405);
         response.headers = {{"Allow", methods}};
         co_return response;
@@ -277,7 +277,7 @@ Task<Result<HttpResponse>> Api::route(HttpRequest request, Role role) {
         CO_TRY(const auto listing, std::move(asked));
         auto read = co_await jobs_json();
         CO_TRY(auto jobs, std::move(read));
-        co_return json_response(listing.page("jobs", std::move(jobs)));
+        co_return http::json_response(listing.page("jobs", std::move(jobs)));
     }
     if (path[1] == "jobs" && path.size() >= 3) {
         const auto id = parse_job_id(path[2]);
@@ -285,7 +285,7 @@ Task<Result<HttpResponse>> Api::route(HttpRequest request, Role role) {
         if (get && path.size() == 3) {
             auto job = co_await coordinator_.job(id.value());
             CO_TRY(const auto view, std::move(job));
-            co_return json_response(to_json(view));
+            co_return http::json_response(to_json(view));
         }
         if (request.method == "POST" && path.size() == 4) {
             auto answer = co_await order_job(id.value(), path[3], request.body, request.by);
@@ -316,7 +316,7 @@ json::object Api::json_of(const control::Migration& migration, std::int64_t now)
     return out;
 }
 
-Task<Result<HttpResponse>> Api::migrations(HttpRequest request) {
+Task<Result<http::Response>> Api::migrations(http::Request request) {
     const auto& path = request.path;
     const auto now = Shard::here().clock().wall_micros();
     const bool get = request.method == "GET";
@@ -324,7 +324,7 @@ Task<Result<HttpResponse>> Api::migrations(HttpRequest request) {
     if (path.size() == 2 && get) {
         auto asked = Listing::parse(request.query, {"phase"}, "name", UnknownParameter::ignored);
         CO_TRY(const auto listing, std::move(asked));
-        co_return json_response(listing.page("migrations", migrations_json(now)));
+        co_return http::json_response(listing.page("migrations", migrations_json(now)));
     }
     if (path.size() == 2 && post) {
         auto answer = co_await create(request.body, request.by);
@@ -333,12 +333,12 @@ Task<Result<HttpResponse>> Api::migrations(HttpRequest request) {
     if (path.size() == 3 && get) {
         const auto found = coordinator_.find(path[2]);
         CO_TRY(found);
-        co_return json_response(json_of(found.value(), now));
+        co_return http::json_response(json_of(found.value(), now));
     }
     if (path.size() == 3 && request.method == "DELETE") {
         auto removed = co_await coordinator_.remove(path[2], request.by);
         CO_TRY(const auto migration, std::move(removed));
-        co_return json_response(json_of(migration, now));
+        co_return http::json_response(json_of(migration, now));
     }
     if (path.size() == 4 && path[3] == "audit" && get) {
         auto answer = co_await audit(path[2], request.query);
@@ -362,21 +362,22 @@ Task<Result<HttpResponse>> Api::migrations(HttpRequest request) {
     co_return no_such_path(request);
 }
 
-Task<Result<HttpResponse>> Api::change(std::string name, Command command, std::string body, std::string by) {
+Task<Result<http::Response>> Api::change(std::string name, Command command, std::string body, std::string by) {
     const std::vector<std::string> path{"v1", "migrations", name};
     auto parsed = parse_change(std::move(name), command, body);
     CO_TRY(auto order, std::move(parsed));
     order.by = std::move(by);
     const auto report = co_await coordinator_.change(std::move(order));
-    if (!report.refusal) co_return json_response(to_json(report));
+    if (!report.refusal) co_return http::json_response(to_json(report));
     const auto remedy = remedy_of(report);
     const auto code = report.refusal->code;
-    co_return error_response(*report.refusal, remedy.empty() ? remedy_of(code, path) : remedy, 0, to_json(report));
+    co_return http::error_response(*report.refusal, remedy.empty() ? remedy_of(code, path) : remedy, 0,
+                                   to_json(report));
 }
 
-Result<HttpResponse> Api::tenants(const HttpRequest& request) const {
+Result<http::Response> Api::tenants(const http::Request& request) const {
     const bool is_list = request.path.size() == 2;
-    TRY(const auto listing, Listing::parse(is_list ? request.query : HttpQuery(), {"phase", "migration"}, "tenant",
+    TRY(const auto listing, Listing::parse(is_list ? request.query : http::Query(), {"phase", "migration"}, "tenant",
                                            UnknownParameter::ignored));
     const auto now = Shard::here().clock().wall_micros();
     const auto describe = [this, now](const std::string& tenant, const control::Migration& migration) {
@@ -406,9 +407,9 @@ Result<HttpResponse> Api::tenants(const HttpRequest& request) const {
     }
     if (!is_list) {
         if (!found) return fail(Errc::not_found, fmt::format("no migration names a tenant '{}'", request.path[2]));
-        return json_response(describe(request.path[2], *found));
+        return http::json_response(describe(request.path[2], *found));
     }
-    return json_response(listing.page("tenants", std::move(all)));
+    return http::json_response(listing.page("tenants", std::move(all)));
 }
 
 json::array Api::migrations_json(std::int64_t now) const {
@@ -430,22 +431,22 @@ Task<Result<json::array>> Api::jobs_json() {
     co_return all;
 }
 
-Task<Result<HttpResponse>> Api::events(Role role) {
+Task<Result<http::Response>> Api::events(Role role) {
     json::object out;
     out["status"] = co_await status_json();
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
     auto jobs = co_await jobs_json();
     CO_TRY(out["jobs"], std::move(jobs));
     out["role"] = as_json(to_string(role));
-    auto response = json_response(out);
+    auto response = http::json_response(out);
     response.body.pop_back();  // its line end: an event is one line
     response.again_after = kEventPause;
     co_return response;
 }
 
-Task<Result<HttpResponse>> Api::status() {
+Task<Result<http::Response>> Api::status() {
     auto object = co_await status_json();
-    co_return json_response(object);
+    co_return http::json_response(object);
 }
 
 Task<json::object> Api::status_json() {
@@ -505,22 +506,22 @@ Task<json::object> Api::status_json() {
     co_return out;
 }
 
-Task<HttpResponse> Api::finish() {
+Task<http::Response> Api::finish() {
     const auto report = co_await coordinator_.finish();
-    co_return json_response(to_json(report));
+    co_return http::json_response(to_json(report));
 }
 
-Task<Result<HttpResponse>> Api::metrics() {
+Task<Result<http::Response>> Api::metrics() {
     metrics::MetricWriter out;
     co_await coordinator_.collect(&out);
     if (options_.collectors) options_.collectors->collect(out);
-    HttpResponse response;
+    http::Response response;
     response.content_type = metrics::MetricWriter::kContentType;
     response.body = out.text();
     co_return response;
 }
 
-HttpResponse Api::settings() const {
+http::Response Api::settings() const {
     json::array all;
     for (const auto* setting : options_.settings->all()) {
         json::object one;
@@ -533,7 +534,7 @@ HttpResponse Api::settings() const {
     }
     json::object out;
     out["settings"] = std::move(all);
-    return json_response(out);
+    return http::json_response(out);
 }
 
 }  // namespace penumbra::admin

@@ -7,11 +7,11 @@
 
 #include <boost/json/fwd.hpp>
 
-#include "admin/http.h"
 #include "admin/routes/access.h"
 #include "config/registry.h"
 #include "control/coordinator.h"
 #include "control/set_aside.h"
+#include "http/message.h"
 #include "metrics/exposition.h"
 #include "proxy/schema_changes.h"
 #include "proxy/schema_copy.h"
@@ -49,41 +49,42 @@ class Api {
     Api(control::Coordinator& coordinator, ApiOptions options);
 
     /// Always an answer; never fails.
-    Task<HttpResponse> handle(HttpRequest request);
+    Task<http::Response> handle(http::Request request);
 
   private:
-    Task<Result<HttpResponse>> route(HttpRequest request, Role role);
+    Task<Result<http::Response>> route(http::Request request, Role role);
     /// Whether applications should be sent here.
-    Result<HttpResponse> readiness() const;
-    Task<Result<HttpResponse>> status();
+    Result<http::Response> readiness() const;
+    Task<Result<http::Response>> status();
     /// What the dashboard shows, again and again: status, migrations and jobs in one.
-    Task<Result<HttpResponse>> events(Role role);
+    Task<Result<http::Response>> events(Role role);
     Task<Result<boost::json::array>> jobs_json();
     boost::json::array migrations_json(std::int64_t now) const;
     boost::json::object json_of(const control::Migration& migration, std::int64_t now) const;
     Task<boost::json::object> status_json();
-    Task<Result<HttpResponse>> metrics();
-    Task<Result<HttpResponse>> migrations(HttpRequest request);
-    Task<Result<HttpResponse>> change(std::string name, control::Command command, std::string body, std::string by);
+    Task<Result<http::Response>> metrics();
+    Task<Result<http::Response>> migrations(http::Request request);
+    Task<Result<http::Response>> change(std::string name, control::Command command, std::string body, std::string by);
     /// api_scopes.cc
-    Task<Result<HttpResponse>> create(std::string body, std::string by);
-    Task<Result<HttpResponse>> edit(std::string name, std::string body, std::string by);
+    Task<Result<http::Response>> create(std::string body, std::string by);
+    Task<Result<http::Response>> edit(std::string name, std::string body, std::string by);
     /// api_check.cc
-    Task<Result<HttpResponse>> check();
+    Task<Result<http::Response>> check();
     /// api_jobs.cc. `verb`: stop, pause, resume or pace.
-    Task<Result<HttpResponse>> start_job(std::string name, control::JobKind kind, std::string body, std::string by);
-    Task<Result<HttpResponse>> order_job(control::JobId id, std::string verb, std::string body, std::string by);
-    Result<HttpResponse> tenants(const HttpRequest& request) const;
-    Task<Result<HttpResponse>> journal();
-    Task<HttpResponse> finish();
+    Task<Result<http::Response>> start_job(std::string name, control::JobKind kind, std::string body, std::string by);
+    Task<Result<http::Response>> order_job(control::JobId id, std::string verb, std::string body, std::string by);
+    Result<http::Response> tenants(const http::Request& request) const;
+    Task<Result<http::Response>> journal();
+    Task<http::Response> finish();
     /// `verb`: empty to list; retry, resync or drop.
-    Task<Result<HttpResponse>> set_aside(HttpRequest request, std::optional<std::string> migration, std::string verb);
+    Task<Result<http::Response>> set_aside(http::Request request, std::optional<std::string> migration,
+                                           std::string verb);
     /// api_audit.cc. Without a migration: of all.
-    Task<Result<HttpResponse>> audit(std::optional<std::string> migration, HttpQuery query);
-    HttpResponse settings() const;
+    Task<Result<http::Response>> audit(std::optional<std::string> migration, http::Query query);
+    http::Response settings() const;
     /// api_schema.cc
-    Task<Result<HttpResponse>> schema(HttpRequest request);
-    HttpResponse schema_changes() const;
+    Task<Result<http::Response>> schema(http::Request request);
+    http::Response schema_changes() const;
 
     control::Coordinator& coordinator_;
     ApiOptions options_;

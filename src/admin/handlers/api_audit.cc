@@ -7,7 +7,7 @@
 
 namespace penumbra::admin {
 
-Task<Result<HttpResponse>> Api::audit(std::optional<std::string> migration, HttpQuery query) {
+Task<Result<http::Response>> Api::audit(std::optional<std::string> migration, http::Query query) {
     constexpr std::size_t kLatest = 1000;
     const auto unknown = migration ? UnknownParameter::ignored : UnknownParameter::refused;
     auto asked = Listing::parse(query, {"migration", "command", "outcome", "by"}, "", unknown);
@@ -17,7 +17,7 @@ Task<Result<HttpResponse>> Api::audit(std::optional<std::string> migration, Http
     CO_TRY(const auto entries, std::move(read));
     boost::json::array all;
     for (const auto& entry : entries) all.push_back(to_json(entry));
-    co_return json_response(listing.page("audit", std::move(all)));
+    co_return http::json_response(listing.page("audit", std::move(all)));
 }
 
 }  // namespace penumbra::admin

@@ -10,7 +10,7 @@ namespace penumbra::admin {
 
 namespace json = boost::json;
 
-Task<Result<HttpResponse>> Api::check() {
+Task<Result<http::Response>> Api::check() {
     auto looked = co_await coordinator_.preflight();
     CO_TRY(const auto findings, std::move(looked));
     json::array checks;
@@ -21,7 +21,7 @@ Task<Result<HttpResponse>> Api::check() {
     }
     const bool can_begin =
         std::ranges::find(findings, control::Verdict::problem, &control::Finding::verdict) == findings.end();
-    co_return json_response(json::object{{"can_begin", can_begin}, {"checks", std::move(checks)}});
+    co_return http::json_response(json::object{{"can_begin", can_begin}, {"checks", std::move(checks)}});
 }
 
 }  // namespace penumbra::admin

@@ -25,7 +25,7 @@ Result<control::PaceChange> pace_of(Body& body) {
 
 }  // namespace
 
-Task<Result<HttpResponse>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
+Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
     auto parsed = Body::parse(body);
     CO_TRY(auto members, std::move(parsed));
     bool repair = false;
@@ -39,14 +39,14 @@ Task<Result<HttpResponse>> Api::start_job(std::string name, JobKind kind, std::s
     CO_TRY(std::move(finished));
     auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by));
     CO_TRY(const auto view, std::move(started));
-    co_return json_response(to_json(view), 202);
+    co_return http::json_response(to_json(view), 202);
 }
 
-Task<Result<HttpResponse>> Api::order_job(control::JobId id, std::string verb, std::string body, std::string by) {
+Task<Result<http::Response>> Api::order_job(control::JobId id, std::string verb, std::string body, std::string by) {
     if (verb == "stop") {
         auto stopped = co_await coordinator_.stop_job(id, std::move(by));
         CO_TRY(const auto view, std::move(stopped));
-        co_return json_response(to_json(view));
+        co_return http::json_response(to_json(view));
     }
     control::PaceChange change;
     if (verb == "pause" || verb == "resume") {
@@ -64,11 +64,11 @@ Task<Result<HttpResponse>> Api::order_job(control::JobId id, std::string verb, s
         }
     } else {
         co_return fail(Errc::not_found,
-                       fmt::format("there is no POST /v1/jobs/{}/{}", id.value(), encode_segment(verb)));
+                       fmt::format("there is no POST /v1/jobs/{}/{}", id.value(), http::encode_segment(verb)));
     }
     auto changed = co_await coordinator_.change_pace(id, change, std::move(by));
     CO_TRY(const auto view, std::move(changed));
-    co_return json_response(to_json(view));
+    co_return http::json_response(to_json(view));
 }
 
 }  // namespace penumbra::admin

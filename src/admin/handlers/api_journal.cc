@@ -127,7 +127,7 @@ Status check_drop(const ParsedOrder& parsed) {
 
 }  // namespace
 
-Task<Result<HttpResponse>> Api::journal() {
+Task<Result<http::Response>> Api::journal() {
     const auto& surroundings = coordinator_.surroundings();
     const auto now = Shard::here().clock().wall_micros();
     const auto total = surroundings.owed.total();
@@ -156,10 +156,11 @@ Task<Result<HttpResponse>> Api::journal() {
     }
     out["clusters"] = std::move(clusters);
     out["migrations"] = std::move(migrations);
-    co_return json_response(out);
+    co_return http::json_response(out);
 }
 
-Task<Result<HttpResponse>> Api::set_aside(HttpRequest request, std::optional<std::string> migration, std::string verb) {
+Task<Result<http::Response>> Api::set_aside(http::Request request, std::optional<std::string> migration,
+                                            std::string verb) {
     auto& entries = *options_.set_aside;
     if (request.method == "GET" && verb.empty()) {
         auto asked = Listing::parse(request.query, {}, "", UnknownParameter::ignored);
@@ -176,7 +177,7 @@ Task<Result<HttpResponse>> Api::set_aside(HttpRequest request, std::optional<std
             CO_TRY(found);
             out["total"] = coordinator_.owed(found.value()).set_aside;
         }
-        co_return json_response(out);
+        co_return http::json_response(out);
     }
     auto order = parse_order(migration, request.body);
     CO_TRY(auto parsed, std::move(order));
@@ -186,16 +187,16 @@ Task<Result<HttpResponse>> Api::set_aside(HttpRequest request, std::optional<std
         CO_TRY(std::move(checked));
         auto dropped = co_await entries.drop(std::move(parsed.order));
         CO_TRY(const auto report, std::move(dropped));
-        co_return json_response(to_json(report));
+        co_return http::json_response(to_json(report));
     }
     if (verb == "resync") {
         auto ordered = co_await entries.resync(std::move(parsed.order));
         CO_TRY(const auto report, std::move(ordered));
-        co_return json_response(to_json(report));
+        co_return http::json_response(to_json(report));
     }
     auto offered = co_await entries.retry(std::move(parsed.order));
     CO_TRY(const auto report, std::move(offered));
-    co_return json_response(to_json(report));
+    co_return http::json_response(to_json(report));
 }
 
 }  // namespace penumbra::admin

@@ -45,16 +45,16 @@ control::AuditEntry audit_of(const Result<proxy::SchemaCopy::Report>& copied, co
 
 }  // namespace
 
-HttpResponse Api::schema_changes() const {
+http::Response Api::schema_changes() const {
     json::array all;
     for (const auto& record : options_.schema_changes->list()) all.push_back(as_object(record));
     json::object out;
     out["total"] = options_.schema_changes->total();
     out["schema_changes"] = std::move(all);
-    return json_response(out);
+    return http::json_response(out);
 }
 
-Task<Result<HttpResponse>> Api::schema(HttpRequest request) {
+Task<Result<http::Response>> Api::schema(http::Request request) {
     const auto& verb = request.path[2];
     const bool get = request.method == "GET";
     if (get && verb == "changes" && options_.schema_changes) co_return schema_changes();
@@ -66,7 +66,7 @@ Task<Result<HttpResponse>> Api::schema(HttpRequest request) {
         out["to"] = as_json(routing::to_string(routing::other(found.from)));
         out["differences"] = as_array(found.problems);
         out["surplus"] = as_array(found.surplus);
-        co_return json_response(out);
+        co_return http::json_response(out);
     }
     if (request.method == "POST" && verb == "copy" && options_.schema_copy) {
         auto parsed = Body::parse(request.body);
@@ -91,9 +91,10 @@ Task<Result<HttpResponse>> Api::schema(HttpRequest request) {
         out["dry_run"] = dry_run;
         out["steps"] = std::move(steps);
         out["left"] = as_array(report.left);
-        co_return json_response(out);
+        co_return http::json_response(out);
     }
-    co_return fail(Errc::not_found, fmt::format("there is no {} /v1/schema/{}", request.method, encode_segment(verb)));
+    co_return fail(Errc::not_found,
+                   fmt::format("there is no {} /v1/schema/{}", request.method, http::encode_segment(verb)));
 }
 
 }  // namespace penumbra::admin

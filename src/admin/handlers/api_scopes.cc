@@ -59,7 +59,7 @@ json::object to_json(const control::Draft& draft, bool dry_run, std::int64_t now
 
 }  // namespace
 
-Task<Result<HttpResponse>> Api::create(std::string body, std::string by) {
+Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     auto parsed = Body::parse(body);
     CO_TRY(auto members, std::move(parsed));
     auto named = members.text("name");
@@ -79,16 +79,16 @@ Task<Result<HttpResponse>> Api::create(std::string body, std::string by) {
     if (said.dry_run) {
         auto drafted = co_await coordinator_.draft(std::move(order));
         CO_TRY(const auto draft, std::move(drafted));
-        co_return json_response(to_json(draft, true, now));
+        co_return http::json_response(to_json(draft, true, now));
     }
     auto created = co_await coordinator_.create(std::move(order));
     CO_TRY(const auto migration, std::move(created));
     auto out = admin::to_json(migration, journal::Owed(), now);
     out["job"] = nullptr;
-    co_return json_response(out, 201);
+    co_return http::json_response(out, 201);
 }
 
-Task<Result<HttpResponse>> Api::edit(std::string name, std::string body, std::string by) {
+Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::string by) {
     auto parsed = Body::parse(body);
     CO_TRY(auto members, std::move(parsed));
     auto scope = parse_scope(members);
@@ -101,7 +101,7 @@ Task<Result<HttpResponse>> Api::edit(std::string name, std::string body, std::st
     CO_TRY(std::move(finished));
     auto edited = co_await coordinator_.edit(std::move(name), std::move(said.scope), said.dry_run, std::move(by));
     CO_TRY(const auto draft, std::move(edited));
-    co_return json_response(to_json(draft, said.dry_run, Shard::here().clock().wall_micros()));
+    co_return http::json_response(to_json(draft, said.dry_run, Shard::here().clock().wall_micros()));
 }
 
 }  // namespace penumbra::admin

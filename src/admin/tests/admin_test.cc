@@ -11,9 +11,9 @@
 
 #include "admin/server.h"
 #include "admin/tests/support/contract.h"
-#include "admin/tests/support/raw_client.h"
 #include "config/setting.h"
 #include "control/tests/fakes.h"
+#include "http/tests/support/raw_client.h"
 
 namespace penumbra::admin {
 namespace {
@@ -22,9 +22,9 @@ namespace json = boost::json;
 using namespace std::chrono_literals;
 using control::testing::TempDirectory;
 using control::testing::World;
+using http::testing::loopback;
+using http::testing::RawClient;
 using ::testing::HasSubstr;
-using testing::loopback;
-using testing::RawClient;
 using ::testing::StartsWith;
 
 struct Answer {
@@ -77,7 +77,7 @@ class AdminTest : public ::testing::Test {
         };
         self->api_ = std::make_unique<Api>(*self->world_->coordinator, options);
         self->server_ = std::make_unique<AdminServer>(*self->api_, self->control_);
-        HttpOptions http;
+        http::ServerOptions http;
         http.max_body = 4096;
         http.idle_timeout = 300ms;
         http.max_connections = 8;
@@ -731,26 +731,26 @@ TEST_F(AdminTest, OneConnectionManyRequests) {
 }
 
 TEST_F(AdminTest, ATakenPortIsNamed) {
-    const auto second = HttpServer::start({.listen = at_}, [](HttpRequest, HttpServer::Reply) {});
+    const auto second = http::Server::start({.listen = at_}, [](http::Request, http::Server::Reply) {});
     ASSERT_FALSE(second);
     EXPECT_THAT(second.error().what, HasSubstr("cannot listen on " + to_string(at_)));
     EXPECT_THAT(second.error().what, HasSubstr("another program has this port"));
-    const auto foreign =
-        HttpServer::start({.listen = Endpoint::parse("192.0.2.1:80").value()}, [](HttpRequest, HttpServer::Reply) {});
+    const auto foreign = http::Server::start({.listen = Endpoint::parse("192.0.2.1:80").value()},
+                                             [](http::Request, http::Server::Reply) {});
     EXPECT_THAT(foreign.error().what, HasSubstr("no such address"));
 }
 
 TEST(Http, TargetsAndSegments) {
-    EXPECT_THAT(split_target("/v1/tenants/a%2Fb?x=/y").value(), ::testing::ElementsAre("v1", "tenants", "a/b"));
-    EXPECT_THAT(split_target("/").value(), ::testing::IsEmpty());
-    EXPECT_THAT(split_target("/a/").value(), ::testing::ElementsAre("a"));
-    for (const auto* bad : {"", "x", "/%", "/%1", "/%g0"}) EXPECT_FALSE(split_target(bad)) << bad;
-    const HttpQuery query{{"q", "a b&c"}, {"", "x"}, {"flag", ""}};
-    EXPECT_EQ(query_of("/v1/jobs?q=a+b%26c&&=x&flag"), query);
-    EXPECT_EQ(query_of("/v1/jobs"), HttpQuery());
-    const HttpQuery as_it_is{{"q", "%x%"}, {"r", "5% A"}};
-    EXPECT_EQ(query_of("/v1/jobs?q=%x%&r=5%%20A"), as_it_is);
-    EXPECT_EQ(encode_segment("a/b c\xc3\xa9"), "a%2Fb%20c%C3%A9");
+    EXPECT_THAT(http::split_target("/v1/tenants/a%2Fb?x=/y").value(), ::testing::ElementsAre("v1", "tenants", "a/b"));
+    EXPECT_THAT(http::split_target("/").value(), ::testing::IsEmpty());
+    EXPECT_THAT(http::split_target("/a/").value(), ::testing::ElementsAre("a"));
+    for (const auto* bad : {"", "x", "/%", "/%1", "/%g0"}) EXPECT_FALSE(http::split_target(bad)) << bad;
+    const http::Query query{{"q", "a b&c"}, {"", "x"}, {"flag", ""}};
+    EXPECT_EQ(http::query_of("/v1/jobs?q=a+b%26c&&=x&flag"), query);
+    EXPECT_EQ(http::query_of("/v1/jobs"), http::Query());
+    const http::Query as_it_is{{"q", "%x%"}, {"r", "5% A"}};
+    EXPECT_EQ(http::query_of("/v1/jobs?q=%x%&r=5%%20A"), as_it_is);
+    EXPECT_EQ(http::encode_segment("a/b c\xc3\xa9"), "a%2Fb%20c%C3%A9");
 }
 
 }  // namespace

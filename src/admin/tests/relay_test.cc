@@ -6,38 +6,38 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "admin/http_server.h"
-#include "admin/tests/support/raw_client.h"
+#include "http/server.h"
+#include "http/tests/support/raw_client.h"
 #include "runtime/tests/support/certificates.h"
 
 namespace penumbra::admin {
 namespace {
 
+using http::testing::loopback;
 using ::testing::Contains;
 using ::testing::HasSubstr;
-using testing::loopback;
 using ::testing::Pair;
 
 /// Says what it was asked; /events is a stream.
-void answer(const HttpRequest& request, const HttpServer::Reply& reply) {
-    HttpResponse response;
+void answer(const http::Request& request, const http::Server::Reply& reply) {
+    http::Response response;
     response.status = request.method == "POST" ? 409 : 200;
-    response.body = fmt::format("{} {} {} '{}' {}", request.method, target_of(request), request.authorization,
+    response.body = fmt::format("{} {} {} '{}' {}", request.method, http::target_of(request), request.authorization,
                                 request.body, request.relayed ? "relayed" : "");
     response.headers = {{"Allow", "GET"}};
     if (request.path.at(0) == "events") response.again_after = Seconds(60);
     reply(std::move(response));
 }
 
-Result<HttpResponse> ask(const TlsContextPtr& own, const Endpoint& to, HttpRequest request) {
+Result<http::Response> ask(const TlsContextPtr& own, const Endpoint& to, http::Request request) {
     Relay relay(own);
-    std::promise<Result<HttpResponse>> done;
-    relay.pass_on(std::move(request), to, [&](Result<HttpResponse> answer) { done.set_value(std::move(answer)); });
+    std::promise<Result<http::Response>> done;
+    relay.pass_on(std::move(request), to, [&](Result<http::Response> answer) { done.set_value(std::move(answer)); });
     return done.get_future().get();
 }
 
-HttpRequest request(std::string method, std::vector<std::string> path) {
-    HttpRequest made;
+http::Request request(std::string method, std::vector<std::string> path) {
+    http::Request made;
     made.method = std::move(method);
     made.path = std::move(path);
     made.host = "penumbra";
@@ -46,9 +46,9 @@ HttpRequest request(std::string method, std::vector<std::string> path) {
 }
 
 TEST(Relay, BringsBackWhatTheOtherSays) {
-    HttpOptions options;
+    http::ServerOptions options;
     options.listen = loopback();
-    const auto server = HttpServer::start(options, answer).value();
+    const auto server = http::Server::start(options, answer).value();
     auto order = request("POST", {"v1", "a/b"});
     order.query = {{"deep", "1 2"}};
     order.body = "{}";
@@ -74,10 +74,10 @@ TEST(Relay, GivesTokensToOurOwnCertificateAlone) {
         options.key = files.write(name + ".key", identity.key());
         return TlsContext::make(TlsRole::server, options).value();
     };
-    HttpOptions options;
+    http::ServerOptions options;
     options.listen = loopback();
     options.tls = context("ours");
-    const auto server = HttpServer::start(options, answer).value();
+    const auto server = http::Server::start(options, answer).value();
     EXPECT_EQ(ask(options.tls, server->local(), request("GET", {"v1"})).value().status, 200U);
     const auto refused = ask(context("other"), server->local(), request("GET", {"v1"}));
     EXPECT_EQ(refused.error().code, Errc::unsupported);

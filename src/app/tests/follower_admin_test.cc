@@ -4,13 +4,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "admin/tests/support/raw_client.h"
+#include "http/tests/support/raw_client.h"
 
 namespace penumbra::app {
 namespace {
 
-using admin::testing::loopback;
-using admin::testing::RawClient;
+using http::testing::loopback;
+using http::testing::RawClient;
 using testing::AllOf;
 using testing::HasSubstr;
 using testing::StartsWith;

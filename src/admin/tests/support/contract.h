@@ -7,9 +7,9 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "admin/http.h"
 #include "admin/routes/pages.h"
 #include "admin/routes/routes.h"
+#include "http/message.h"
 
 namespace penumbra::admin::testing {
 
@@ -27,7 +27,7 @@ class Contract {
     /// stream, `body` is one event.
     std::string mistake_in(std::string_view method, std::string_view target, unsigned status,
                            const boost::json::value& body) const {
-        const auto path = split_target(target);
+        const auto path = http::split_target(target);
         const auto* route = path ? find_route(method, path.value()) : nullptr;
         if (!route) return status < 400 ? "" : mistake(at("/components/schemas/Problem"), body, "");
         std::string verb(method);

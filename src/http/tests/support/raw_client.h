@@ -10,7 +10,7 @@
 
 #include "runtime/endpoint.h"
 
-namespace penumbra::admin::testing {
+namespace penumbra::http::testing {
 
 /// 127.0.0.1, any free port.
 inline Endpoint loopback() {
@@ -55,4 +55,4 @@ class RawClient {
     int fd_;
 };
 
-}  // namespace penumbra::admin::testing
+}  // namespace penumbra::http::testing

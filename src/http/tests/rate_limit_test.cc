@@ -1,8 +1,8 @@
-#include "admin/rate_limit.h"
+#include "http/rate_limit.h"
 
 #include <gtest/gtest.h>
 
-namespace penumbra::admin {
+namespace penumbra::http {
 namespace {
 
 using namespace std::chrono_literals;
@@ -33,4 +33,4 @@ TEST(RateLimit, StrangersDoNotTakeTheMemory) {
 }
 
 }  // namespace
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -1,4 +1,4 @@
-#include "admin/http_server.h"
+#include "http/server.h"
 
 #include <list>
 #include <map>
@@ -16,17 +16,16 @@
 #include <boost/beast/http.hpp>
 #include <fmt/format.h>
 
-#include "admin/documents/problem.h"
-#include "admin/rate_limit.h"
 #include "base/log.h"
+#include "http/problem.h"
+#include "http/rate_limit.h"
 #include "metrics/cells.h"
 #include "runtime/asio_stream.h"
 
-namespace penumbra::admin {
+namespace penumbra::http {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
-namespace http = beast::http;
 using tcp = asio::ip::tcp;
 
 namespace {
@@ -59,11 +58,11 @@ struct Door {
 /// What the sessions share. The server's thread only. The context comes last: pending work goes first, and with it the
 /// sessions, which still look at the rest.
 struct Shared {
-    Shared(HttpOptions given, HttpServer::Handler h) : options(std::move(given)), handler(std::move(h)) {
+    Shared(ServerOptions given, Server::Handler h) : options(std::move(given)), handler(std::move(h)) {
         door->context = &context;
     }
-    HttpOptions options;
-    HttpServer::Handler handler;
+    ServerOptions options;
+    Server::Handler handler;
     std::shared_ptr<Door> door = std::make_shared<Door>();
     std::set<Session*> sessions;
     std::size_t streams = 0;         ///< sessions that are event streams
@@ -124,10 +123,11 @@ class Session : public std::enable_shared_from_this<Session> {
         busy_ = false;
         // Where this request ends is known once it has been read: after one that cannot be, nothing else is taken.
         keep_alive_ = false;
-        http::async_read(stream_, buffer_, *parser_,
-                         [self = shared_from_this()](beast::error_code error, std::size_t) { self->on_read(error); });
+        beast::http::async_read(
+            stream_, buffer_, *parser_,
+            [self = shared_from_this()](beast::error_code error, std::size_t) { self->on_read(error); });
     }
-    void respond(HttpResponse from) {
+    void respond(Response from) {
         if (!stream_.tcp().socket().is_open()) return;
         if (from.again_after) return send_event(std::move(from));
         if (is_stream_) return close();  // the answer has begun as events, and cannot become an error
@@ -135,19 +135,21 @@ class Session : public std::enable_shared_from_this<Session> {
         response_.emplace();
         response_->result(from.status);
         response_->version(11);
-        response_->set(http::field::server, "penumbra");
-        response_->set(http::field::content_type, from.content_type);
-        response_->set(http::field::cache_control, "no-store");
+        response_->set(beast::http::field::server, "penumbra");
+        response_->set(beast::http::field::content_type, from.content_type);
+        response_->set(beast::http::field::cache_control, "no-store");
         response_->set("X-Content-Type-Options", "nosniff");
         for (const auto& [name, value] : from.headers) response_->set(name, value);
         response_->keep_alive(keep_alive_ && !shared_.stopping);
         response_->body() = std::move(from.body);
         response_->prepare_payload();
         expire();
-        http::async_write(stream_, *response_, [self = shared_from_this()](beast::error_code error, std::size_t) {
-            if (error || !self->response_->keep_alive() || self->shared_.stopping) return self->close();
-            self->read();
-        });
+        beast::http::async_write(stream_, *response_,
+                                 [self = shared_from_this()](beast::error_code error, std::size_t) {
+                                     if (error || !self->response_->keep_alive() || self->shared_.stopping)
+                                         return self->close();
+                                     self->read();
+                                 });
     }
     /// No further request; one under way is answered.
     void finish() {
@@ -210,15 +212,15 @@ class Session : public std::enable_shared_from_this<Session> {
     }
 
     void on_read(beast::error_code error) {
-        if (error == http::error::end_of_stream || error == beast::error::timeout ||
+        if (error == beast::http::error::end_of_stream || error == beast::error::timeout ||
             error == asio::error::operation_aborted)
             return close();
-        if (error == http::error::body_limit) {
+        if (error == beast::http::error::body_limit) {
             return respond(error_response(
                 {Errc::invalid_argument, fmt::format("the request is larger than {} bytes", shared_.options.max_body)},
                 "send less in one request", 413));
         }
-        if (error.category() == http::make_error_code(http::error::bad_method).category()) {
+        if (error.category() == beast::http::make_error_code(beast::http::error::bad_method).category()) {
             return respond(error_response({Errc::invalid_argument, "this is no HTTP request: " + error.message()},
                                           shared_.options.tls ? "the admin API speaks HTTP/1.1"
                                                               : "the admin API speaks HTTP/1.1, and TLS only with "
@@ -241,15 +243,15 @@ class Session : public std::enable_shared_from_this<Session> {
         const std::string_view target(message.target().data(), message.target().size());
         auto path = split_target(target);
         if (!path) return respond(error_response(path.error()));
-        HttpRequest& request = request_;
+        Request& request = request_;
         request.method = text_of(message.method_string());
         request.path = std::move(path).value();
         request.query = query_of(target);
         request.body = message.body();
-        request.host = text_of(message[http::field::host]);
-        request.origin = text_of(message[http::field::origin]);
-        request.if_none_match = text_of(message[http::field::if_none_match]);
-        request.authorization = text_of(message[http::field::authorization]);
+        request.host = text_of(message[beast::http::field::host]);
+        request.origin = text_of(message[beast::http::field::origin]);
+        request.if_none_match = text_of(message[beast::http::field::if_none_match]);
+        request.authorization = text_of(message[beast::http::field::authorization]);
         request.relayed = message.count(kRelayedHeader) > 0;
         ask();
     }
@@ -264,7 +266,7 @@ class Session : public std::enable_shared_from_this<Session> {
     void ask() {
         const auto id = shared_.next_request++;
         shared_.awaiting_answer.emplace(id, shared_from_this());
-        shared_.handler(request_, [door = shared_.door, shared = &shared_, id](HttpResponse response) {
+        shared_.handler(request_, [door = shared_.door, shared = &shared_, id](Response response) {
             const std::lock_guard lock(door->mutex);
             if (!door->context) return;  // too late; `shared` is gone too
             asio::post(*door->context, [shared, id, response = std::move(response)]() mutable {
@@ -274,7 +276,7 @@ class Session : public std::enable_shared_from_this<Session> {
         });
     }
 
-    void send_event(HttpResponse from) {
+    void send_event(Response from) {
         event_.clear();
         if (!is_stream_) {
             // Half of the connections stay for requests and probes.
@@ -309,13 +311,13 @@ class Session : public std::enable_shared_from_this<Session> {
     AsioStream stream_;
     Shared& shared_;
     Endpoint peer_;  ///< for messages about TLS
-    HttpRequest request_;
+    Request request_;
     asio::steady_timer again_{shared_.context};
     std::string event_, last_event_;
     bool is_stream_ = false;
     beast::flat_buffer buffer_{32 * 1024 + (1 << 20)};
-    std::optional<http::request_parser<http::string_body>> parser_;
-    std::optional<http::response<http::string_body>> response_;
+    std::optional<beast::http::request_parser<beast::http::string_body>> parser_;
+    std::optional<beast::http::response<beast::http::string_body>> response_;
     bool busy_ = false;
     bool keep_alive_ = false;
 };
@@ -362,28 +364,28 @@ Error listen_error(const Endpoint& at, const boost::system::error_code& error) {
 
 }  // namespace
 
-struct HttpServer::State {
-    State(HttpOptions options, Handler handler) : shared(std::move(options), std::move(handler)) {}
+struct Server::State {
+    State(ServerOptions options, Handler handler) : shared(std::move(options), std::move(handler)) {}
     Shared shared;
     Endpoint local;
     std::thread thread;
 };
 
-HttpServer::HttpServer(std::unique_ptr<State> state) : state_(std::move(state)) {}
-HttpServer::~HttpServer() {
+Server::Server(std::unique_ptr<State> state) : state_(std::move(state)) {}
+Server::~Server() {
     stop();
 }
 
-Endpoint HttpServer::local() const {
+Endpoint Server::local() const {
     return state_->local;
 }
 
-void HttpServer::collect(metrics::MetricWriter& out) const {
+void Server::collect(metrics::MetricWriter& out) const {
     out.counter("penumbra_admin_handshakes_failed_total", "TLS handshakes with clients of the admin API that failed.",
                 state_->shared.handshakes_failed.value());
 }
 
-Result<std::unique_ptr<HttpServer>> HttpServer::start(HttpOptions options, Handler handler) {
+Result<std::unique_ptr<Server>> Server::start(ServerOptions options, Handler handler) {
     auto state = std::make_unique<State>(std::move(options), std::move(handler));
     auto& shared = state->shared;
     const auto at = to_asio(shared.options.listen);
@@ -408,10 +410,10 @@ Result<std::unique_ptr<HttpServer>> HttpServer::start(HttpOptions options, Handl
             }
         }
     });
-    return std::unique_ptr<HttpServer>(new HttpServer(std::move(state)));
+    return std::unique_ptr<Server>(new Server(std::move(state)));
 }
 
-void HttpServer::stop(Nanos patience) {
+void Server::stop(Nanos patience) {
     if (!state_ || !state_->thread.joinable()) return;
     auto& shared = state_->shared;
     asio::post(shared.context, [&shared, patience] {
@@ -433,4 +435,4 @@ void HttpServer::stop(Nanos patience) {
     shared.awaiting_answer.clear();
 }
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -1,8 +1,8 @@
-#include "admin/rate_limit.h"
+#include "http/rate_limit.h"
 
 #include <algorithm>
 
-namespace penumbra::admin {
+namespace penumbra::http {
 
 double RateLimit::left_at(const Bucket& bucket, SteadyTime now) const {
     const auto seconds = std::chrono::duration<double>(now - bucket.at).count();
@@ -24,4 +24,4 @@ bool RateLimit::take(const std::string& address, SteadyTime now) {
     return true;
 }
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

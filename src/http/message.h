@@ -10,14 +10,14 @@
 #include "base/result.h"
 
 /// HTTP as the admin API sees it: values, without the library that speaks it.
-namespace penumbra::admin {
+namespace penumbra::http {
 
-using HttpQuery = std::vector<std::pair<std::string, std::string>>;  ///< name and text, decoded, in their order
+using Query = std::vector<std::pair<std::string, std::string>>;  ///< name and text, decoded, in their order
 
-struct HttpRequest {
+struct Request {
     std::string method;             ///< GET, POST, DELETE
     std::vector<std::string> path;  ///< segments, percent-decoded: /v1/tenants/a%2Fb is {"v1", "tenants", "a/b"}
-    HttpQuery query;
+    Query query;
     std::string body;
     std::string host;  ///< headers, empty where missing
     std::string origin;
@@ -28,7 +28,7 @@ struct HttpRequest {
     std::string by;           ///< the name that the two above prove; empty where no proof is asked for
 };
 
-struct HttpResponse {
+struct Response {
     unsigned status = 200;
     std::string content_type = "application/json";
     std::string body;
@@ -42,12 +42,12 @@ struct HttpResponse {
 Result<std::vector<std::string>> split_target(std::string_view target);
 /// What stands behind its '?'. Never an error, for most requests take no parameters and ignore them: a '%' without two
 /// hex digits stands for itself.
-HttpQuery query_of(std::string_view target);
+Query query_of(std::string_view target);
 /// A segment as it can stand in a target.
 std::string encode_segment(std::string_view segment);
 /// Path and query as they can stand in a request's first line.
-std::string target_of(const HttpRequest& request);
+std::string target_of(const Request& request);
 
 inline constexpr std::string_view kRelayedHeader = "Penumbra-Relayed";
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

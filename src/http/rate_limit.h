@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 
-namespace penumbra::admin {
+namespace penumbra::http {
 
 /// How many requests an address may send: so many a second, and twice as many at once after a pause. One thread.
 class RateLimit {
@@ -28,4 +28,4 @@ class RateLimit {
     std::map<std::string, Bucket> buckets_;
 };
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

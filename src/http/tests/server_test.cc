@@ -1,4 +1,4 @@
-#include "admin/http_server.h"
+#include "http/server.h"
 
 #include <atomic>
 #include <mutex>
@@ -8,9 +8,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "admin/tests/support/raw_client.h"
+#include "http/tests/support/raw_client.h"
 
-namespace penumbra::admin {
+namespace penumbra::http {
 namespace {
 
 using namespace std::chrono_literals;
@@ -24,18 +24,18 @@ constexpr std::string_view kAsk = "GET /one HTTP/1.1\r\nHost: x\r\nConnection: c
 constexpr std::string_view kWatch = "GET /events HTTP/1.1\r\nHost: x\r\n\r\n";
 
 /// Answers at once; /events is a stream.
-void answer(const HttpRequest& request, const HttpServer::Reply& reply) {
-    HttpResponse response;
+void answer(const Request& request, const Server::Reply& reply) {
+    Response response;
     response.body = "{}";
     if (request.path.at(0) == "events") response.again_after = 1ms;
     reply(std::move(response));
 }
 
-TEST(HttpServer, OneAddressCannotAskTooOften) {
-    HttpOptions options;
+TEST(Server, OneAddressCannotAskTooOften) {
+    ServerOptions options;
     options.listen = loopback();
     options.requests_per_second = 0.5;
-    const auto server = HttpServer::start(options, answer).value();
+    const auto server = Server::start(options, answer).value();
     const auto ask = [&] {
         RawClient client(server->local());
         client.send(kAsk);
@@ -48,11 +48,11 @@ TEST(HttpServer, OneAddressCannotAskTooOften) {
     EXPECT_THAT(refused, HasSubstr("GET /v1/events tells each change"));
 }
 
-TEST(HttpServer, EventStreamsLeaveRoomForRequests) {
-    HttpOptions options;
+TEST(Server, EventStreamsLeaveRoomForRequests) {
+    ServerOptions options;
     options.listen = loopback();
     options.max_connections = 4;
-    const auto server = HttpServer::start(options, answer).value();
+    const auto server = Server::start(options, answer).value();
     RawClient first(server->local()), second(server->local());
     for (auto* client : {&first, &second}) {
         client->send(kWatch);
@@ -68,35 +68,35 @@ TEST(HttpServer, EventStreamsLeaveRoomForRequests) {
     EXPECT_THAT(other.read_all(), StartsWith("HTTP/1.1 200"));
 }
 
-TEST(HttpServer, AStreamSaysAgainOnlyWhatHasChanged) {
+TEST(Server, AStreamSaysAgainOnlyWhatHasChanged) {
     std::atomic<int> asked{0};
-    HttpOptions options;
+    ServerOptions options;
     options.listen = loopback();
-    const auto tell = [&](const HttpRequest&, const HttpServer::Reply& reply) {
-        HttpResponse response;
+    const auto tell = [&](const Request&, const Server::Reply& reply) {
+        Response response;
         response.body = ++asked <= 3 ? "old" : "new";
         response.again_after = 1ms;
         reply(std::move(response));
     };
-    const auto server = HttpServer::start(options, tell).value();
+    const auto server = Server::start(options, tell).value();
     RawClient client(server->local());
     client.send(kWatch);
     const auto told = client.read_until("data: new\n\n");
     EXPECT_THAT(told, HasSubstr("\r\n\r\ndata: old\n\n:\n\n:\n\ndata: new\n\n"));
 }
 
-TEST(HttpServer, TakesNothingAfterARequestThatItCannotRead) {
+TEST(Server, TakesNothingAfterARequestThatItCannotRead) {
     std::mutex mutex;
     std::vector<std::string> asked;
-    HttpOptions options;
+    ServerOptions options;
     options.listen = loopback();
     options.max_body = 100;
-    const auto note = [&](const HttpRequest& request, const HttpServer::Reply& reply) {
+    const auto note = [&](const Request& request, const Server::Reply& reply) {
         const std::lock_guard lock(mutex);
         asked.push_back(request.path.at(0));
         answer(request, reply);
     };
-    const auto server = HttpServer::start(options, note).value();
+    const auto server = Server::start(options, note).value();
     RawClient client(server->local());
     client.send("GET /one HTTP/1.1\r\nHost: x\r\n\r\n");
     EXPECT_THAT(client.read_until("{}"), StartsWith("HTTP/1.1 200"));
@@ -111,4 +111,4 @@ TEST(HttpServer, TakesNothingAfterARequestThatItCannotRead) {
 }
 
 }  // namespace
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -10,7 +10,7 @@
 
 #include "runtime/asio_stream.h"
 
-namespace penumbra::admin::testing {
+namespace penumbra::http::testing {
 
 /// RawClient with TLS. A server that is silent for five seconds ends a read.
 class TlsClient {
@@ -58,4 +58,4 @@ class TlsClient {
     std::size_t size_ = 0;
 };
 
-}  // namespace penumbra::admin::testing
+}  // namespace penumbra::http::testing

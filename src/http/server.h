@@ -3,17 +3,17 @@
 #include <functional>
 #include <memory>
 
-#include "admin/http.h"
 #include "base/clock.h"
 #include "base/function.h"
 #include "base/result.h"
+#include "http/message.h"
 #include "metrics/exposition.h"
 #include "runtime/endpoint.h"
 #include "runtime/tls_context.h"
 
-namespace penumbra::admin {
+namespace penumbra::http {
 
-struct HttpOptions {
+struct ServerOptions {
     Endpoint listen;
     std::size_t max_body = 1 << 20;
     std::size_t max_connections = 256;  ///< more wait in the kernel's queue; half of them may be event streams
@@ -27,17 +27,17 @@ struct HttpOptions {
 /// HTTP/1.1 on a thread of its own, with TLS or in clear. Answers are made elsewhere: the handler is called on this
 /// thread and hands the request on; `reply` may be called once, on any thread, also after the server is gone. What is
 /// no HTTP, too large or too slow is answered or hung up on without the handler hearing of it.
-class HttpServer {
+class Server {
   public:
-    using Reply = std::function<void(HttpResponse)>;
-    using Handler = std::function<void(HttpRequest, Reply)>;
+    using Reply = std::function<void(Response)>;
+    using Handler = std::function<void(Request, Reply)>;
 
     /// Binds at once; a taken port, a foreign address or a missing right is an error that says so. Port 0 takes a free
     /// one.
-    static Result<std::unique_ptr<HttpServer>> start(HttpOptions options, Handler handler);
+    static Result<std::unique_ptr<Server>> start(ServerOptions options, Handler handler);
     /// stop()
-    ~HttpServer();
-    HttpServer(const HttpServer&) = delete;
+    ~Server();
+    Server(const Server&) = delete;
 
     Endpoint local() const;
     /// Any thread.
@@ -47,8 +47,8 @@ class HttpServer {
 
   private:
     struct State;
-    explicit HttpServer(std::unique_ptr<State> state);
+    explicit Server(std::unique_ptr<State> state);
     std::unique_ptr<State> state_;
 };
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -1,12 +1,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "admin/http_server.h"
-#include "admin/tests/support/raw_client.h"
-#include "admin/tests/support/tls_client.h"
+#include "http/server.h"
+#include "http/tests/support/raw_client.h"
+#include "http/tests/support/tls_client.h"
 #include "runtime/tests/support/certificates.h"
 
-namespace penumbra::admin {
+namespace penumbra::http {
 namespace {
 
 using namespace std::chrono_literals;
@@ -20,8 +20,8 @@ constexpr std::string_view kAskAndStay = "GET /one HTTP/1.1\r\nHost: x\r\n\r\n";
 constexpr std::string_view kWatch = "GET /events HTTP/1.1\r\nHost: x\r\n\r\n";
 
 /// Says whose certificate it was; /events is a stream.
-void answer(const HttpRequest& request, const HttpServer::Reply& reply) {
-    HttpResponse response;
+void answer(const Request& request, const Server::Reply& reply) {
+    Response response;
     response.body = "hello '" + request.certificate + "'";
     if (request.path.at(0) == "events") response.again_after = 1ms;
     reply(std::move(response));
@@ -54,7 +54,7 @@ class HttpServerTls : public ::testing::Test {
     }
     void start() {
         options_.tls = TlsContext::make(TlsRole::server, listen_).value();
-        server_ = HttpServer::start(options_, answer).value();
+        server_ = Server::start(options_, answer).value();
     }
     std::string metrics() const {
         metrics::MetricWriter out;
@@ -65,8 +65,8 @@ class HttpServerTls : public ::testing::Test {
     const penumbra::Identity authority_{{.name = "Test CA", .is_ca = true}};
     Directory files_;
     TlsOptions listen_, call_;
-    HttpOptions options_;
-    std::unique_ptr<HttpServer> server_;
+    ServerOptions options_;
+    std::unique_ptr<Server> server_;
 };
 
 TEST_F(HttpServerTls, AnswersRequestsAndStreamsEvents) {
@@ -143,4 +143,4 @@ TEST_F(HttpServerTls, StopsWhileAHandshakeIsUnderWay) {
 }
 
 }  // namespace
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -1,4 +1,4 @@
-#include "admin/http.h"
+#include "http/message.h"
 
 #include <algorithm>
 #include <cctype>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace penumbra::admin {
+namespace penumbra::http {
 
 namespace {
 
@@ -54,8 +54,8 @@ Result<std::vector<std::string>> split_target(std::string_view target) {
     return segments;
 }
 
-HttpQuery query_of(std::string_view target) {
-    HttpQuery query;
+Query query_of(std::string_view target) {
+    Query query;
     const auto mark = target.find('?');
     if (mark == std::string_view::npos) return query;
     for (auto left = target.substr(mark + 1); !left.empty();) {
@@ -83,7 +83,7 @@ std::string encode_segment(std::string_view segment) {
     return out;
 }
 
-std::string target_of(const HttpRequest& request) {
+std::string target_of(const Request& request) {
     std::string target;
     for (const auto& segment : request.path) target += "/" + encode_segment(segment);
     if (target.empty()) target = "/";
@@ -95,4 +95,4 @@ std::string target_of(const HttpRequest& request) {
     return target;
 }
 
-}  // namespace penumbra::admin
+}  // namespace penumbra::http

@@ -1,0 +1,1 @@
+penumbra_module(http USES base runtime metrics LIBS fmt::fmt Boost::json OpenSSL::Crypto Threads::Threads)
