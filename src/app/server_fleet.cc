@@ -54,7 +54,7 @@ std::string admin_for_others(const std::string& listen, const Endpoint& fleet_ad
 }
 
 /// A fleet that begins with a state that was moved into etcd.
-Result<fleet::Record> record_of(const control::EtcdOptions& etcd, storage::StateDirectory& directory) {
+Result<fleet::Record> record_of(const etcd::Options& etcd, storage::StateDirectory& directory) {
     TRY(const auto migrations, control::StateStore::peek(etcd, directory));
     fleet::Record record;
     for (const auto& migration : migrations) {

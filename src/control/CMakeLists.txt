@@ -1,2 +1,6 @@
-penumbra_module(control USES base runtime storage config metrics cql routing cluster journal sync proxy
+penumbra_module(control USES base runtime storage etcd config metrics cql routing cluster journal sync proxy
   LIBS fmt::fmt SQLite::SQLite3 Boost::json OpenSSL::Crypto)
+
+if(PENUMBRA_TESTS)
+  target_sources(control_test PRIVATE ${CMAKE_SOURCE_DIR}/src/etcd/tests/etcd_server.cc)
+endif()

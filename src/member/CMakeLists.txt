@@ -1,5 +1,5 @@
-penumbra_module(member USES base runtime cql routing fleet cluster proxy control LIBS fmt::fmt Boost::json)
+penumbra_module(member USES base runtime etcd cql routing fleet cluster proxy control LIBS fmt::fmt Boost::json)
 
 if(PENUMBRA_TESTS)
-  target_sources(member_test PRIVATE ${CMAKE_SOURCE_DIR}/src/control/tests/etcd_server.cc)
+  target_sources(member_test PRIVATE ${CMAKE_SOURCE_DIR}/src/etcd/tests/etcd_server.cc)
 endif()

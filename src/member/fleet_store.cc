@@ -10,8 +10,8 @@
 namespace penumbra::member {
 
 namespace json = boost::json;
-using control::from_base64;
-using control::to_base64;
+using etcd::from_base64;
+using etcd::to_base64;
 
 namespace {
 
@@ -56,14 +56,14 @@ bool succeeded(const json::object& answer) {
 
 }  // namespace
 
-FleetStore::FleetStore(control::EtcdOptions options) : options_(std::move(options)), client_(options_) {}
+FleetStore::FleetStore(etcd::Options options) : options_(std::move(options)), client_(options_) {}
 
 std::string FleetStore::key(std::string_view below) const {
     return fmt::format("/penumbra/{}/fleet/{}", options_.name, below);
 }
 
 Status FleetStore::look_up() {
-    TRY(auto addresses, control::EtcdClient::look_up(options_));
+    TRY(auto addresses, etcd::Gateway::look_up(options_));
     client_.set_addresses(std::move(addresses));
     return ok();
 }

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "control/etcd_client.h"
+#include "etcd/gateway.h"
 #include "fleet/record.h"
 #include "runtime/endpoint.h"
 
@@ -26,7 +26,7 @@ using Addresses = std::map<fleet::MemberId, Address>;
 /// Blocks; one thread at a time. Errc::timeout, closed and unavailable: a write may have happened, or may still.
 class FleetStore {
   public:
-    explicit FleetStore(control::EtcdOptions options);
+    explicit FleetStore(etcd::Options options);
 
     /// Finds etcd's members anew. Blocks on DNS.
     Status look_up();
@@ -43,8 +43,8 @@ class FleetStore {
   private:
     std::string key(std::string_view below) const;
 
-    control::EtcdOptions options_;
-    control::EtcdClient client_;
+    etcd::Options options_;
+    etcd::Gateway client_;
 };
 
 }  // namespace penumbra::member

@@ -18,7 +18,7 @@
 namespace penumbra::member {
 
 struct MembershipOptions {
-    control::EtcdOptions etcd;
+    etcd::Options etcd;
     fleet::MemberId self;
     Address address;
     TlsContextPtr tls;  ///< to the other proxies

@@ -34,7 +34,7 @@ struct MoveSettings {
 /// Whether `error` says that there is nothing to do.
 bool is_done(const Error& error, const MoveSettings& settings) {
     if (error.code == Errc::not_found) return true;
-    if (error.code != Errc::conflict || control::is_etcd(settings.from())) return false;
+    if (error.code != Errc::conflict || etcd::is_etcd(settings.from())) return false;
     // The server may be running from there by now, and keeps everybody else out.
     auto left = storage::Database::open_to_read(std::filesystem::path(settings.from()) / "state.db");
     if (!left) return false;
@@ -42,17 +42,17 @@ bool is_done(const Error& error, const MoveSettings& settings) {
     const auto found = query.step();
     if (!found || !found.value()) return false;
     // etcd may have other members than then.
-    const auto gone_to = control::parse_etcd(query.text(0));
-    const auto to = control::parse_etcd(settings.to());
+    const auto gone_to = etcd::parse_etcd(query.text(0));
+    const auto to = etcd::parse_etcd(settings.to());
     return gone_to && to && gone_to.value().name == to.value().name;
 }
 
 Result<std::size_t> move(const MoveSettings& settings) {
-    const bool into_etcd = control::is_etcd(settings.to());
+    const bool into_etcd = etcd::is_etcd(settings.to());
     const auto& directory = into_etcd ? settings.from() : settings.to();
     TRY(const auto tls, make_client_tls(settings.access.tls, "state-tls"));
     const auto place = [&](const std::string& text) {
-        return state_place(text, control::is_etcd(text) ? directory : "", settings.access, tls);
+        return state_place(text, etcd::is_etcd(text) ? directory : "", settings.access, tls);
     };
     TRY(const auto from, place(settings.from()));
     TRY(const auto to, place(settings.to()));
@@ -85,7 +85,7 @@ int run_state(const std::vector<std::string>& args, std::ostream& out, std::ostr
         err << fmt::format("penumbra: {}\n", moved.error().what);
         return 1;
     }
-    const bool into_etcd = control::is_etcd(settings.to());
+    const bool into_etcd = etcd::is_etcd(settings.to());
     out << fmt::format("{} rows moved. Start the server with --state {}{}\n", moved.value(), settings.to(),
                        into_etcd ? fmt::format(" --data {}", settings.from()) : "");
     return 0;

@@ -6,7 +6,7 @@ namespace penumbra::app {
 
 Result<control::StatePlace> state_place(const std::string& place, const std::filesystem::path& data,
                                         const StateAccess& access, const TlsContextPtr& tls) {
-    if (!control::is_etcd(place)) {
+    if (!etcd::is_etcd(place)) {
         if (place.find("://") != std::string::npos)
             return fail(Errc::invalid_argument,
                         fmt::format("--state {}: it is a directory, or etcd://HOST:2379,HOST2:2379/NAME", place));
@@ -23,7 +23,7 @@ Result<control::StatePlace> state_place(const std::string& place, const std::fil
                                 "which has what a cluster is owed",
                                 place));
     }
-    TRY(auto etcd, control::parse_etcd(place));
+    TRY(auto etcd, etcd::parse_etcd(place));
     etcd.user = access.user();
     etcd.password = access.password();
     etcd.tls = tls;

@@ -1,7 +1,7 @@
 #include "app/settings/tls_legs.h"
 
 #include "app/settings/client_tls.h"
-#include "control/etcd_options.h"
+#include "etcd/options.h"
 
 namespace penumbra::app {
 
@@ -47,7 +47,7 @@ Result<TlsLegs> TlsLegs::load(const Settings& settings) {
     TRY(legs.source, make_client_tls(settings.source_tls, "source-tls"));
     TRY(legs.target, make_client_tls(settings.target_tls, "target-tls"));
     TRY(legs.admin, port_tls(settings.admin_tls, "admin-tls"));
-    if (control::is_etcd(settings.state())) {
+    if (etcd::is_etcd(settings.state())) {
         TRY(legs.state, make_client_tls(settings.state_access.tls, "state-tls"));
     }
     if (!settings.proxies().empty() || !settings.fleet_address().empty()) {

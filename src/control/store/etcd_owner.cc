@@ -50,14 +50,17 @@ const json::array& list(const json::object& object, std::string_view name) {
 }
 
 json::object compare(const std::string& key, std::int64_t revision) {
-    return {
-        {"key", to_base64(key)}, {"target", "MOD"}, {"result", "EQUAL"}, {"mod_revision", std::to_string(revision)}};
+    return {{"key", etcd::to_base64(key)},
+            {"target", "MOD"},
+            {"result", "EQUAL"},
+            {"mod_revision", std::to_string(revision)}};
 }
 json::object put(const std::string& key, std::string_view value, std::int64_t lease = 0) {
-    return {{"request_put", {{"key", to_base64(key)}, {"value", to_base64(value)}, {"lease", std::to_string(lease)}}}};
+    return {{"request_put",
+             {{"key", etcd::to_base64(key)}, {"value", etcd::to_base64(value)}, {"lease", std::to_string(lease)}}}};
 }
 json::object remove(const std::string& key) {
-    return {{"request_delete_range", {{"key", to_base64(key)}}}};
+    return {{"request_delete_range", {{"key", etcd::to_base64(key)}}}};
 }
 /// The first key behind all that begin with `prefix`, which ends with '/'.
 std::string behind(std::string prefix) {
@@ -65,7 +68,8 @@ std::string behind(std::string prefix) {
     return prefix;
 }
 json::object remove_below(const std::string& prefix) {
-    return {{"request_delete_range", {{"key", to_base64(prefix)}, {"range_end", to_base64(behind(prefix))}}}};
+    return {
+        {"request_delete_range", {{"key", etcd::to_base64(prefix)}, {"range_end", etcd::to_base64(behind(prefix))}}}};
 }
 
 std::string host_name() {
@@ -92,7 +96,7 @@ struct EtcdOwner::Seen {
     }
 };
 
-EtcdOwner::EtcdOwner(EtcdOptions options, storage::StateDirectory& directory, std::string directory_id)
+EtcdOwner::EtcdOwner(etcd::Options options, storage::StateDirectory& directory, std::string directory_id)
     : options_(std::move(options)),
       host_(host_name()),
       path_(std::filesystem::absolute(directory.path()).lexically_normal().string()),
@@ -126,8 +130,8 @@ json::object EtcdOwner::put_head(bool ended) const {
     return put(key("head"), json::serialize(head));
 }
 json::array EtcdOwner::look() const {
-    return {{{"request_range", {{"key", to_base64(key("owner"))}}}},
-            {{"request_range", {{"key", to_base64(key("head"))}}}}};
+    return {{{"request_range", {{"key", etcd::to_base64(key("owner"))}}}},
+            {{"request_range", {{"key", etcd::to_base64(key("head"))}}}}};
 }
 
 Result<EtcdOwner::Seen> EtcdOwner::see(const json::array& responses) const {
@@ -140,7 +144,7 @@ Result<EtcdOwner::Seen> EtcdOwner::see(const json::array& responses) const {
         const auto& one = found[0].as_object();
         *revision = number(one, "mod_revision");
         if (at == 0) seen.owner_lease = number(one, "lease");
-        TRY(const auto stored, from_base64(text(one, "value")));
+        TRY(const auto stored, etcd::from_base64(text(one, "value")));
         boost::system::error_code error;
         const auto parsed = json::parse(stored, error);
         if (error || !parsed.is_object()) {
@@ -165,11 +169,11 @@ Error EtcdOwner::refusal(const Seen& seen) {
                     to_string(options_), seen.who(), wait)};
 }
 
-Result<std::unique_ptr<EtcdOwner>> EtcdOwner::find(EtcdOptions options, storage::StateDirectory& directory,
+Result<std::unique_ptr<EtcdOwner>> EtcdOwner::find(etcd::Options options, storage::StateDirectory& directory,
                                                    Found* found) {
     TRY(auto directory_id, directory.id());
     std::unique_ptr<EtcdOwner> made(new EtcdOwner(std::move(options), directory, std::move(directory_id)));
-    TRY(auto addresses, EtcdClient::look_up(made->options_));
+    TRY(auto addresses, etcd::Gateway::look_up(made->options_));
     made->client_.set_addresses(std::move(addresses));
     TRY(const auto answer, made->client_.call("/v3/kv/txn", {{"success", made->look()}}));
     TRY(const auto seen, made->see(list(answer, "responses")));
@@ -191,14 +195,14 @@ Status EtcdOwner::read_rows(std::int64_t revision, std::vector<StoredRow>* rows)
     const auto prefix = key("rows/");
     auto next = prefix;
     for (;;) {
-        const json::object range{{"key", to_base64(next)},
-                                 {"range_end", to_base64(behind(prefix))},
+        const json::object range{{"key", etcd::to_base64(next)},
+                                 {"range_end", etcd::to_base64(behind(prefix))},
                                  {"limit", "100"},
                                  {"revision", std::to_string(revision)}};
         TRY(const auto page, client_.call("/v3/kv/range", range, Seconds(30)));  // 100 rows can be 150 MB
         for (const auto& one : list(page, "kvs")) {
-            TRY(next, from_base64(text(one.as_object(), "key")));
-            TRY(auto value, from_base64(text(one.as_object(), "value")));
+            TRY(next, etcd::from_base64(text(one.as_object(), "key")));
+            TRY(auto value, etcd::from_base64(text(one.as_object(), "value")));
             rows->push_back({next.substr(prefix.size()), std::move(value)});
         }
         if (!flag(page, "more")) return ok();
@@ -351,7 +355,7 @@ void EtcdOwner::keep_renewing() {
                 log_.warn("no migration can change until etcd answers; applications are served as before",
                           {kv("error", renewed.error())});
             lock.unlock();
-            auto addresses = EtcdClient::look_up(options_);
+            auto addresses = etcd::Gateway::look_up(options_);
             lock.lock();
             if (addresses) client_.set_addresses(std::move(addresses).value());
         } else if (renewed && std::exchange(away, false)) {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/log.h"
-#include "control/etcd_client.h"
 #include "control/store/state_tables.h"
+#include "etcd/gateway.h"
 #include "storage/state_directory.h"
 
 namespace penumbra::control {
@@ -35,7 +35,7 @@ class EtcdOwner {
     };
     /// Errc::conflict when another process owns the name: says which one and for how long at most. One of this very
     /// directory is dead, since we have the directory's lock.
-    static Result<std::unique_ptr<EtcdOwner>> find(EtcdOptions options, storage::StateDirectory& directory,
+    static Result<std::unique_ptr<EtcdOwner>> find(etcd::Options options, storage::StateDirectory& directory,
                                                    Found* found);
     /// Becomes the owner of what find() found. Errc::conflict when it has changed since.
     Status take();
@@ -51,7 +51,7 @@ class EtcdOwner {
 
   private:
     struct Seen;  // owner and head as they are in etcd
-    EtcdOwner(EtcdOptions options, storage::StateDirectory& directory, std::string directory_id);
+    EtcdOwner(etcd::Options options, storage::StateDirectory& directory, std::string directory_id);
 
     std::string key(std::string_view below) const;
     boost::json::object compare_owner() const;
@@ -69,13 +69,13 @@ class EtcdOwner {
     Status renew();
     void keep_renewing();
 
-    const EtcdOptions options_;
+    const etcd::Options options_;
     const std::string host_, path_, directory_id_;
     const std::string id_;  // of this process as an owner
     Log log_{"state"};
 
     std::mutex mutex_;  // guards all that follows but the thread
-    EtcdClient client_;
+    etcd::Gateway client_;
     std::int64_t lease_ = 0;
     std::int64_t owner_revision_ = 0;  // at which `owner` was made; 0: there is none
     std::int64_t head_revision_ = 0;   // at which `head` was written last

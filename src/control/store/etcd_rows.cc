@@ -16,7 +16,7 @@ Result<bool> may_owe(storage::Database& db) {
     return query.step();
 }
 
-Result<storage::Database> in_memory(const EtcdOptions& options, const std::vector<StoredRow>& rows) {
+Result<storage::Database> in_memory(const etcd::Options& options, const std::vector<StoredRow>& rows) {
     TRY(auto db, storage::Database::in_memory());
     TRY(make_tables(db));
     TRY(auto transaction, db.begin());
@@ -30,14 +30,14 @@ Result<storage::Database> in_memory(const EtcdOptions& options, const std::vecto
 
 }  // namespace
 
-Result<storage::Database> EtcdRows::look(EtcdOptions options, storage::StateDirectory& directory) {
+Result<storage::Database> EtcdRows::look(etcd::Options options, storage::StateDirectory& directory) {
     options.take_over = true;  // whoever owns them: nothing is taken here
     EtcdOwner::Found found;
     TRY(const auto owner, EtcdOwner::find(options, directory, &found));
     return in_memory(options, found.rows);
 }
 
-Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const EtcdOptions& options, storage::StateDirectory& directory,
+Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const etcd::Options& options, storage::StateDirectory& directory,
                                                   bool journal_is_lost) {
     EtcdOwner::Found found;
     TRY(auto owner, EtcdOwner::find(options, directory, &found));

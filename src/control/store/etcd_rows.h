@@ -15,11 +15,11 @@ class EtcdRows final : public RowKeeper {
   public:
     /// `directory` has the journal that belongs to the rows. When the last owner's was another one and scopes are
     /// shadowed, writes may be owed that are only there: Errc::conflict, unless `journal_is_lost`.
-    static Result<std::unique_ptr<RowKeeper>> open(const EtcdOptions& options, storage::StateDirectory& directory,
+    static Result<std::unique_ptr<RowKeeper>> open(const etcd::Options& options, storage::StateDirectory& directory,
                                                    bool journal_is_lost);
 
     /// The rows as they are now, which another process may own; changes nothing.
-    static Result<storage::Database> look(EtcdOptions options, storage::StateDirectory& directory);
+    static Result<storage::Database> look(etcd::Options options, storage::StateDirectory& directory);
 
     storage::Database& rows() override { return db_; }
     bool was_cut_off() const override { return cut_off_; }

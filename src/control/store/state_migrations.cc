@@ -113,7 +113,7 @@ Result<std::vector<Migration>> StateStore::peek(const std::filesystem::path& dir
     return migrations_in(db);
 }
 
-Result<std::vector<Migration>> StateStore::peek(const EtcdOptions& etcd, storage::StateDirectory& directory) {
+Result<std::vector<Migration>> StateStore::peek(const etcd::Options& etcd, storage::StateDirectory& directory) {
     TRY(auto db, EtcdRows::look(etcd, directory));
     return migrations_in(db);
 }

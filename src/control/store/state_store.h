@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "control/etcd_options.h"
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
+#include "etcd/options.h"
 #include "storage/disk_room.h"
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
@@ -60,7 +60,7 @@ struct JobRecord {
 /// Where a state is: in the file state.db of a directory, or in etcd beside a directory that has the journal.
 struct StatePlace {
     std::filesystem::path directory;
-    std::optional<EtcdOptions> etcd = {};
+    std::optional<etcd::Options> etcd = {};
     bool journal_is_lost = false;  ///< etcd's state may be taken over without the journal that belongs to it
 };
 std::string to_string(const StatePlace& place);
@@ -88,7 +88,7 @@ class StateStore {
     /// The migrations as they are in a directory that somebody else may have; changes nothing.
     static Result<std::vector<Migration>> peek(const std::filesystem::path& directory);
     /// The same in etcd; `directory` is the caller's own.
-    static Result<std::vector<Migration>> peek(const EtcdOptions& etcd, storage::StateDirectory& directory);
+    static Result<std::vector<Migration>> peek(const etcd::Options& etcd, storage::StateDirectory& directory);
     StateStore(StateStore&&) noexcept;
     ~StateStore();
 

@@ -3,16 +3,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "etcd/tests/etcd_server.h"
 
 /// A process that dies at each step of each change, for real: a child runs the change and leaves by _exit() at the
 /// step; the parent then lives on in the same state directory.
 namespace penumbra::control {
 namespace {
 
+using etcd::testing::EtcdServer;
 using routing::Phase;
-using testing::EtcdServer;
 using testing::run_here;
 using testing::TempDirectory;
 using testing::World;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "control/coordinator.h"
+#include "storage/tests/temp_directory.h"
 
 /// The rest of the process, played in memory: for tests of control, admin and the command line.
 namespace penumbra::control::testing {
@@ -288,27 +289,7 @@ inline void run_here(Shard& shard, Task<void> task) {
     });
 }
 
-/// A directory that goes away with the test.
-class TempDirectory {
-  public:
-    TempDirectory() {
-        // In memory where there is such a place: what a dead process leaves behind is the same, and a sync costs
-        // nothing.
-        const std::filesystem::path memory("/dev/shm");
-        const auto parent = std::filesystem::is_directory(memory) ? memory : std::filesystem::temp_directory_path();
-        std::string name = (parent / "penumbra-control-XXXXXX").string();
-        path_ = ::mkdtemp(name.data());
-    }
-    ~TempDirectory() {
-        std::error_code ignored;
-        std::filesystem::remove_all(path_, ignored);
-    }
-    TempDirectory(const TempDirectory&) = delete;
-    const std::filesystem::path& path() const { return path_; }
-
-  private:
-    std::filesystem::path path_;
-};
+using storage::testing::TempDirectory;
 
 /// A coordinator with everything around it played. Built, used and destroyed on the control shard's thread; the store
 /// is opened by start().

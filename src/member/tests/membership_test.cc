@@ -2,13 +2,13 @@
 
 #include <gtest/gtest.h>
 
-#include "control/tests/etcd_server.h"
+#include "etcd/tests/etcd_server.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::member {
 namespace {
 
-using control::testing::EtcdServer;
+using etcd::testing::EtcdServer;
 using proxy::testing::Client;
 using proxy::testing::kAcme;
 using proxy::testing::World;

@@ -6,18 +6,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "control/etcd_client.h"
 #include "control/store/state_store.h"
-#include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "etcd/gateway.h"
+#include "etcd/tests/etcd_server.h"
 
 /// What is true of a state in etcd alone; state_store_test.cc has what both places promise.
 namespace penumbra::control {
 namespace {
 
+using etcd::testing::EtcdServer;
 using routing::Phase;
 using ::testing::AllOf;
-using testing::EtcdServer;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
@@ -86,7 +86,7 @@ TEST(EtcdState, AProcessThatLostItsLeaseIsToldAndChangesNothing) {
     });
     const auto acme = first.create(named("acme")).value();
     // What a process sees that slept for longer than its lease.
-    server.call("/v3/kv/deleterange", {{"key", to_base64("/penumbra/taken/owner")}});
+    server.call("/v3/kv/deleterange", {{"key", etcd::to_base64("/penumbra/taken/owner")}});
     auto second = StateStore::open(place_in(server, there, "taken")).value();
     auto moved = acme;
     moved.phase = Phase::shadow_async;
@@ -105,7 +105,7 @@ TEST(EtcdState, ALeaseThatEndedIsTakenAgainWhereNobodyElseCame) {
     const EtcdServer server;
     const TempDirectory directory;
     auto store = StateStore::open(place_in(server, directory, "kept")).value();
-    server.call("/v3/kv/deleterange", {{"key", to_base64("/penumbra/kept/owner")}});
+    server.call("/v3/kv/deleterange", {{"key", etcd::to_base64("/penumbra/kept/owner")}});
     EXPECT_TRUE(store.create(named("acme")));
     const TempDirectory there;
     EXPECT_FALSE(StateStore::open(place_in(server, there, "kept")));
@@ -232,8 +232,8 @@ TEST(EtcdState, LoginsAreUsedAndRefusalsSayWhatIsMissing) {
     post("/v3/auth/role/grant", {{"name", "penumbra"},
                                  {"perm",
                                   {{"permType", "READWRITE"},
-                                   {"key", to_base64("/penumbra/acme/")},
-                                   {"range_end", to_base64("/penumbra/acme0")}}}});
+                                   {"key", etcd::to_base64("/penumbra/acme/")},
+                                   {"range_end", etcd::to_base64("/penumbra/acme0")}}}});
     post("/v3/auth/enable", {});
 
     const TempDirectory directory;
@@ -282,7 +282,7 @@ TEST(EtcdState, AJournalThatIsElsewhereIsMissed) {
 }
 
 TEST(EtcdState, PlacesAreRead) {
-    const auto options = parse_etcd("etcd://a,[::1]:99/my.state-1").value();
+    const auto options = etcd::parse_etcd("etcd://a,[::1]:99/my.state-1").value();
     EXPECT_EQ(to_string(options), "etcd://a:2379,[::1]:99/my.state-1");
     for (const auto& [place, why] :
          std::vector<std::pair<std::string, std::string>>{{"etcd://a:2379", "the NAME of this state is missing"},
@@ -290,7 +290,7 @@ TEST(EtcdState, PlacesAreRead) {
                                                           {"etcd:///x", "no host is named"},
                                                           {"etcd://me:secret@a/x", "settings of their own"},
                                                           {"etcd://a:port/x", "is not a port"}}) {
-        const auto parsed = parse_etcd(place);
+        const auto parsed = etcd::parse_etcd(place);
         ASSERT_FALSE(parsed) << place;
         EXPECT_THAT(parsed.error().what, HasSubstr(why));
     }

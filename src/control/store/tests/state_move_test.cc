@@ -7,18 +7,18 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "control/etcd_client.h"
 #include "control/store/state_store.h"
 #include "control/store/state_tables.h"
-#include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "etcd/gateway.h"
+#include "etcd/tests/etcd_server.h"
 #include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
 
+using etcd::testing::EtcdServer;
 using ::testing::AllOf;
-using testing::EtcdServer;
 using ::testing::HasSubstr;
 using testing::TempDirectory;
 
@@ -102,12 +102,12 @@ TEST(StateMove, OneThatWasCutOffIsTakenUp) {
     // As a process left both that died right before the end.
     ASSERT_TRUE(StateStore::move(file, etcd));
     {
-        EtcdClient client(*etcd.etcd);
-        client.set_addresses(EtcdClient::look_up(*etcd.etcd).value());
+        etcd::Gateway client(*etcd.etcd);
+        client.set_addresses(etcd::Gateway::look_up(*etcd.etcd).value());
         const auto note =
             boost::json::serialize(boost::json::object{{"key", "moving_from"}, {"value", to_string(file)}});
-        ASSERT_TRUE(client.call("/v3/kv/put", {{"key", to_base64("/penumbra/cut-off/rows/notes/moving_from")},
-                                               {"value", to_base64(note)}}));
+        ASSERT_TRUE(client.call("/v3/kv/put", {{"key", etcd::to_base64("/penumbra/cut-off/rows/notes/moving_from")},
+                                               {"value", etcd::to_base64(note)}}));
     }
     EXPECT_THAT(StateStore::open(etcd).error().what, HasSubstr("was cut off: run `penumbra state move --from"));
     EXPECT_FALSE(StateStore::open(file));

@@ -5,15 +5,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "control/tests/etcd_server.h"
 #include "control/tests/fakes.h"
+#include "etcd/tests/etcd_server.h"
 #include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
 
+using etcd::testing::EtcdServer;
 using routing::Phase;
-using testing::EtcdServer;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;

@@ -1,4 +1,4 @@
-#include "control/tests/etcd_server.h"
+#include "etcd/tests/etcd_server.h"
 
 #include <csignal>
 #include <thread>
@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "control/etcd_client.h"
+#include "etcd/gateway.h"
 
-namespace penumbra::control::testing {
+namespace penumbra::etcd::testing {
 
 namespace {
 
@@ -73,8 +73,8 @@ void EtcdServer::start() {
         ::execvp(raw[0], raw.data());
         ::_exit(127);
     }
-    EtcdClient client_of_it(state("none"));
-    client_of_it.set_addresses(EtcdClient::look_up(state("none")).value());
+    Gateway client_of_it(state("none"));
+    client_of_it.set_addresses(Gateway::look_up(state("none")).value());
     for (;;) {
         int status = 0;
         ASSERT_EQ(::waitpid(process_, &status, WNOHANG), 0)
@@ -99,7 +99,7 @@ void EtcdServer::go_on() const {
     ::kill(process_, SIGCONT);
 }
 
-EtcdOptions EtcdServer::state(const std::string& name) const {
+Options EtcdServer::state(const std::string& name) const {
     auto options = parse_etcd(fmt::format("etcd://127.0.0.1:{}/{}", client_port_, name)).value();
     options.timeout = Seconds(30);  // a busy machine is no outage
     return options;
@@ -109,11 +109,11 @@ boost::json::object EtcdServer::call(std::string_view path, const boost::json::o
                                      const std::string& user) const {
     auto options = state("none");
     options.user = options.password = user;
-    EtcdClient client(options);
-    client.set_addresses(EtcdClient::look_up(options).value());
+    Gateway client(options);
+    client.set_addresses(Gateway::look_up(options).value());
     auto answer = client.call(path, request);
     EXPECT_TRUE(answer) << path << ": " << answer.error().what;
     return answer ? answer.value() : boost::json::object();
 }
 
-}  // namespace penumbra::control::testing
+}  // namespace penumbra::etcd::testing

@@ -10,7 +10,7 @@
 #include "runtime/tls_context.h"
 #include "runtime/tls_session.h"
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 /// One HTTP/1.1 connection that stays open between requests, in TLS where there is a context. Blocks its thread, each
 /// call until its deadline at most.
@@ -40,4 +40,4 @@ class EtcdConnection {
     std::unique_ptr<TlsSession> tls_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd

@@ -1,11 +1,11 @@
-#include "control/etcd_client.h"
+#include "etcd/gateway.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 namespace json = boost::json;
 
@@ -29,7 +29,7 @@ std::string message_of(const json::object& refusal) {
 
 }  // namespace
 
-Result<std::vector<Endpoint>> EtcdClient::look_up(const EtcdOptions& options) {
+Result<std::vector<Endpoint>> Gateway::look_up(const Options& options) {
     std::vector<Endpoint> all;
     Error last;
     for (const auto& member : options.members) {
@@ -45,8 +45,7 @@ Result<std::vector<Endpoint>> EtcdClient::look_up(const EtcdOptions& options) {
     return all;
 }
 
-Result<json::object> EtcdClient::call(std::string_view path, const json::object& request,
-                                      std::optional<Nanos> timeout) {
+Result<json::object> Gateway::call(std::string_view path, const json::object& request, std::optional<Nanos> timeout) {
     const auto by = Deadline::in(Clock::system(), timeout.value_or(options_.timeout));
     const auto body = json::serialize(request);
     if (!options_.user.empty() && token_.empty()) {
@@ -61,7 +60,7 @@ Result<json::object> EtcdClient::call(std::string_view path, const json::object&
     return answer;
 }
 
-Status EtcdClient::log_in(Deadline by) {
+Status Gateway::log_in(Deadline by) {
     token_.clear();
     const json::object login{{"name", options_.user}, {"password", options_.password}};
     TRY(const auto answer, ask("/v3/auth/authenticate", {}, json::serialize(login), by));
@@ -72,8 +71,7 @@ Status EtcdClient::log_in(Deadline by) {
     return ok();
 }
 
-Result<json::object> EtcdClient::ask(std::string_view path, std::string_view token, const std::string& body,
-                                     Deadline by) {
+Result<json::object> Gateway::ask(std::string_view path, std::string_view token, const std::string& body, Deadline by) {
     auto answered = post(path, token, body, by);
     if (!answered) return fail(std::move(answered).error().in(to_string(options_)));
     boost::system::error_code error;
@@ -95,8 +93,8 @@ Result<json::object> EtcdClient::ask(std::string_view path, std::string_view tok
     return document.get_object();
 }
 
-Result<EtcdConnection::Answer> EtcdClient::post(std::string_view path, std::string_view token, const std::string& body,
-                                                Deadline by) {
+Result<EtcdConnection::Answer> Gateway::post(std::string_view path, std::string_view token, const std::string& body,
+                                             Deadline by) {
     Errc code = Errc::unavailable;
     std::string failures;
     for (std::size_t left = addresses_.size(); left > 0;) {
@@ -126,7 +124,7 @@ Result<EtcdConnection::Answer> EtcdClient::post(std::string_view path, std::stri
                                   failures));
 }
 
-Error EtcdClient::explain(const json::object& refusal, unsigned status) const {
+Error Gateway::explain(const json::object& refusal, unsigned status) const {
     const auto said = message_of(refusal);
     const auto code = static_cast<std::int32_t>(code_of(refusal));
     const auto has = [&](std::string_view part) { return said.find(part) != std::string::npos; };
@@ -193,4 +191,4 @@ Result<std::string> from_base64(std::string_view text) {
     return out;
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd

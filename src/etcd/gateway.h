@@ -10,21 +10,21 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "control/etcd_connection.h"
-#include "control/etcd_options.h"
+#include "etcd/connection.h"
+#include "etcd/options.h"
 #include "runtime/endpoint.h"
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 /// Speaks to the members of one etcd through its JSON gateway, which every etcd of version 3.4 and later has on its
 /// client port. That wants no gRPC library, and the parts are here: Beast's parser and our own TLS, with its messages
 /// and settings; libcurl would bring a second TLS setup. One thread at a time; blocks.
-class EtcdClient {
+class Gateway {
   public:
-    explicit EtcdClient(EtcdOptions options) : options_(std::move(options)) {}
+    explicit Gateway(Options options) : options_(std::move(options)) {}
 
     /// All addresses of the members. Blocks on DNS, which has no deadline: not while anything waits.
-    static Result<std::vector<Endpoint>> look_up(const EtcdOptions& options);
+    static Result<std::vector<Endpoint>> look_up(const Options& options);
     void set_addresses(std::vector<Endpoint> addresses) { addresses_ = std::move(addresses); }
 
     /// One call, "/v3/kv/txn", by the first member that answers. Errc::timeout, closed and unavailable: it may have
@@ -41,7 +41,7 @@ class EtcdClient {
     Status log_in(Deadline by);
     Error explain(const boost::json::object& refusal, unsigned status) const;
 
-    EtcdOptions options_;
+    Options options_;
     std::vector<Endpoint> addresses_;
     std::size_t present_ = 0;  // in addresses_: the member that answered last
     std::unique_ptr<EtcdConnection> connection_;
@@ -52,4 +52,4 @@ class EtcdClient {
 std::string to_base64(std::string_view text);
 Result<std::string> from_base64(std::string_view text);
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd

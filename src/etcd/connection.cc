@@ -1,4 +1,4 @@
-#include "control/etcd_connection.h"
+#include "etcd/connection.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 namespace http = boost::beast::http;
 
@@ -152,4 +152,4 @@ Result<EtcdConnection::Answer> EtcdConnection::post(std::string_view path, std::
     return Answer{parser.get().result_int(), std::move(parser.get().body())};
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd

@@ -9,10 +9,10 @@
 #include "runtime/endpoint.h"
 #include "runtime/tls_context.h"
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 /// Where a state is in etcd, and how to get there.
-struct EtcdOptions {
+struct Options {
     std::vector<HostPort> members;
     std::string name;  ///< its keys are below /penumbra/NAME/
     std::string user;  ///< empty: etcd asks for none
@@ -25,7 +25,7 @@ struct EtcdOptions {
 
 /// Whether `--state` means etcd: "etcd://HOST:2379,HOST2:2379/NAME".
 bool is_etcd(std::string_view place);
-Result<EtcdOptions> parse_etcd(std::string_view place);
-std::string to_string(const EtcdOptions& options);
+Result<Options> parse_etcd(std::string_view place);
+std::string to_string(const Options& options);
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd

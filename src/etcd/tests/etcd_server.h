@@ -6,10 +6,10 @@
 
 #include <boost/json/object.hpp>
 
-#include "control/etcd_options.h"
-#include "control/tests/fakes.h"
+#include "etcd/options.h"
+#include "storage/tests/temp_directory.h"
 
-namespace penumbra::control::testing {
+namespace penumbra::etcd::testing {
 
 /// A real etcd of our own (Debian's etcd-server) on free ports of the loopback, until the object goes.
 class EtcdServer {
@@ -22,7 +22,7 @@ class EtcdServer {
     /// One for all tests that do nothing to the server.
     static EtcdServer& shared();
 
-    EtcdOptions state(const std::string& name) const;
+    Options state(const std::string& name) const;
     /// Fails the test when etcd refuses.
     boost::json::object call(std::string_view path, const boost::json::object& request,
                              const std::string& user = "") const;
@@ -33,10 +33,10 @@ class EtcdServer {
     void go_on() const;
 
   private:
-    const TempDirectory directory_;
+    const storage::testing::TempDirectory directory_;
     const std::vector<std::string> arguments_;
     const int client_port_, peer_port_;
     int process_ = 0;
 };
 
-}  // namespace penumbra::control::testing
+}  // namespace penumbra::etcd::testing

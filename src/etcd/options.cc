@@ -1,11 +1,11 @@
-#include "control/etcd_options.h"
+#include "etcd/options.h"
 
 #include <algorithm>
 #include <cctype>
 
 #include <fmt/format.h>
 
-namespace penumbra::control {
+namespace penumbra::etcd {
 
 namespace {
 constexpr std::string_view kScheme = "etcd://";
@@ -16,7 +16,7 @@ bool is_etcd(std::string_view place) {
     return place.starts_with(kScheme);
 }
 
-Result<EtcdOptions> parse_etcd(std::string_view place) {
+Result<Options> parse_etcd(std::string_view place) {
     const auto wrong = [&](std::string_view why) {
         return fail(Errc::invalid_argument,
                     fmt::format("{}: {}; it is written etcd://HOST:2379,HOST2:2379/NAME", place, why));
@@ -24,7 +24,7 @@ Result<EtcdOptions> parse_etcd(std::string_view place) {
     if (!is_etcd(place)) return wrong("this is no place in etcd");
     const auto rest = place.substr(kScheme.size());
     const auto slash = rest.find('/');
-    EtcdOptions options;
+    Options options;
     if (slash != std::string_view::npos) options.name = rest.substr(slash + 1);
     const auto plain = [](unsigned char c) { return std::isalnum(c) || c == '-' || c == '_' || c == '.'; };
     if (options.name.empty()) return wrong("the NAME of this state is missing, by which several share one etcd");
@@ -43,7 +43,7 @@ Result<EtcdOptions> parse_etcd(std::string_view place) {
     return options;
 }
 
-std::string to_string(const EtcdOptions& options) {
+std::string to_string(const Options& options) {
     std::string members;
     for (const auto& member : options.members) {
         const bool v6 = member.host.find(':') != std::string::npos;
@@ -53,4 +53,4 @@ std::string to_string(const EtcdOptions& options) {
     return fmt::format("{}{}/{}", kScheme, members, options.name);
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::etcd
