@@ -25,7 +25,7 @@ if(PENUMBRA_TESTS)
 endif()
 
 # The layers of docs/architecture.md, bottom first.
-foreach(module base runtime config metrics storage http etcd cql routing fleet cluster journal sync proxy control
+foreach(module base runtime config metrics storage http etcd cql routing fleet cluster journal sync schema proxy control
     member admin kube cli app)
   add_subdirectory(src/${module})
 endforeach()

@@ -76,7 +76,7 @@ Status Server::open_state() {
         TRY(auto store, control::StateStore::open(place_));
         keep_store(std::move(store));
     }
-    TRY(schema_ledger_, control::SqliteSchemaLedger::open(directory_));
+    TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
     TRY(auto known, KnownClusters::load(directory_));
     known_clusters_.emplace(std::move(known));
     identity_.emplace(directory_);
@@ -268,7 +268,7 @@ Task<Status> Server::start_workers() {
     context_->reads->set_share(settings_.shadow_reads().per_million);
     context_->clusters[0] = source_.get();
     context_->clusters[1] = target_.get();
-    context_->owed_schema = std::make_shared<proxy::OwedSchema>(schema_ledger_.get());
+    context_->owed_schema = std::make_shared<schema::OwedSchema>(schema_ledger_.get());
     context_->journal = journal_.get();
     context_->range_orders = range_orders_.get();
     context_->late_writes = late_writes;
@@ -374,12 +374,12 @@ Task<Status> Server::start_coordinator() {
 }
 
 Task<Status> Server::start_upkeep() {
-    proxy::SchemaKeeper::Options keeping;
+    schema::SchemaKeeper::Options keeping;
     keeping.router = [this] { return proxy_->router(); };
-    keeping.on_resync = [this](proxy::TableName table, std::string why) {
+    keeping.on_resync = [this](schema::TableName table, std::string why) {
         return coordinator_->void_table(std::move(table.first), std::move(table.second), std::move(why));
     };
-    schema_keeper_ = std::make_unique<proxy::SchemaKeeper>(*context_, std::move(keeping));
+    schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_->schema_context(), std::move(keeping));
     auto kept = co_await schema_keeper_->start();
     CO_TRY(std::move(kept));
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
@@ -450,8 +450,8 @@ Result<Endpoint> Server::start_admin() {
     if (!admin_at) return fail(admin_at.error().in("--admin"));
     admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry, &collectors_};
     api.schema_changes = context_->schema_changes.get();
-    schema_copy_ = std::make_unique<proxy::SchemaCopy>(
-        *context_, &primary() == source_.get() ? routing::Side::source : routing::Side::target);
+    schema_copy_ = std::make_unique<schema::SchemaCopy>(
+        context_->schema_context(), &primary() == source_.get() ? routing::Side::source : routing::Side::target);
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*journal_, *coordinator_, background_);
     api.set_aside = set_aside_.get();

@@ -22,16 +22,16 @@
 #include "cluster/cluster.h"
 #include "control/coordinator.h"
 #include "control/monitors/clock_watch.h"
-#include "control/schema_ledger.h"
 #include "control/set_aside.h"
 #include "control/store/state_store.h"
 #include "journal/journal.h"
 #include "member/membership.h"
 #include "proxy/proxy.h"
-#include "proxy/schema_copy.h"
-#include "proxy/schema_keeper.h"
 #include "proxy/stats/recent_answers.h"
 #include "runtime/tls_reloader.h"
+#include "schema/schema_copy.h"
+#include "schema/schema_keeper.h"
+#include "schema/schema_ledger.h"
 #include "storage/state_directory.h"
 #include "sync/jobs/marker_watch.h"
 #include "sync/locks/transit.h"
@@ -139,7 +139,7 @@ class Server {
     std::filesystem::path directory_;  ///< of the journal, and of all that is not in the store
     std::function<void()> state_lost_;
     std::optional<control::StateStore> store_;
-    std::unique_ptr<control::SqliteSchemaLedger> schema_ledger_;
+    std::unique_ptr<schema::SqliteSchemaLedger> schema_ledger_;
     std::optional<KnownClusters> known_clusters_;
     std::optional<Identity> identity_;
     std::unique_ptr<journal::Journal> journal_;
@@ -152,8 +152,8 @@ class Server {
     std::unique_ptr<proxy::ProxyContext> context_;
     std::unique_ptr<proxy::Proxy> proxy_;
     std::unique_ptr<proxy::PeerWatch> peers_;
-    std::unique_ptr<proxy::SchemaKeeper> schema_keeper_;
-    std::unique_ptr<proxy::SchemaCopy> schema_copy_;
+    std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
+    std::unique_ptr<schema::SchemaCopy> schema_copy_;
     std::unique_ptr<control::Coordinator> coordinator_;
     std::unique_ptr<control::ClockWatch> clocks_;
     std::unique_ptr<proxy::RecentAnswers> recent_answers_;

@@ -1,4 +1,4 @@
-penumbra_module(control USES base runtime storage etcd config metrics cql routing cluster journal sync proxy
+penumbra_module(control USES base runtime storage etcd config metrics cql routing cluster journal sync schema proxy
   LIBS fmt::fmt SQLite::SQLite3 Boost::json OpenSSL::Crypto)
 
 if(PENUMBRA_TESTS)

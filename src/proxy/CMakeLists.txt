@@ -1,4 +1,4 @@
-penumbra_module(proxy USES base metrics runtime storage cql routing cluster journal sync LIBS fmt::fmt)
+penumbra_module(proxy USES base metrics runtime storage cql routing cluster journal sync schema LIBS fmt::fmt)
 
 if(PENUMBRA_TESTS)
   add_dependencies(proxy_test cql_protocol_golden)

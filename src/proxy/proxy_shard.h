@@ -19,13 +19,10 @@
 #include "proxy/client/client_connection.h"
 #include "proxy/data_plane.h"
 #include "proxy/forward/leader_link.h"
-#include "proxy/owed_schema.h"
 #include "proxy/plan/prepared.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/request/exchange.h"
 #include "proxy/request/shadow_breaker.h"
-#include "proxy/schema_changes.h"
-#include "proxy/schema_turns.h"
 #include "proxy/scope_gate.h"
 #include "proxy/shadow_reads/shadow_reads.h"
 #include "proxy/stats/answer_times.h"
@@ -36,6 +33,10 @@
 #include "proxy/topology/shown_names.h"
 #include "proxy/topology/virtual_tables.h"
 #include "runtime/listener.h"
+#include "schema/context.h"
+#include "schema/owed_schema.h"
+#include "schema/schema_changes.h"
+#include "schema/schema_turns.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/late_writes.h"
 
@@ -94,11 +95,11 @@ struct ProxyContext {
     std::shared_ptr<ClientFiles> client_files;  ///< null: clients may take every descriptor
     std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
     std::shared_ptr<RefusedTexts> refused_texts = std::make_shared<RefusedTexts>();
-    std::shared_ptr<SchemaChanges> schema_changes = std::make_shared<SchemaChanges>();
+    std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
     std::shared_ptr<AnswerTimes> answer_times = std::make_shared<AnswerTimes>();
     std::shared_ptr<Served> served = std::make_shared<Served>();
-    std::shared_ptr<SchemaTurns> schema_turns = std::make_shared<SchemaTurns>();
-    std::shared_ptr<OwedSchema> owed_schema = std::make_shared<OwedSchema>();
+    std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
+    std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();
     std::shared_ptr<ReadReports> reads = std::make_shared<ReadReports>();
     sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
@@ -108,6 +109,16 @@ struct ProxyContext {
     cql::ddl::Options ddl[2];  ///< by the Side that schema changes are translated for
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
+    schema::Context schema_context() const {
+        return {.clusters = {clusters[0], clusters[1]},
+                .ddl = {ddl[0], ddl[1]},
+                .range_orders = range_orders,
+                .schema_changes = schema_changes,
+                .schema_turns = schema_turns,
+                .owed_schema = owed_schema,
+                .request_timeout = options.request_timeout,
+                .schema_timeout = options.schema_timeout};
+    }
 };
 
 /// One shard of the proxy: its listener, clients, exchanges, gates and counters. Built, used and destroyed on its

@@ -13,10 +13,10 @@
 #include "control/set_aside.h"
 #include "http/message.h"
 #include "metrics/exposition.h"
-#include "proxy/schema_changes.h"
-#include "proxy/schema_copy.h"
 #include "proxy/shadow_reads/read_reports.h"
 #include "runtime/endpoint.h"
+#include "schema/schema_changes.h"
+#include "schema/schema_copy.h"
 #include "sync/replay/replayer.h"
 
 namespace penumbra::admin {
@@ -28,8 +28,8 @@ struct ApiOptions {
     SteadyTime started;                          ///< of the process
     const config::Registry* settings = nullptr;  ///< listed when there
     const metrics::Collectors* collectors = nullptr;
-    const proxy::SchemaChanges* schema_changes = nullptr;
-    proxy::SchemaCopy* schema_copy = nullptr;
+    const schema::SchemaChanges* schema_changes = nullptr;
+    schema::SchemaCopy* schema_copy = nullptr;
     control::SetAside* set_aside = nullptr;
     std::uint64_t journal_quota = 0;         ///< 0: not told
     std::uint64_t journal_most_entries = 0;  ///< 0: not told

@@ -17,18 +17,18 @@ json::array as_array(const std::vector<std::string>& texts) {
     return all;
 }
 
-json::object as_object(const proxy::SchemaChangeRecord& record) {
+json::object as_object(const schema::SchemaChangeRecord& record) {
     json::array changes;
     for (const auto& change : record.changes)
         changes.push_back(json::object{{"what", as_json(change.what)}, {"why", as_json(change.why)}});
     json::object one{{"at", control::to_iso(record.at)},   {"statement", as_json(record.statement)},
-                     {"cluster", as_json(record.cluster)}, {"outcome", as_json(proxy::to_string(record.outcome))},
+                     {"cluster", as_json(record.cluster)}, {"outcome", as_json(schema::to_string(record.outcome))},
                      {"sent", as_array(record.sent)},      {"changes", std::move(changes)}};
     if (!record.error.empty()) one["error"] = as_json(record.error);
     return one;
 }
 
-control::AuditEntry audit_of(const Result<proxy::SchemaCopy::Report>& copied, const std::string& by) {
+control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, const std::string& by) {
     control::AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
     entry.command = "schema copy";
@@ -74,7 +74,7 @@ Task<Result<http::Response>> Api::schema(http::Request request) {
         auto flag = body.boolean("dry_run");
         CO_TRY(const bool dry_run, std::move(flag));
         CO_TRY(body.finish());
-        using DryRun = proxy::SchemaCopy::DryRun;
+        using DryRun = schema::SchemaCopy::DryRun;
         auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no);
         if (!dry_run) {
             auto entry = audit_of(copied, request.by);

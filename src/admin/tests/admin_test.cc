@@ -165,7 +165,7 @@ class AdminTest : public ::testing::Test {
     config::Registry settings_;
     config::Setting<Millis> hold_timeout_{settings_, "hold-timeout", "Longest hold.", 2s};
     std::unique_ptr<World> world_;
-    proxy::SchemaChanges schema_changes_;
+    schema::SchemaChanges schema_changes_;
     std::unique_ptr<journal::Journal> journal_;
     std::unique_ptr<control::SetAside> set_aside_;
     std::unique_ptr<Api> api_;
@@ -595,14 +595,14 @@ TEST_F(AdminTest, FinishTellsWhatIsLeft) {
 
 TEST_F(AdminTest, TellsWhatBecameOfSchemaChanges) {
     EXPECT_EQ(ask("GET", "/v1/schema/changes").json, json::parse(R"({"total": 0, "schema_changes": []})"));
-    proxy::SchemaChangeRecord record;
+    schema::SchemaChangeRecord record;
     record.at = 1'700'000'000'000'000;
     record.statement = "ALTER TABLE a.b WITH x = 1";
     record.cluster = "target";
-    record.outcome = proxy::SchemaChangeRecord::Outcome::nothing;
+    record.outcome = schema::SchemaChangeRecord::Outcome::nothing;
     record.changes = {{"x = 1 left out", "unknown there"}};
     schema_changes_.add(record);
-    record.outcome = proxy::SchemaChangeRecord::Outcome::failed;
+    record.outcome = schema::SchemaChangeRecord::Outcome::failed;
     record.sent = {"ALTER TABLE a.b WITH y = 1"};
     record.changes.clear();
     record.error = "no such table \"\xff\"";

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "cluster/raw_reply.h"
 #include "cql/protocol/frame.h"
 #include "proxy/client/client_connection.h"
 #include "routing/phase.h"
@@ -27,22 +28,7 @@ Task<Result<Bytes>> ask_primary(ClientPtr client, routing::Side primary, std::st
 void reply_outcome(ClientConnection& client, std::int16_t stream, const Result<Bytes>& reply,
                    std::optional<routing::Side> side);
 
-/// The cluster did what it was asked.
-bool is_result(const Result<Bytes>& reply);
-
-/// It did nothing: refused by the server, or sent nowhere.
-bool is_surely_refused(const Result<Bytes>& reply);
-
 /// What a client hears whose write one cluster took and the journal's disk did not, in its time.
 std::string late_journal_text(routing::Side owed_to);
-
-/// What went wrong, for a log.
-std::string error_text(const Result<Bytes>& reply);
-
-/// Whether the client asked for a trace. It is the primary's.
-enum class Traced : std::uint8_t { no, yes };
-
-/// A QUERY frame of this text at QUORUM.
-Bytes text_request(cql::ProtocolVersion version, std::string_view text, Traced traced = Traced::no);
 
 }  // namespace penumbra::proxy

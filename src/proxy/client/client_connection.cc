@@ -442,7 +442,8 @@ void ClientConnection::handle_register(const cql::FrameView& frame) {
 void ClientConnection::run(std::int16_t stream, Plan::Kind kind, BytesView frame, std::string_view text,
                            const cql::Statement& statement, const std::string& keyspace) {
     const auto request = cql::view_frame(frame, cql::Direction::request);
-    const auto traced = request && request.value().header.has(cql::header_flag::kTracing) ? Traced::yes : Traced::no;
+    const auto traced =
+        request && request.value().header.has(cql::header_flag::kTracing) ? cluster::Traced::yes : cluster::Traced::no;
     const auto spawn = [&](Task<void> work) { shard_.tasks().spawn(charged(this, frame.size(), std::move(work))); };
     const bool is_change = kind == Plan::Kind::schema_change || kind == Plan::Kind::truncate;
     const auto& fleet = shard_.fleet();

@@ -10,19 +10,19 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/schema_there.h"
+#include "schema/schema_there.h"
 
 namespace penumbra::proxy {
 
 namespace {
 
-using Outcome = SchemaChangeRecord::Outcome;
-using State = OwedSchemaChange::State;
+using Outcome = schema::SchemaChangeRecord::Outcome;
+using State = schema::OwedSchemaChange::State;
 
 /// For its turn, of a change that the primary has made already.
 constexpr Nanos kLongest = std::chrono::hours(1);
 
-void tell(const Log& log, const SchemaChangeRecord& record) {
+void tell(const Log& log, const schema::SchemaChangeRecord& record) {
     switch (record.outcome) {
         case Outcome::same:
             return;
@@ -50,7 +50,7 @@ void tell(const Log& log, const SchemaChangeRecord& record) {
 }
 
 bool is_schema_change(const Result<Bytes>& reply) {
-    if (!is_result(reply)) return false;
+    if (!cluster::is_result(reply)) return false;
     const auto frame = cql::view_frame(reply.value(), cql::Direction::response);
     const auto kind = frame ? cql::peek_result_kind(frame.value()) : Result<cql::ResultKind>(cql::ResultKind::void_);
     return kind && kind.value() == cql::ResultKind::schema_change;
@@ -62,7 +62,7 @@ struct Work {
     ClientPtr client;
     cql::OwnedStatement statement;
     std::string keyspace;
-    Traced traced;
+    cluster::Traced traced;
     routing::Side primary;
     /// Both clusters need the schema before rows come, whatever the phase: a tenant's first step must not wait for it.
     /// Only a source that nobody comes back to does not.
@@ -88,27 +88,26 @@ struct Work {
     Task<Result<Bytes>> ask() const {
         const auto names = shard->shown_names(primary);
         const bool differ = names && names->differ();
-        auto frame =
-            text_request(client->version(),
-                         differ ? names->for_cluster(statement.text()) : std::string(statement.text()), traced);
+        auto frame = cluster::text_request(
+            client->version(), differ ? names->for_cluster(statement.text()) : std::string(statement.text()), traced);
         const auto by = Deadline::in(Shard::here().clock(), shard->options().schema_timeout);
         return ask_primary(client, primary, keyspace, std::move(frame), by);
     }
-    OwedSchemaChange note() const;
-    void report(SchemaChangeRecord record, std::uint64_t id) const;
-    static Task<void> make(const Work* work, OwedSchemaChange change);
+    schema::OwedSchemaChange note() const;
+    void report(schema::SchemaChangeRecord record, std::uint64_t id) const;
+    static Task<void> make(const Work* work, schema::OwedSchemaChange change);
     static Task<void> see_schemas(const Work* work);
 };
 
-OwedSchemaChange Work::note() const {
-    OwedSchemaChange change;
+schema::OwedSchemaChange Work::note() const {
+    schema::OwedSchemaChange change;
     change.to = there();
     // What clients are shown may be neither cluster's name; --map-datacenter goes by the source's own.
     const auto names = shard->shown_names(routing::Side::source);
     change.statement = names ? names->for_cluster(statement.text()) : std::string(statement.text());
     change.keyspace = keyspace;
     change.at = Shard::here().clock().wall_micros();
-    const auto object = object_of(*statement, keyspace);
+    const auto object = schema::object_of(*statement, keyspace);
     const auto id_on = [&](routing::Side side) {
         const auto schema = cluster(side).schema();
         const auto* table = schema ? schema->table(object.keyspace, object.name) : nullptr;
@@ -119,7 +118,7 @@ OwedSchemaChange Work::note() const {
     return change;
 }
 
-void Work::report(SchemaChangeRecord record, std::uint64_t id) const {
+void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     record.id = id;
     record.at = Shard::here().clock().wall_micros();
     record.cluster = routing::to_string(there());
@@ -128,9 +127,9 @@ void Work::report(SchemaChangeRecord record, std::uint64_t id) const {
 }
 
 /// The primary has it. Where the other cluster cannot have it now, it is owed.
-Task<void> Work::make(const Work* work, OwedSchemaChange change) {
+Task<void> Work::make(const Work* work, schema::OwedSchemaChange change) {
     auto& owed = *work->context().owed_schema;
-    SchemaChangeRecord late;
+    schema::SchemaChangeRecord late;
     late.statement = change.statement;
     late.outcome = Outcome::owed;
     if (owed.is_behind(change)) {
@@ -139,7 +138,8 @@ Task<void> Work::make(const Work* work, OwedSchemaChange change) {
         late.error = "the cluster is not reachable";
     } else {
         auto* session = &work->shard->session(work->there());
-        auto made = co_await make_there(session, work->context().ddl[static_cast<std::size_t>(work->there())],
+        auto made =
+            co_await schema::make_there(session, work->context().ddl[static_cast<std::size_t>(work->there())],
                                         change.statement, work->keyspace, work->shard->options().schema_timeout);
         if (made.not_taken) made.record.outcome = Outcome::owed;
         const bool waits = made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement));
@@ -178,12 +178,12 @@ Task<void> Work::see_schemas(const Work* work) {
 }  // namespace
 
 Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text,
-                         std::string keyspace, Traced traced) {
+                         std::string keyspace, cluster::Traced traced) {
     const auto primary = shard->default_primary();
     const Work work{shard,  client,  cql::OwnedStatement(std::move(text)), std::move(keyspace),
                     traced, primary, !shard->router()->source_is_done()};
     const auto turn_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
-    std::optional<SchemaTurns::Turn> turn;
+    std::optional<schema::SchemaTurns::Turn> turn;
     std::optional<Result<Bytes>> reply;
     while (!turn) {
         if (!reply && work.changes_nothing()) {
@@ -211,7 +211,7 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
     if (work.wanted_there) change = co_await owed.begin(std::move(change));
     const bool in_passing = reply.has_value();
     if (!in_passing) reply = co_await work.ask();
-    if (is_result(*reply)) {
+    if (cluster::is_result(*reply)) {
         // What was asked in passing may have been undone before its turn came.
         if (in_passing) co_await Work::see_schemas(&work);
         if (in_passing && !work.is_on_primary()) {
@@ -220,13 +220,13 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
             co_await Work::make(&work, std::move(change));
         }
         co_await Work::see_schemas(&work);
-    } else if (work.wanted_there && is_surely_refused(*reply)) {
+    } else if (work.wanted_there && cluster::is_surely_refused(*reply)) {
         co_await owed.settle(change.id);
     } else if (work.wanted_there) {
-        SchemaChangeRecord record;
+        schema::SchemaChangeRecord record;
         record.statement = work.statement.text();
         record.outcome = Outcome::unknown;
-        record.error = error_text(*reply);
+        record.error = cluster::error_text(*reply);
         work.report(std::move(record), change.id);
         co_await owed.update(std::move(change));
     }

@@ -16,6 +16,6 @@ class ProxyShard;
 /// other cluster is in SchemaChanges. `keyspace`: what completes its names, empty if nothing. Runs on the client's
 /// shard.
 Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text,
-                         std::string keyspace, Traced traced);
+                         std::string keyspace, cluster::Traced traced);
 
 }  // namespace penumbra::proxy

@@ -8,12 +8,12 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/plan/plan.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/table_orders.h"
+#include "schema/table_orders.h"
 
 namespace penumbra::proxy {
 
 Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
-                    Traced traced) {
+                    cluster::Traced traced) {
     const auto statement = cql::parse(text);
     const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     PlanPtr plan;
@@ -44,7 +44,7 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
     const auto soon = [shard] { return Deadline::in(Shard::here().clock(), shard->options().schema_timeout); };
     const bool shadowed = routing::is_shadowed(phase);
     auto& owed_schema = *shard->context().owed_schema;
-    OwedSchemaChange change;
+    schema::OwedSchemaChange change;
     if (shadowed) {
         // Should we end before the orders below are on disk, the next process gives them.
         change.to = routing::other(primary);
@@ -53,24 +53,24 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
         change.at = Shard::here().clock().wall_micros();
         change = co_await owed_schema.begin(std::move(change));
     }
-    auto frame = text_request(client->version(), text, traced);
+    auto frame = cluster::text_request(client->version(), text, traced);
     auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), soon());
     Status owed = ok();
-    if (shadowed && !is_surely_refused(reply)) {
-        if (is_result(reply)) {
-            frame = text_request(client->version(), text);
+    if (shadowed && !cluster::is_surely_refused(reply)) {
+        if (cluster::is_result(reply)) {
+            frame = cluster::text_request(client->version(), text);
             auto there = co_await shard->session(routing::other(primary)).send(std::move(frame), keyspace, soon());
-            if (!is_result(there))
+            if (!cluster::is_result(there))
                 shard->log().error("TRUNCATE failed on the shadow; the table will be resynced",
-                                   {kv("error", error_text(there))});
+                                   {kv("error", cluster::error_text(there))});
         }
         // In any case: it has no timestamp and leaves no tombstones. What a copy read before it may come to the shadow
         // after it, and a write beside it may be before it on one cluster and after it on the other. To read tables
         // that are empty, or nearly, takes little.
-        std::vector<TableName> tables;
+        std::vector<schema::TableName> tables;
         for (const auto& part : plan->parts) tables.emplace_back(part.keyspace, part.table);
         const auto disk_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
-        owed = co_await order_tables(shard->context().range_orders, plan->router, std::move(tables), disk_by);
+        owed = co_await schema::order_tables(shard->context().range_orders, plan->router, std::move(tables), disk_by);
         if (!owed && owed.error().code == Errc::timeout) {
             shard->report_late_journal(routing::other(primary));
             owed = fail(Errc::timeout, late_journal_text(routing::other(primary)));
@@ -79,11 +79,11 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
     if (shadowed && owed) {
         co_await owed_schema.settle(change.id);
     } else if (shadowed) {
-        change.state = OwedSchemaChange::State::owed;
+        change.state = schema::OwedSchemaChange::State::owed;
         co_await owed_schema.update(std::move(change));
     }
     for (const auto& [gate, turn] : entered) gate->leave(turn);
-    if (!owed && is_result(reply)) {
+    if (!owed && cluster::is_result(reply)) {
         client->reply_error(stream, cql::ErrorCode::truncate_error, owed.error().what);
     } else {
         reply_outcome(*client, stream, reply, primary);

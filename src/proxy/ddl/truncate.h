@@ -15,6 +15,6 @@ class ProxyShard;
 /// differently the table's resync is owed before the client is answered. `keyspace`: what completes the table's name,
 /// empty if nothing. Runs on the client's shard.
 Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
-                    Traced traced);
+                    cluster::Traced traced);
 
 }  // namespace penumbra::proxy

@@ -44,13 +44,13 @@ Task<cluster::CallRequest::Outcome> ask_once(ProxyShard* shard, ClientPtr client
 }  // namespace
 
 Task<void> ask_leader_to_change(ProxyShard* shard, ClientPtr client, std::int16_t stream, Plan::Kind kind,
-                                std::string text, std::string keyspace, Traced traced) {
+                                std::string text, std::string keyspace, cluster::Traced traced) {
     const auto& options = shard->options();
     // The leader waits for its turn, then for one cluster after the other.
     const auto by = Deadline::in(Shard::here().clock(), options.request_timeout + 2 * options.schema_timeout);
     const auto patience = Deadline::in(Shard::here().clock(), kLeaderPatience);
     for (;;) {
-        auto frame = text_request(client->version(), text, traced);
+        auto frame = cluster::text_request(client->version(), text, traced);
         add_mark(frame, 0, shard->fleet()->standing->mark());
         auto asked = co_await ask_once(shard, client, keyspace, std::move(frame), by);
         const bool refused = !asked.frame && asked.frame.error().code == Errc::server;
@@ -66,7 +66,7 @@ Task<void> ask_leader_to_change(ProxyShard* shard, ClientPtr client, std::int16_
             co_return;
         }
         // As where we lead: the client's next statement may be about the new table.
-        if (kind == Plan::Kind::schema_change && is_result(asked.frame)) {
+        if (kind == Plan::Kind::schema_change && cluster::is_result(asked.frame)) {
             auto seen = co_await shard->see_schema();
             if (!seen) shard->log().warn("cannot load the schema after a change", {kv("error", seen.error().what)});
         }

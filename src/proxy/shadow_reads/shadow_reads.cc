@@ -122,7 +122,7 @@ Task<void> ShadowReads::follow(ShadowReads* self, ReadPtr read) {
 Task<ReadResult> ShadowReads::judge(ReadPtr read) {
     const auto other = routing::other(read->primary);
     auto there = co_await ask(read, other, Replicas::as_asked);
-    const auto failure = is_result(there.frame) ? std::nullopt : std::optional(why_no_rows(*read, there));
+    const auto failure = cluster::is_result(there.frame) ? std::nullopt : std::optional(why_no_rows(*read, there));
     auto& breaker = breakers_[static_cast<std::size_t>(other)];
     if (failure == ReadResult::unanswered) {
         breaker.failed(Shard::here().now());
@@ -152,7 +152,7 @@ Task<ReadResult> ShadowReads::look_again(ReadPtr read, Bytes here, Bytes there) 
         if (!arrived) co_return ReadResult::undecided;
         auto shadow = co_await ask(read, routing::other(read->primary), Replicas::majority);
         auto primary = co_await ask(read, read->primary, Replicas::majority);
-        if (!is_result(shadow.frame) || !is_result(primary.frame)) co_return ReadResult::unanswered;
+        if (!cluster::is_result(shadow.frame) || !cluster::is_result(primary.frame)) co_return ReadResult::unanswered;
         if (proxy::compare(primary.frame.value(), shadow.frame.value(), read->order) == Likeness::equal)
             co_return ReadResult::late;
         // What the primary had at the last look has arrived since. If neither cluster has changed, it is not pending.
@@ -188,7 +188,7 @@ Task<ReadResult> ShadowReads::mend(ReadPtr read, Bytes here, Bytes there) {
     if (!resynced) co_return ReadResult::different;
     auto shadow = co_await ask(read, routing::other(read->primary), Replicas::majority);
     auto primary = co_await ask(read, read->primary, Replicas::majority);
-    if (!is_result(shadow.frame) || !is_result(primary.frame)) co_return ReadResult::different;
+    if (!cluster::is_result(shadow.frame) || !cluster::is_result(primary.frame)) co_return ReadResult::different;
     // Both may have changed since the resync. What still says the same as before it was not in the rows.
     const bool unlike =
         proxy::compare(primary.frame.value(), shadow.frame.value(), read->order) == Likeness::different &&

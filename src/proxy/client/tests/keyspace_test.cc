@@ -111,7 +111,7 @@ TEST_F(KeyspaceTest, ASchemaChangeIsOfTheKeyspaceThatTheRequestNames) {
 TEST_F(KeyspaceTest, ASchemaChangeThatWaitedForItsTurnIsOfTheKeyspaceItCameIn) {
     auto client = world.client();
     use(*client, "app");
-    auto turn = world.loop.run<std::optional<SchemaTurns::Turn>>(
+    auto turn = world.loop.run<std::optional<schema::SchemaTurns::Turn>>(
         [this] { return world.schema_turns().take(Deadline::never()); });
     ASSERT_TRUE(turn);
     const auto created = client->query(kCreate);

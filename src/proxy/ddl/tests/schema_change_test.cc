@@ -2,15 +2,15 @@
 
 #include <gtest/gtest.h>
 
-#include "proxy/schema_changes.h"
 #include "proxy/tests/support/world.h"
+#include "schema/schema_changes.h"
 
 namespace penumbra::proxy::testing {
 namespace {
 
 using namespace std::chrono_literals;
 using cql::ErrorCode;
-using Outcome = SchemaChangeRecord::Outcome;
+using Outcome = schema::SchemaChangeRecord::Outcome;
 using Texts = std::vector<std::string>;
 
 constexpr auto* kPlain = "CREATE TABLE app.more (k int PRIMARY KEY, v text)";
@@ -35,10 +35,10 @@ class SchemaChangeTest : public ::testing::Test {
             made.target->release_version = "3.0.8";
         });
     }
-    SchemaChangeRecord only_record() {
+    schema::SchemaChangeRecord only_record() {
         const auto records = world->schema_changes().list();
         EXPECT_EQ(records.size(), 1U);
-        return records.empty() ? SchemaChangeRecord{} : records[0];
+        return records.empty() ? schema::SchemaChangeRecord{} : records[0];
     }
     std::unique_ptr<World> world;
     std::unique_ptr<Client> client;
@@ -74,7 +74,7 @@ TEST_F(SchemaChangeTest, RoutingKnowsATableBeforeTheClientHearsOfIt) {
 
 TEST_F(SchemaChangeTest, WhatIsThereAlreadyIsAskedOfThePrimaryAloneAndWaitsForNobody) {
     start();
-    const auto turn = world->loop.run<std::optional<SchemaTurns::Turn>>(
+    const auto turn = world->loop.run<std::optional<schema::SchemaTurns::Turn>>(
         [this] { return world->schema_turns().take(Deadline::never()); });
     ASSERT_TRUE(turn);
     const std::string create = "CREATE TABLE IF NOT EXISTS app.rows (tenant text PRIMARY KEY)";
@@ -242,7 +242,7 @@ TEST_F(SchemaChangeTest, AChangeWhoseTurnDoesNotComeIsOverloadedAndNotExecuted) 
     world = std::make_unique<World>(100ms);
     client = world->client();
     {
-        const auto turn = world->loop.run<std::optional<SchemaTurns::Turn>>(
+        const auto turn = world->loop.run<std::optional<schema::SchemaTurns::Turn>>(
             [this] { return world->schema_turns().take(Deadline::never()); });
         ASSERT_TRUE(turn);
         EXPECT_EQ(Client::error(client->run(kPlain)), ErrorCode::overloaded);
@@ -271,25 +271,25 @@ TEST_F(SchemaChangeTest, TheAnswerWaitsForTheNodesToAgree) {
 }
 
 TEST(SchemaChanges, KeepTheLatestAndCutLongTexts) {
-    SchemaChanges changes;
-    for (std::size_t i = 0; i < SchemaChanges::kKept + 44; ++i) {
-        SchemaChangeRecord record;
+    schema::SchemaChanges changes;
+    for (std::size_t i = 0; i < schema::SchemaChanges::kKept + 44; ++i) {
+        schema::SchemaChangeRecord record;
         record.statement = std::to_string(i) + std::string(10'000, 'x');
         record.sent = {std::string(10'000, 'y')};
         changes.add(std::move(record));
     }
     const auto records = changes.list();
     EXPECT_EQ(changes.total(), 300U);
-    ASSERT_EQ(records.size(), SchemaChanges::kKept);
+    ASSERT_EQ(records.size(), schema::SchemaChanges::kKept);
     EXPECT_TRUE(records.front().statement.starts_with("44x"));
     EXPECT_TRUE(records.back().statement.starts_with("299x"));
-    EXPECT_EQ(records.back().statement.size(), SchemaChanges::kMaxText);
-    EXPECT_EQ(records.back().sent[0].size(), SchemaChanges::kMaxText);
+    EXPECT_EQ(records.back().statement.size(), schema::SchemaChanges::kMaxText);
+    EXPECT_EQ(records.back().sent[0].size(), schema::SchemaChanges::kMaxText);
 }
 
 TEST(SchemaChanges, ALaterRecordOfAChangeTakesThePlaceOfTheFirst) {
-    SchemaChanges changes;
-    SchemaChangeRecord record;
+    schema::SchemaChanges changes;
+    schema::SchemaChangeRecord record;
     record.id = 7;
     record.outcome = Outcome::owed;
     changes.add(record);
@@ -302,11 +302,11 @@ TEST(SchemaChanges, ALaterRecordOfAChangeTakesThePlaceOfTheFirst) {
 
 TEST(SchemaTurns, OneAtATimeInTheOrderInWhichTheyCame) {
     cluster::testing::Loop loop;
-    SchemaTurns turns;
+    schema::SchemaTurns turns;
     std::vector<int> order;
-    using Turn = std::optional<SchemaTurns::Turn>;
+    using Turn = std::optional<schema::SchemaTurns::Turn>;
     struct Waiting {
-        static Task<void> run(SchemaTurns* turns, std::vector<int>* order, int number, Nanos patience) {
+        static Task<void> run(schema::SchemaTurns* turns, std::vector<int>* order, int number, Nanos patience) {
             const auto turn = co_await turns->take(Deadline::in(Clock::system(), patience));
             order->push_back(turn ? number : -number);
             co_await yield();

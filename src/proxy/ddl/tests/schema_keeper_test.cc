@@ -1,4 +1,4 @@
-#include "proxy/schema_keeper.h"
+#include "schema/schema_keeper.h"
 
 #include <gtest/gtest.h>
 
@@ -9,8 +9,8 @@ namespace {
 
 using namespace std::chrono_literals;
 using cql::ErrorCode;
-using Outcome = SchemaChangeRecord::Outcome;
-using State = OwedSchemaChange::State;
+using Outcome = schema::SchemaChangeRecord::Outcome;
+using State = schema::OwedSchemaChange::State;
 using Texts = std::vector<std::string>;
 
 constexpr auto* kDropTable = "DROP TABLE app.settings";
@@ -41,14 +41,14 @@ class SchemaKeeperTest : public ::testing::Test {
     void SetUp() override {
         for (auto* one : {world.source.get(), world.target.get()}) one->on_request = change;
         world.set_phase(Phase::shadow_sync, Phase::shadow_sync);
-        SchemaKeeper::Options options;
-        options.on_resync = [this](TableName table, std::string why) {
+        schema::SchemaKeeper::Options options;
+        options.on_resync = [this](schema::TableName table, std::string why) {
             return note(this, std::move(table), std::move(why));
         };
         world.keep_schema(std::move(options));
         client = world.client();
     }
-    static Task<void> note(SchemaKeeperTest* self, TableName table, std::string) {
+    static Task<void> note(SchemaKeeperTest* self, schema::TableName table, std::string) {
         self->resynced.push_back(table.first + "." + table.second);
         co_return;
     }

@@ -15,9 +15,9 @@
 #include "cluster/tests/support/lying_server.h"
 #include "journal/journal.h"
 #include "proxy/proxy.h"
-#include "proxy/schema_keeper.h"
 #include "proxy/tests/support/client.h"
 #include "routing/router.h"
+#include "schema/schema_keeper.h"
 #include "sync/pending/owed_write.h"
 #include "sync/pending/range_orders.h"
 
@@ -118,11 +118,12 @@ class World {
     }
 
     /// Schema changes that the other cluster has not got are made there from now on, as in the program.
-    void keep_schema(SchemaKeeper::Options options = {}) {
+    void keep_schema(schema::SchemaKeeper::Options options = {}) {
         options.first_pause = std::chrono::milliseconds(20);
         options.gather = std::chrono::milliseconds(1);
         options.router = [this] { return proxy->router(); };
-        loop.on([&] { keeper = std::make_unique<SchemaKeeper>(context_, std::move(options)); });
+        loop.on(
+            [&] { keeper = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(options)); });
         const auto started = loop.run<Status>([this] { return keeper->start(); });
         EXPECT_TRUE(started) << started.error().what;
     }
@@ -185,9 +186,9 @@ class World {
         return out.text();
     }
     metrics::HistogramSnapshot answer_times(Side side) const { return context_.answer_times->sum(side); }
-    SchemaChanges& schema_changes() { return *context_.schema_changes; }
-    SchemaTurns& schema_turns() { return *context_.schema_turns; }
-    OwedSchema& owed_schema() { return *context_.owed_schema; }
+    schema::SchemaChanges& schema_changes() { return *context_.schema_changes; }
+    schema::SchemaTurns& schema_turns() { return *context_.schema_turns; }
+    schema::OwedSchema& owed_schema() { return *context_.owed_schema; }
     cluster::Cluster& cluster(Side side) { return *clusters_[static_cast<std::size_t>(side)]; }
     cql::SchemaPtr schema() const { return clusters_[0]->schema(); }
 
@@ -198,7 +199,7 @@ class World {
     std::unique_ptr<sync::RangeOrders> range_orders;
     std::unique_ptr<Proxy> proxy;
     Endpoint address;
-    std::unique_ptr<SchemaKeeper> keeper;
+    std::unique_ptr<schema::SchemaKeeper> keeper;
     int loads = 0;  ///< of the source's schema
 
   private:

@@ -13,7 +13,7 @@ namespace penumbra::sync {
 class RangeOrders;
 }
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// Keyspace and name.
 using TableName = std::pair<std::string, std::string>;
@@ -24,4 +24,4 @@ using TableName = std::pair<std::string, std::string>;
 Task<Status> order_tables(sync::RangeOrders* orders, routing::RouterPtr router, std::vector<TableName> tables,
                           Deadline by);
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -1,8 +1,8 @@
-#include "proxy/schema_turns.h"
+#include "schema/schema_turns.h"
 
 #include <algorithm>
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 Task<std::optional<SchemaTurns::Turn>> SchemaTurns::take(Deadline by) {
     auto& shard = Shard::here();
@@ -41,4 +41,4 @@ void SchemaTurns::leave() {
     next->shard->post([next] { next->come.set(true); });
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -1,4 +1,4 @@
-#include "proxy/owed_schema.h"
+#include "schema/owed_schema.h"
 
 #include <algorithm>
 #include <utility>
@@ -7,7 +7,7 @@
 
 #include "cql/language/parser.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 using State = OwedSchemaChange::State;
 
@@ -179,4 +179,4 @@ std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope) co
     return problems;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -1,4 +1,4 @@
-#include "control/schema_ledger.h"
+#include "schema/schema_ledger.h"
 
 #include <utility>
 
@@ -7,10 +7,8 @@
 #include "runtime/async.h"
 #include "storage/sqlite.h"
 
-namespace penumbra::control {
+namespace penumbra::schema {
 
-using proxy::OwedSchemaChange;
-using proxy::SeenTable;
 
 namespace {
 
@@ -36,7 +34,7 @@ Result<OwedSchemaChange> read_change(storage::Database::Query& query) {
     change.statement = query.text(2);
     change.keyspace = query.text(3);
     change.at = query.integer(4);
-    TRY(change.state, proxy::parse_owed_state(query.text(5)));
+    TRY(change.state, parse_owed_state(query.text(5)));
     change.error = query.text(6);
     TRY(change.primary_table, cql::Uuid::parse(query.text(7)));
     TRY(change.other_table, cql::Uuid::parse(query.text(8)));
@@ -65,7 +63,7 @@ Status write_change(storage::Database& db, const OwedSchemaChange& change) {
         .bind(change.statement)
         .bind(change.keyspace)
         .bind(change.at)
-        .bind(proxy::to_string(change.state))
+        .bind(to_string(change.state))
         .bind(change.error)
         .bind(to_string(change.primary_table))
         .bind(to_string(change.other_table))
@@ -158,4 +156,4 @@ Task<Status> SqliteSchemaLedger::put_tables(std::vector<SeenTable> tables) {
     return state_->worker.run([db = &state_->db, tables = std::move(tables)] { return write_tables(*db, tables); });
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::schema

@@ -1,4 +1,4 @@
-#include "proxy/schema_copy.h"
+#include "schema/schema_copy.h"
 
 #include <algorithm>
 #include <set>
@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "proxy/schema_there.h"
 #include "routing/scope.h"
+#include "schema/schema_there.h"
 #include "sync/rows/schema_check.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 using Outcome = SchemaChangeRecord::Outcome;
 
@@ -123,16 +123,16 @@ Result<std::string> create_aggregate(const cql::Row& row) {
 
 }  // namespace
 
-SchemaCopy::SchemaCopy(ProxyContext& context, routing::Side primary)
-    : context_(context),
+SchemaCopy::SchemaCopy(Context context, routing::Side primary)
+    : context_(std::move(context)),
       from_(primary),
       to_(routing::other(primary)),
-      from_session_(context.cluster(from_).session()),
-      to_session_(context.cluster(to_).session()) {}
+      from_session_(context_.cluster(from_).session()),
+      to_session_(context_.cluster(to_).session()) {}
 
 Task<Result<SchemaCopy::Schemas>> SchemaCopy::look() {
     const auto now = Shard::here().clock().now();
-    const Deadline by{now + context_.options.request_timeout};
+    const Deadline by{now + context_.request_timeout};
     auto primary = co_await from_session_->schema_as_of(now, by);
     if (!primary) co_return fail(std::move(primary).error().in(fmt::format("the {}", routing::to_string(from_))));
     auto there = co_await to_session_->schema_as_of(now, by);
@@ -187,7 +187,7 @@ Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
 }
 
 Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
-    const auto turn_by = Deadline::in(Shard::here().clock(), context_.options.request_timeout);
+    const auto turn_by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     const auto turn = co_await context_.schema_turns->take(turn_by);
     if (!turn) co_return fail(Errc::overloaded, "schema changes of applications are under way; try again");
     auto looked = co_await look();
@@ -210,8 +210,7 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
             step.changes = std::move(translation.changes);
             for (const auto& one : translation.steps) step.sent.push_back(one.text);
         } else {
-            auto made =
-                co_await make_there(to_session_.get(), names, std::move(text), {}, context_.options.schema_timeout);
+            auto made = co_await make_there(to_session_.get(), names, std::move(text), {}, context_.schema_timeout);
             step = std::move(made.record);
         }
         step.at = Shard::here().clock().wall_micros();
@@ -225,4 +224,4 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     co_return report;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -17,7 +17,7 @@
 #include "routing/scope.h"
 #include "runtime/task.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// A schema change, or a TRUNCATE, that one cluster is being asked for and the other one has not got yet.
 struct OwedSchemaChange {
@@ -110,4 +110,4 @@ struct SchemaObject {
 };
 SchemaObject object_of(const cql::Statement& statement, std::string_view keyspace);
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

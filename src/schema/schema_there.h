@@ -4,10 +4,10 @@
 
 #include "cluster/session.h"
 #include "cql/ddl/translate.h"
-#include "proxy/schema_changes.h"
 #include "runtime/task.h"
+#include "schema/schema_changes.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// How a schema change ended on the cluster that is not the primary.
 struct MadeThere {
@@ -26,4 +26,4 @@ struct MadeThere {
 Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, std::string text, std::string keyspace,
                            Nanos timeout);
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -10,7 +10,7 @@
 
 #include "cql/ddl/translate.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// One schema change of an application, as it came to the cluster that is not the primary.
 struct SchemaChangeRecord {
@@ -53,4 +53,4 @@ class SchemaChanges {
     std::uint64_t total_ = 0;
 };
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -6,10 +6,10 @@
 
 #include "cluster/session.h"
 #include "cql/ddl/describe.h"
-#include "proxy/proxy_shard.h"
-#include "proxy/schema_changes.h"
+#include "schema/context.h"
+#include "schema/schema_changes.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// Compares the whole schemas of both clusters, and gives the one that is not the primary of `--phase` what it lacks.
 /// Lives on the shard that made it, which is one of both clusters'.
@@ -27,7 +27,7 @@ class SchemaCopy {
         std::vector<std::string> left;  ///< what it does not mend, or would not
     };
 
-    SchemaCopy(ProxyContext& context, routing::Side primary);
+    SchemaCopy(Context context, routing::Side primary);
 
     Task<Result<Difference>> diff();
     enum class DryRun : std::uint8_t { no, yes };
@@ -42,10 +42,10 @@ class SchemaCopy {
     /// The properties and bodies that `from` has in its system tables alone.
     Task<Result<cql::ddl::SchemaDetails>> read_details();
 
-    ProxyContext& context_;
+    const Context context_;
     const routing::Side from_;
     const routing::Side to_;
     std::unique_ptr<cluster::Session> from_session_, to_session_;
 };
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

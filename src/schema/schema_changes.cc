@@ -1,9 +1,9 @@
-#include "proxy/schema_changes.h"
+#include "schema/schema_changes.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 std::string_view to_string(SchemaChangeRecord::Outcome outcome) {
     switch (outcome) {
@@ -52,4 +52,4 @@ std::uint64_t SchemaChanges::total() const {
     return total_;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

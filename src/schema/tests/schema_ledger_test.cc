@@ -1,4 +1,4 @@
-#include "control/schema_ledger.h"
+#include "schema/schema_ledger.h"
 
 #include <cstdlib>
 
@@ -6,10 +6,9 @@
 
 #include "cluster/tests/support/loop.h"
 
-namespace penumbra::control {
+namespace penumbra::schema {
 namespace {
 
-using proxy::OwedSchemaChange;
 
 TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     auto directory = (std::filesystem::temp_directory_path() / "penumbra-ledger-XXXXXX").native();
@@ -17,7 +16,7 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     cluster::testing::Loop loop;
     {
         const auto ledger = SqliteSchemaLedger::open(directory).value();
-        proxy::OwedSchema owed(ledger.get());
+        OwedSchema owed(ledger.get());
         for (const auto* text : {"DROP TABLE ks.t", "CREATE TABLE ks.t (k int PRIMARY KEY)", "TRUNCATE ks.u"}) {
             OwedSchemaChange change;
             change.statement = text;
@@ -28,13 +27,13 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
             if (change.id == 1) loop.run_void([&] { return owed.update(change); });
             if (change.id == 3) loop.run_void([&] { return owed.settle(change.id); });
         }
-        const std::vector<proxy::SeenTable> seen{{routing::Side::target, "ks", "t", "1 v@2"},
-                                                 {routing::Side::target, "ks", "u", "2"}};
+        const std::vector<SeenTable> seen{{routing::Side::target, "ks", "t", "1 v@2"},
+                                          {routing::Side::target, "ks", "u", "2"}};
         EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_tables(seen); }));
         EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_tables({{routing::Side::target, "ks", "u", ""}}); }));
     }
     const auto ledger = SqliteSchemaLedger::open(directory).value();
-    proxy::OwedSchema owed(ledger.get());
+    OwedSchema owed(ledger.get());
     EXPECT_TRUE(loop.run<Status>([&] { return owed.load(); }));
     const auto left = owed.list(routing::Side::target);
     ASSERT_EQ(left.size(), 2U);
@@ -45,11 +44,11 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     EXPECT_EQ(left[1].state, OwedSchemaChange::State::asked);
     EXPECT_FALSE(left[1].in_flight) << "no request sees to it any more";
     EXPECT_EQ(owed.problems_of({}).size(), 2U);
-    const auto tables = loop.run<Result<std::vector<proxy::SeenTable>>>([&] { return ledger->tables(); });
+    const auto tables = loop.run<Result<std::vector<SeenTable>>>([&] { return ledger->tables(); });
     ASSERT_EQ(tables.value().size(), 1U);
     EXPECT_EQ(tables.value()[0].identity, "1 v@2");
     std::filesystem::remove_all(directory);
 }
 
 }  // namespace
-}  // namespace penumbra::control
+}  // namespace penumbra::schema

@@ -1,4 +1,4 @@
-#include "proxy/table_orders.h"
+#include "schema/table_orders.h"
 
 #include <algorithm>
 #include <memory>
@@ -6,7 +6,7 @@
 #include "runtime/async.h"
 #include "sync/pending/range_orders.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 namespace {
 
@@ -54,4 +54,4 @@ Task<Status> order_tables(sync::RangeOrders* orders, routing::RouterPtr router, 
     co_return how;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

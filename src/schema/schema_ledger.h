@@ -4,23 +4,23 @@
 #include <memory>
 
 #include "base/result.h"
-#include "proxy/owed_schema.h"
+#include "schema/owed_schema.h"
 
-namespace penumbra::control {
+namespace penumbra::schema {
 
 /// proxy::SchemaLedger in an SQLite file beside the state store, with a thread of its own. StateStore has the
 /// directory's lock. Any shard.
-class SqliteSchemaLedger final : public proxy::SchemaLedger {
+class SqliteSchemaLedger final : public SchemaLedger {
   public:
     /// DIRECTORY/schema.db, made where it is missing.
     static Result<std::unique_ptr<SqliteSchemaLedger>> open(const std::filesystem::path& directory);
     ~SqliteSchemaLedger() override;
 
-    Task<Result<std::vector<proxy::OwedSchemaChange>>> changes() override;
-    Task<Status> put(proxy::OwedSchemaChange change) override;
+    Task<Result<std::vector<OwedSchemaChange>>> changes() override;
+    Task<Status> put(OwedSchemaChange change) override;
     Task<Status> remove(std::uint64_t id) override;
-    Task<Result<std::vector<proxy::SeenTable>>> tables() override;
-    Task<Status> put_tables(std::vector<proxy::SeenTable> tables) override;
+    Task<Result<std::vector<SeenTable>>> tables() override;
+    Task<Status> put_tables(std::vector<SeenTable> tables) override;
 
   private:
     struct State;
@@ -28,4 +28,4 @@ class SqliteSchemaLedger final : public proxy::SchemaLedger {
     std::unique_ptr<State> state_;
 };
 
-}  // namespace penumbra::control
+}  // namespace penumbra::schema

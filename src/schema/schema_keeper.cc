@@ -1,4 +1,4 @@
-#include "proxy/schema_keeper.h"
+#include "schema/schema_keeper.h"
 
 #include <algorithm>
 #include <vector>
@@ -8,9 +8,9 @@
 
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
-#include "proxy/schema_there.h"
+#include "schema/schema_there.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 using cql::ddl::Effect;
 using Outcome = SchemaChangeRecord::Outcome;
@@ -31,7 +31,8 @@ std::string_view id_in(std::string_view identity) {
 
 }  // namespace
 
-SchemaKeeper::SchemaKeeper(ProxyContext& context, Options options) : context_(context), options_(std::move(options)) {
+SchemaKeeper::SchemaKeeper(Context context, Options options)
+    : context_(std::move(context)), options_(std::move(options)) {
     for (const auto side : {Side::source, Side::target})
         sessions_[static_cast<std::size_t>(side)] = context_.cluster(side).session();
 }
@@ -104,7 +105,7 @@ Task<void> SchemaKeeper::see_schemas() {
     for (const auto side : {Side::source, Side::target}) {
         if (!context_.cluster(side).is_connected()) continue;
         const auto now = Shard::here().clock().now();
-        const auto seen = co_await session(side).schema_as_of(now, Deadline{now + context_.options.request_timeout});
+        const auto seen = co_await session(side).schema_as_of(now, Deadline{now + context_.request_timeout});
         if (!seen) log_.warn("cannot load a schema", {kv("cluster", side), kv("error", seen.error().what)});
     }
 }
@@ -144,7 +145,7 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
     if (paid.empty()) co_return takes;
     // Gates are closed until what it did to the rows is known, and ordered to be made good.
     const auto now = Shard::here().clock().now();
-    const auto seen = co_await session(to).schema_as_of(now, Deadline{now + context_.options.request_timeout});
+    const auto seen = co_await session(to).schema_as_of(now, Deadline{now + context_.request_timeout});
     const bool watched = co_await watch();
     if (!seen || !watched) co_return false;
     for (const auto id : paid) {
@@ -184,7 +185,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
         co_return ordered ? Paid::yes : Paid::not_now;
     }
     const auto now = Shard::here().clock().now();
-    const Deadline by{now + context_.options.request_timeout};
+    const Deadline by{now + context_.request_timeout};
     const auto primary = co_await session(from).schema_as_of(now, by);
     const auto there = co_await session(to).schema_as_of(now, by);
     if (!primary || !there) co_return Paid::not_now;
@@ -220,7 +221,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
         made.record.changes.push_back({"not sent", "it is so there already"});
     } else {
         made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text),
-                                   change.keyspace, context_.options.schema_timeout);
+                                   change.keyspace, context_.schema_timeout);
         made.record.statement = change.statement;
         if (made.not_taken && ++tries_[change.id] < kMostTries) {
             log_.warn("a cluster does not take a schema change now; trying on",
@@ -324,7 +325,7 @@ Task<bool> SchemaKeeper::resync(TableName table, std::string why) {
         // cluster that has been away since the start nobody knows: the order waits for it.
         if (known && known->table(table.first, table.second) == nullptr) co_return true;
     }
-    const auto by = Deadline::in(Shard::here().clock(), context_.options.request_timeout);
+    const auto by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     std::vector<TableName> tables{table};
     const auto ordered = co_await order_tables(context_.range_orders, options_.router(), std::move(tables), by);
     if (!ordered) {
@@ -336,4 +337,4 @@ Task<bool> SchemaKeeper::resync(TableName table, std::string why) {
     co_return true;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -1,14 +1,14 @@
-#include "proxy/schema_there.h"
+#include "schema/schema_there.h"
 
 #include <utility>
 
+#include "cluster/raw_reply.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
-#include "proxy/client/backend_reply.h"
 #include "runtime/shard.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 namespace {
 
@@ -60,16 +60,16 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
     for (const auto& step : translation.steps) {
         const auto by = Deadline::in(Shard::here().clock(), timeout);
         record.sent.push_back(step.text);
-        auto frame = text_request(cql::ProtocolVersion::v4, step.text);
+        auto frame = cluster::text_request(cql::ProtocolVersion::v4, step.text);
         auto reply = co_await there->send(std::move(frame), keyspace, by);
-        if (is_result(reply)) continue;
+        if (cluster::is_result(reply)) continue;
         if (step.refusal_may_be_fine && found_impossible(reply)) {
-            record.changes.push_back({step.text + " was refused: " + error_text(reply),
+            record.changes.push_back({step.text + " was refused: " + cluster::error_text(reply),
                                       "taken for nothing to do, as its IF would have said"});
             continue;
         }
         record.outcome = Outcome::failed;
-        record.error = error_text(reply);
+        record.error = cluster::error_text(reply);
         made.not_taken = is_not_taken(reply);
         break;
     }
@@ -85,4 +85,4 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
     co_return made;
 }
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

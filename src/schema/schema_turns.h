@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "runtime/async.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// Lets one schema change of the process through at a time, in the order in which they came: two at once could reach
 /// the two clusters in different orders. Any shard; a coroutine that waits is woken, and costs nothing meanwhile.
@@ -52,4 +52,4 @@ class SchemaTurns {
     std::deque<std::shared_ptr<Waiter>> waiting_;
 };
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

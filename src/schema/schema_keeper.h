@@ -9,12 +9,12 @@
 
 #include "base/log.h"
 #include "cluster/session.h"
-#include "proxy/proxy_shard.h"
-#include "proxy/table_orders.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
+#include "schema/context.h"
+#include "schema/table_orders.h"
 
-namespace penumbra::proxy {
+namespace penumbra::schema {
 
 /// Keeps what schema changes do to rows the same on both clusters.
 ///
@@ -39,7 +39,7 @@ class SchemaKeeper {
         /// Told of a table whose rows were not the same on both clusters for a while, and why.
         std::function<Task<void>(TableName table, std::string why)> on_resync;
     };
-    SchemaKeeper(ProxyContext& context, Options options);
+    SchemaKeeper(Context context, Options options);
     ~SchemaKeeper();
     SchemaKeeper(const SchemaKeeper&) = delete;
 
@@ -77,7 +77,7 @@ class SchemaKeeper {
     cluster::Session& session(Side side) { return *sessions_[static_cast<std::size_t>(side)]; }
     cql::SchemaPtr schema(Side side) const { return context_.cluster(side).schema(); }
 
-    ProxyContext& context_;
+    const Context context_;
     const Options options_;
     Log log_{"schema"};
     Gate gate_;
@@ -90,4 +90,4 @@ class SchemaKeeper {
     std::map<std::uint64_t, int> tries_;  ///< that said neither "later" nor "never"
 };
 
-}  // namespace penumbra::proxy
+}  // namespace penumbra::schema

@@ -1,0 +1,1 @@
+penumbra_module(schema USES base runtime storage cql routing cluster sync LIBS fmt::fmt)
