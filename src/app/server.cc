@@ -77,7 +77,7 @@ Status Server::open_state() {
         keep_store(std::move(store));
     }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
-    TRY(auto known, KnownClusters::load(directory_));
+    TRY(auto known, control::KnownClusters::load(directory_));
     known_clusters_.emplace(std::move(known));
     identity_.emplace(directory_);
     journal::Options options;
@@ -243,7 +243,7 @@ Task<Status> Server::start_workers() {
     const auto late_writes = std::make_shared<sync::LateWrites>(settings_.late_writes());
     owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, late_writes);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
-    prepared_store_ = std::make_unique<PreparedStore>(directory_, *prepared_);
+    prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();
     auto listen = Endpoint::parse(settings_.listen(), 9042);
     if (!listen) co_return fail(listen.error().in("--listen"));

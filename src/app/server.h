@@ -8,12 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "admin/follower_admin.h"
 #include "admin/server.h"
 #include "app/cluster_view.h"
-#include "app/follower_admin.h"
-#include "app/identity.h"
-#include "app/known_clusters.h"
-#include "app/prepared_store.h"
 #include "app/process/machine.h"
 #include "app/process/process_metrics.h"
 #include "app/settings/memory.h"
@@ -23,9 +20,12 @@
 #include "control/coordinator.h"
 #include "control/monitors/clock_watch.h"
 #include "control/set_aside.h"
+#include "control/store/identity.h"
+#include "control/store/known_clusters.h"
 #include "control/store/state_store.h"
 #include "journal/journal.h"
 #include "member/membership.h"
+#include "proxy/plan/prepared_store.h"
 #include "proxy/proxy.h"
 #include "proxy/stats/recent_answers.h"
 #include "runtime/tls_reloader.h"
@@ -140,15 +140,15 @@ class Server {
     std::function<void()> state_lost_;
     std::optional<control::StateStore> store_;
     std::unique_ptr<schema::SqliteSchemaLedger> schema_ledger_;
-    std::optional<KnownClusters> known_clusters_;
-    std::optional<Identity> identity_;
+    std::optional<control::KnownClusters> known_clusters_;
+    std::optional<control::Identity> identity_;
     std::unique_ptr<journal::Journal> journal_;
     std::unique_ptr<sync::RangeOrders> range_orders_;  ///< goes when the shards have: they are told what it wrote
     std::unique_ptr<cluster::Cluster> source_, target_;
     std::unique_ptr<LiveClusterView> source_view_, target_view_;
     std::unique_ptr<control::JournalOwed> owed_;
     std::unique_ptr<proxy::PreparedRegistry> prepared_;
-    std::unique_ptr<PreparedStore> prepared_store_;
+    std::unique_ptr<proxy::PreparedStore> prepared_store_;
     std::unique_ptr<proxy::ProxyContext> context_;
     std::unique_ptr<proxy::Proxy> proxy_;
     std::unique_ptr<proxy::PeerWatch> peers_;
@@ -166,7 +166,7 @@ class Server {
     // Of a proxy in a fleet.
     std::shared_ptr<storage::StateDirectory> fleet_directory_;  ///< while the store does not have it
     std::unique_ptr<member::Membership> member_;
-    std::unique_ptr<FollowerAdmin> follower_admin_;
+    std::unique_ptr<admin::FollowerAdmin> follower_admin_;
     std::vector<control::Migration> known_migrations_;  ///< as followed last
     std::shared_ptr<const fleet::Record> followed_;
     bool journal_is_old_ = false;  ///< of a time when this proxy led before

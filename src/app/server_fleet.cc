@@ -148,7 +148,7 @@ Result<Endpoint> Server::start_follower_admin() {
     auto admin_at = Endpoint::parse(settings_.admin(), 8080);
     if (!admin_at) return fail(admin_at.error().in("--admin"));
     TRY(auto access, admin_access(settings_));
-    FollowerAdmin::Fleet fleet;
+    admin::FollowerAdmin::Fleet fleet;
     fleet.leader = [this] {
         const auto leader = member_->leader();
         return leader && !member_->is_leader() ? leader->admin : std::string();
@@ -157,7 +157,8 @@ Result<Endpoint> Server::start_follower_admin() {
         if (is_up(routing::parse_phase(settings_.phase()).value())) return true;
         return std::ranges::any_of(known_migrations_, [this](const auto& one) { return is_up(one.phase); });
     };
-    follower_admin_ = std::make_unique<FollowerAdmin>(control_, std::move(access), collectors_, std::move(fleet));
+    follower_admin_ =
+        std::make_unique<admin::FollowerAdmin>(control_, std::move(access), collectors_, std::move(fleet));
     http::ServerOptions http;
     http.tls = tls_.admin;
     return follower_admin_->listen(admin_at.value(), std::move(http));

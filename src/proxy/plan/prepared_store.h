@@ -12,7 +12,7 @@
 #include "runtime/async.h"
 #include "storage/sqlite.h"
 
-namespace penumbra::app {
+namespace penumbra::proxy {
 
 /// The statements that applications have prepared, in the file `prepared.db` of the state directory, so that a restart
 /// keeps them as a node's does. A driver that has to prepare one again may do so in another keyspace than the first
@@ -27,8 +27,8 @@ class PreparedStore {
         std::size_t waiting = 4096;                 ///< statements that the disk has not taken yet; more are not kept
     };
     /// Tells `registry` what the file has, and keeps what the registry learns from then on. Neither outlives the other.
-    PreparedStore(const std::filesystem::path& directory, proxy::PreparedRegistry& registry, Limits limits);
-    PreparedStore(const std::filesystem::path& directory, proxy::PreparedRegistry& registry)
+    PreparedStore(const std::filesystem::path& directory, PreparedRegistry& registry, Limits limits);
+    PreparedStore(const std::filesystem::path& directory, PreparedRegistry& registry)
         : PreparedStore(directory, registry, Limits()) {}
     /// Writes what waits. No statement may be prepared any more.
     ~PreparedStore();
@@ -38,10 +38,10 @@ class PreparedStore {
     std::uint64_t not_kept() const { return not_kept_; }
 
   private:
-    Status load(const std::filesystem::path& file, proxy::PreparedRegistry& registry);
-    void keep(const proxy::PreparedTextPtr& text);
+    Status load(const std::filesystem::path& file, PreparedRegistry& registry);
+    void keep(const PreparedTextPtr& text);
     void write_waiting();
-    Status write(const std::vector<proxy::PreparedTextPtr>& texts);
+    Status write(const std::vector<PreparedTextPtr>& texts);
     Status make_room();
 
     const Limits limits_;
@@ -52,8 +52,8 @@ class PreparedStore {
     std::size_t loaded_ = 0;
     std::atomic<std::uint64_t> not_kept_{0};
     std::mutex mutex_;  // guards waiting_
-    std::vector<proxy::PreparedTextPtr> waiting_;
+    std::vector<PreparedTextPtr> waiting_;
     Worker worker_{"prepared"};
 };
 
-}  // namespace penumbra::app
+}  // namespace penumbra::proxy

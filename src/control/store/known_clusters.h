@@ -8,7 +8,7 @@
 #include "cluster/topology.h"
 #include "routing/phase.h"
 
-namespace penumbra::app {
+namespace penumbra::control {
 
 /// Which two clusters the state directory belongs to, in its file `clusters`.
 ///
@@ -39,4 +39,4 @@ class KnownClusters {
     std::array<Known, 2> sides_;  // no hosts: not met yet
 };
 
-}  // namespace penumbra::app
+}  // namespace penumbra::control

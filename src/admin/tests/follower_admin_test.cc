@@ -1,4 +1,4 @@
-#include "app/follower_admin.h"
+#include "admin/follower_admin.h"
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -6,14 +6,14 @@
 
 #include "http/tests/support/raw_client.h"
 
-namespace penumbra::app {
+namespace penumbra::admin {
 namespace {
 
 using http::testing::loopback;
 using http::testing::RawClient;
-using testing::AllOf;
-using testing::HasSubstr;
-using testing::StartsWith;
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
 
 class FollowerAdminTest : public ::testing::Test {
   protected:
@@ -56,4 +56,4 @@ TEST_F(FollowerAdminTest, PassesNothingToAndFro) {
 }
 
 }  // namespace
-}  // namespace penumbra::app
+}  // namespace penumbra::admin

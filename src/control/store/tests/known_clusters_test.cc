@@ -1,4 +1,4 @@
-#include "app/known_clusters.h"
+#include "control/store/known_clusters.h"
 
 #include <fstream>
 #include <sstream>
@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace penumbra::app {
+namespace penumbra::control {
 namespace {
 
 using routing::Side;
@@ -93,4 +93,4 @@ TEST_F(KnownClustersTest, ADirectoryThatCannotBeWrittenSaysSo) {
 }
 
 }  // namespace
-}  // namespace penumbra::app
+}  // namespace penumbra::control

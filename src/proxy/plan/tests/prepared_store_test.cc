@@ -1,10 +1,10 @@
-#include "app/prepared_store.h"
+#include "proxy/plan/prepared_store.h"
 
 #include <fstream>
 
 #include <gtest/gtest.h>
 
-namespace penumbra::app {
+namespace penumbra::proxy {
 namespace {
 
 class PreparedStoreTest : public ::testing::Test {
@@ -15,10 +15,10 @@ class PreparedStoreTest : public ::testing::Test {
     }
     ~PreparedStoreTest() override { std::filesystem::remove_all(directory); }
 
-    static proxy::PreparedTextPtr text(const std::string& cql, const std::string& keyspace, std::uint8_t columns = 1) {
+    static PreparedTextPtr text(const std::string& cql, const std::string& keyspace, std::uint8_t columns = 1) {
         cql::Md5 told{};
         told.fill(columns);
-        return std::make_shared<const proxy::PreparedText>(cql, keyspace, told);
+        return std::make_shared<const PreparedText>(cql, keyspace, told);
     }
 
     std::filesystem::path directory = std::filesystem::path(::testing::TempDir()) / "prepared_store_test";
@@ -29,12 +29,12 @@ TEST_F(PreparedStoreTest, ARestartKnowsWhatWasPrepared) {
     const auto in_two = text("SELECT v FROM t WHERE k = ?", "two", 2);
     const auto qualified = text("SELECT v FROM one.t WHERE k = ?", "two");
     {
-        proxy::PreparedRegistry registry(100);
+        PreparedRegistry registry(100);
         const PreparedStore store(directory, registry);
         EXPECT_EQ(store.loaded(), 0U);
         for (const auto& one : {in_one, in_two, qualified, in_one}) registry.add(one);
     }
-    proxy::PreparedRegistry registry(100);
+    PreparedRegistry registry(100);
     const PreparedStore store(directory, registry);
     EXPECT_EQ(store.loaded(), 3U);
     for (const auto& one : {in_one, in_two, qualified}) {
@@ -49,13 +49,13 @@ TEST_F(PreparedStoreTest, ARestartKnowsWhatWasPrepared) {
 TEST_F(PreparedStoreTest, OfTooManyTheNewestAreKept) {
     const PreparedStore::Limits limits{.bytes = 4000, .waiting = 1000};
     {
-        proxy::PreparedRegistry registry(1000);
+        PreparedRegistry registry(1000);
         const PreparedStore store(directory, registry, limits);
         for (int i = 0; i < 500; ++i) registry.add(text("SELECT v FROM app.t WHERE k = " + std::to_string(i), ""));
         registry.add(text("SELECT '" + std::string(3000, 'x') + "' FROM app.t", ""));
         EXPECT_EQ(store.not_kept(), 1U) << "one alone would take the room of all others";
     }
-    proxy::PreparedRegistry registry(1000);
+    PreparedRegistry registry(1000);
     const PreparedStore store(directory, registry, limits);
     EXPECT_GT(store.loaded(), 10U);
     EXPECT_LT(store.loaded(), 200U);
@@ -67,17 +67,17 @@ TEST_F(PreparedStoreTest, ADamagedFileIsBegunAnew) {
     std::ofstream(directory / "prepared.db") << std::string(10'000, 'x');
     const auto one = text("SELECT v FROM app.t WHERE k = ?", "");
     {
-        proxy::PreparedRegistry registry(100);
+        PreparedRegistry registry(100);
         const PreparedStore store(directory, registry);
         EXPECT_EQ(store.loaded(), 0U);
         registry.add(one);
     }
-    proxy::PreparedRegistry registry(100);
+    PreparedRegistry registry(100);
     EXPECT_EQ(PreparedStore(directory, registry).loaded(), 1U);
 }
 
 TEST_F(PreparedStoreTest, WithoutADiskStatementsArePreparedAllTheSame) {
-    proxy::PreparedRegistry registry(100);
+    PreparedRegistry registry(100);
     const PreparedStore store(directory / "missing", registry);
     const auto one = text("SELECT v FROM app.t WHERE k = ?", "");
     registry.add(one);
@@ -85,4 +85,4 @@ TEST_F(PreparedStoreTest, WithoutADiskStatementsArePreparedAllTheSame) {
 }
 
 }  // namespace
-}  // namespace penumbra::app
+}  // namespace penumbra::proxy

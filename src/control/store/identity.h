@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "cluster/topology.h"
 
-namespace penumbra::app {
+namespace penumbra::control {
 
 /// What the source calls itself, in the file `identity` of the state directory. Applications know their cluster by
 /// these names, have the data centre in their settings, and some refuse another: they stay when the target answers and
@@ -30,4 +30,4 @@ class Identity {
     std::string cluster_name_, datacenter_, rack_;
 };
 
-}  // namespace penumbra::app
+}  // namespace penumbra::control

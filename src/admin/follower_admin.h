@@ -12,7 +12,7 @@
 #include "runtime/async.h"
 #include "runtime/shard.h"
 
-namespace penumbra::app {
+namespace penumbra::admin {
 
 /// The admin address of a proxy that does not lead its fleet: it answers probes, tells its own metrics, and passes
 /// every other request on to the leader, who alone has the workflow. Where that cannot be, it names the leader (307).
@@ -25,7 +25,7 @@ class FollowerAdmin {
         /// Whether a cluster that answers applications has a node up.
         std::function<bool()> is_ready;
     };
-    FollowerAdmin(Shard& control, admin::Access access, const metrics::Collectors& collectors, Fleet fleet);
+    FollowerAdmin(Shard& control, Access access, const metrics::Collectors& collectors, Fleet fleet);
 
     Result<Endpoint> listen(const Endpoint& at, http::ServerOptions options);
     Task<void> stop();
@@ -36,12 +36,12 @@ class FollowerAdmin {
     void answer(http::Request request, http::Server::Reply reply) const;
 
     Shard& control_;
-    const admin::Access access_;
+    const Access access_;
     const metrics::Collectors& collectors_;
     const Fleet fleet_;
     bool speaks_tls_ = false;
-    std::unique_ptr<admin::Relay> relay_;
+    std::unique_ptr<Relay> relay_;
     std::unique_ptr<http::Server> server_;
 };
 
-}  // namespace penumbra::app
+}  // namespace penumbra::admin

@@ -1,4 +1,4 @@
-#include "app/known_clusters.h"
+#include "control/store/known_clusters.h"
 
 #include <algorithm>
 #include <fstream>
@@ -7,7 +7,7 @@
 
 #include "storage/whole_file.h"
 
-namespace penumbra::app {
+namespace penumbra::control {
 
 namespace {
 
@@ -117,4 +117,4 @@ Status KnownClusters::write() const {
     return storage::write_whole(file_, text);
 }
 
-}  // namespace penumbra::app
+}  // namespace penumbra::control

@@ -1,4 +1,4 @@
-#include "app/follower_admin.h"
+#include "admin/follower_admin.h"
 
 #include <utility>
 
@@ -7,7 +7,7 @@
 
 #include "admin/documents/problem.h"
 
-namespace penumbra::app {
+namespace penumbra::admin {
 
 namespace {
 
@@ -30,7 +30,7 @@ http::Response ask_there(const std::string& leader, const http::Request& request
 
 }  // namespace
 
-FollowerAdmin::FollowerAdmin(Shard& control, admin::Access access, const metrics::Collectors& collectors, Fleet fleet)
+FollowerAdmin::FollowerAdmin(Shard& control, Access access, const metrics::Collectors& collectors, Fleet fleet)
     : control_(control), access_(std::move(access)), collectors_(collectors), fleet_(std::move(fleet)) {}
 
 std::optional<http::Response> FollowerAdmin::own_answer(const http::Request& request) const {
@@ -74,7 +74,7 @@ void FollowerAdmin::answer(http::Request request, http::Server::Reply reply) con
 Result<Endpoint> FollowerAdmin::listen(const Endpoint& at, http::ServerOptions options) {
     options.listen = at;
     speaks_tls_ = options.tls != nullptr;
-    relay_ = std::make_unique<admin::Relay>(options.tls);
+    relay_ = std::make_unique<Relay>(options.tls);
     TRY(server_, http::Server::start(options, [this](http::Request request, http::Server::Reply reply) {
             control_.post([this, request = std::move(request), reply = std::move(reply)]() mutable {
                 answer(std::move(request), std::move(reply));
@@ -96,4 +96,4 @@ Task<void> FollowerAdmin::stop() {
     relay_.reset();
 }
 
-}  // namespace penumbra::app
+}  // namespace penumbra::admin

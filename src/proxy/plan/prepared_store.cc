@@ -1,9 +1,9 @@
-#include "app/prepared_store.h"
+#include "proxy/plan/prepared_store.h"
 
 #include <algorithm>
 #include <system_error>
 
-namespace penumbra::app {
+namespace penumbra::proxy {
 
 namespace {
 
@@ -13,13 +13,13 @@ constexpr const char* kSchema =
     "CREATE TABLE IF NOT EXISTS statements (number INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, "
     "keyspace TEXT NOT NULL, told TEXT NOT NULL, text TEXT NOT NULL);";
 
-std::size_t size_of(const proxy::PreparedText& text) {
+std::size_t size_of(const PreparedText& text) {
     return text.text().size() + text.keyspace.size();
 }
 
 }  // namespace
 
-PreparedStore::PreparedStore(const std::filesystem::path& directory, proxy::PreparedRegistry& registry, Limits limits)
+PreparedStore::PreparedStore(const std::filesystem::path& directory, PreparedRegistry& registry, Limits limits)
     : limits_(limits) {
     const auto file = directory / "prepared.db";
     auto read = load(file, registry);
@@ -39,12 +39,12 @@ PreparedStore::PreparedStore(const std::filesystem::path& directory, proxy::Prep
                   {kv("file", file.native()), kv("error", read.error().what)});
         return;
     }
-    registry.on_new([this](const proxy::PreparedTextPtr& text) { keep(text); });
+    registry.on_new([this](const PreparedTextPtr& text) { keep(text); });
 }
 
 PreparedStore::~PreparedStore() = default;  // the worker, made last, ends its jobs first
 
-Status PreparedStore::load(const std::filesystem::path& file, proxy::PreparedRegistry& registry) {
+Status PreparedStore::load(const std::filesystem::path& file, PreparedRegistry& registry) {
     TRY(auto opened, storage::Database::open(file));
     database_.emplace(std::move(opened));
     TRY(database_->execute(kSchema));
@@ -57,14 +57,14 @@ Status PreparedStore::load(const std::filesystem::path& file, proxy::PreparedReg
         cql::Md5 columns{};
         if (told.size() != columns.size()) return fail(Errc::corrupt, "a digest of another length");
         std::ranges::copy(told, columns.begin());
-        const auto text = std::make_shared<const proxy::PreparedText>(rows.text(2), rows.text(0), columns);
+        const auto text = std::make_shared<const PreparedText>(rows.text(2), rows.text(0), columns);
         bytes_ += size_of(*text);
         registry.add(text);
         ++loaded_;
     }
 }
 
-void PreparedStore::keep(const proxy::PreparedTextPtr& text) {
+void PreparedStore::keep(const PreparedTextPtr& text) {
     const std::lock_guard lock(mutex_);
     if (waiting_.size() >= limits_.waiting || size_of(*text) > limits_.bytes / 2) {
         ++not_kept_;
@@ -75,7 +75,7 @@ void PreparedStore::keep(const proxy::PreparedTextPtr& text) {
 }
 
 void PreparedStore::write_waiting() {
-    std::vector<proxy::PreparedTextPtr> texts;
+    std::vector<PreparedTextPtr> texts;
     {
         const std::lock_guard lock(mutex_);
         texts.swap(waiting_);
@@ -90,7 +90,7 @@ void PreparedStore::write_waiting() {
     failing_ = !written;
 }
 
-Status PreparedStore::write(const std::vector<proxy::PreparedTextPtr>& texts) {
+Status PreparedStore::write(const std::vector<PreparedTextPtr>& texts) {
     TRY(auto transaction, database_->begin());
     std::size_t added = 0;
     for (const auto& text : texts) {
@@ -128,4 +128,4 @@ Status PreparedStore::make_room() {
     return ok();
 }
 
-}  // namespace penumbra::app
+}  // namespace penumbra::proxy

@@ -1,4 +1,4 @@
-#include "app/identity.h"
+#include "control/store/identity.h"
 
 #include <fstream>
 
@@ -6,7 +6,7 @@
 
 #include "storage/whole_file.h"
 
-namespace penumbra::app {
+namespace penumbra::control {
 
 namespace {
 constexpr std::string_view kHeading =
@@ -40,4 +40,4 @@ void Identity::learn(const cluster::Topology& source) {
     }
 }
 
-}  // namespace penumbra::app
+}  // namespace penumbra::control

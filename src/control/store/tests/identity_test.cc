@@ -1,8 +1,8 @@
-#include "app/identity.h"
+#include "control/store/identity.h"
 
 #include <gtest/gtest.h>
 
-namespace penumbra::app {
+namespace penumbra::control {
 namespace {
 
 cluster::Topology source(const std::string& name, const std::string& datacenter, const std::string& rack) {
@@ -35,4 +35,4 @@ TEST(Identity, OutlivesTheSource) {
 }
 
 }  // namespace
-}  // namespace penumbra::app
+}  // namespace penumbra::control
