@@ -1,11 +1,9 @@
 #pragma once
 
 #include <functional>
-#include <memory>
-#include <thread>
 
 #include "base/result.h"
-#include "http/message.h"
+#include "http/client.h"
 #include "runtime/endpoint.h"
 #include "runtime/tls_context.h"
 
@@ -17,9 +15,6 @@ class Relay {
     /// `own`: of our own admin port; null in clear. The other proxy has to prove that it has the same certificate: the
     /// tokens in requests were meant for that one.
     explicit Relay(TlsContextPtr own);
-    /// What is under way gets no answer.
-    ~Relay();
-    Relay(const Relay&) = delete;
 
     /// Errc::unavailable: the other one did not get the request. Errc::unsupported: nor will it, for TLS. Errc::closed
     /// and timeout: it may have carried it out.
@@ -28,9 +23,9 @@ class Relay {
     void pass_on(http::Request request, const Endpoint& to, Done done);
 
   private:
-    struct State;
-    std::unique_ptr<State> state_;
-    std::thread thread_;
+    const TlsContextPtr own_;
+    TlsContextPtr tls_;  ///< verifies nothing: the certificate is pinned
+    http::AsyncClient client_;
 };
 
 }  // namespace penumbra::admin

@@ -11,6 +11,8 @@ namespace json = boost::json;
 
 namespace {
 
+constexpr std::size_t kMaxResponseBytes = 256 << 20;
+
 /// The codes of gRPC that we tell apart.
 enum Code : std::int64_t { invalid_argument = 3, not_found = 5, permission_denied = 7, unauthenticated = 16 };
 
@@ -93,30 +95,30 @@ Result<json::object> Gateway::ask(std::string_view path, std::string_view token,
     return document.get_object();
 }
 
-Result<EtcdConnection::Answer> Gateway::post(std::string_view path, std::string_view token, const std::string& body,
-                                             Deadline by) {
+Result<http::Response> Gateway::post(std::string_view path, std::string_view token, const std::string& body,
+                                     Deadline by) {
     Errc code = Errc::unavailable;
     std::string failures;
     for (std::size_t left = addresses_.size(); left > 0;) {
         // One that hangs leaves time for the others.
         const auto share = Deadline::in(Clock::system(), by.left(Clock::system().now()) / static_cast<int>(left));
-        const bool was_open = connection_ != nullptr;
-        if (!was_open) {
-            auto opened = EtcdConnection::open(addresses_[present_ % addresses_.size()], options_.tls, share);
-            if (opened) {
-                connection_ = std::move(opened).value();
-            } else {
-                failures += (failures.empty() ? "" : "; ") + opened.error().what;
-            }
+        const auto& member = addresses_[present_ % addresses_.size()];
+        if (!connection_) {
+            connection_ = std::make_unique<http::Client>(
+                http::Destination{.addresses = {member}, .tls = options_.tls, .max_response_bytes = kMaxResponseBytes});
         }
-        if (connection_) {
-            auto answer = connection_->post(path, token, body, share);
-            if (answer) return answer;
-            connection_.reset();
-            if (was_open && answer.error().code == Errc::closed) continue;  // it restarted, or closes idle connections
-            code = Errc::timeout;
-            failures += (failures.empty() ? "" : "; ") + answer.error().what;
-        }
+        const bool was_open = connection_->is_connected();
+        const http::Headers headers{
+            {"Host", to_string(member)}, {"Content-Type", "application/json"}, {"Authorization", std::string(token)}};
+        auto answer = connection_->send({"POST", std::string(path), headers, body, true}, share);
+        if (answer) return answer;
+        connection_.reset();
+        const auto& error = answer.error();
+        if (was_open && error.code == Errc::closed) continue;  // it restarted, or closes idle connections
+        if (error.code != Errc::unavailable && error.code != Errc::unsupported) code = Errc::timeout;
+        failures += fmt::format("{}{}: {}", failures.empty() ? "" : "; ", to_string(member), error.what);
+        if (error.code == Errc::closed && !options_.tls) failures += "; if it requires TLS, set --state-tls.ca";
+        if (error.code == Errc::malformed) failures += "; is this its client port?";
         ++present_;
         --left;
     }

@@ -10,15 +10,14 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "etcd/connection.h"
 #include "etcd/options.h"
+#include "http/client.h"
 #include "runtime/endpoint.h"
 
 namespace penumbra::etcd {
 
-/// Speaks to the members of one etcd through its JSON gateway, which every etcd of version 3.4 and later has on its
-/// client port. That wants no gRPC library, and the parts are here: Beast's parser and our own TLS, with its messages
-/// and settings; libcurl would bring a second TLS setup. One thread at a time; blocks.
+/// The transport of Client: logins, failover between members, and errors with remedies. It uses the JSON gateway that
+/// etcd 3.4 and later serve on the client port, which requires no gRPC library. Blocks; one thread at a time.
 class Gateway {
   public:
     explicit Gateway(Options options) : options_(std::move(options)) {}
@@ -36,15 +35,14 @@ class Gateway {
   private:
     Result<boost::json::object> ask(std::string_view path, std::string_view token, const std::string& body,
                                     Deadline by);
-    Result<EtcdConnection::Answer> post(std::string_view path, std::string_view token, const std::string& body,
-                                        Deadline by);
+    Result<http::Response> post(std::string_view path, std::string_view token, const std::string& body, Deadline by);
     Status log_in(Deadline by);
     Error explain(const boost::json::object& refusal, unsigned status) const;
 
     Options options_;
     std::vector<Endpoint> addresses_;
     std::size_t present_ = 0;  // in addresses_: the member that answered last
-    std::unique_ptr<EtcdConnection> connection_;
+    std::unique_ptr<http::Client> connection_;
     std::string token_;
 };
 

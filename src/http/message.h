@@ -14,6 +14,8 @@ namespace penumbra::http {
 
 using Query = std::vector<std::pair<std::string, std::string>>;  ///< name and text, decoded, in their order
 
+using Headers = std::vector<std::pair<std::string, std::string>>;
+
 struct Request {
     std::string method;             ///< GET, POST, DELETE
     std::vector<std::string> path;  ///< segments, percent-decoded: /v1/tenants/a%2Fb is {"v1", "tenants", "a/b"}
@@ -32,7 +34,7 @@ struct Response {
     unsigned status = 200;
     std::string content_type = "application/json";
     std::string body;
-    std::vector<std::pair<std::string, std::string>> headers = {};
+    Headers headers = {};
     /// A stream of server-sent events. The body, one line, is the first; the request is asked again after this time,
     /// and what it says then is sent if it is something else.
     std::optional<Nanos> again_after = std::nullopt;

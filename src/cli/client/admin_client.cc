@@ -4,120 +4,18 @@
 #include <charconv>
 #include <optional>
 
-#include <boost/asio/connect.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http.hpp>
 #include <fmt/format.h>
 
-#include "runtime/asio_stream.h"
+#include "http/client.h"
 
 namespace penumbra::cli {
 
-namespace asio = boost::asio;
-namespace http = boost::beast::http;
 using boost::system::error_code;
 
 namespace {
 
 constexpr std::uint16_t kDefaultPort = 8080;
-constexpr Nanos kConnectTimeout = Seconds(5);
-constexpr Nanos kStopLook = Millis(50);
-constexpr std::size_t kMaxAnswer = 64 << 20;
 constexpr int kMostHops = 3;  ///< while the lead changes two proxies may name each other
-
-/// One request on a connection of its own. Asio's blocking calls know no deadline, so each step is asynchronous and the
-/// loop runs until it is done or time is up.
-class Exchange {
-  public:
-    Exchange(Nanos answer_timeout, std::stop_token stop)
-        : answer_by_(Deadline::in(Clock::system(), answer_timeout)), stop_(std::move(stop)) {}
-
-    Result<http::response<http::string_body>> run(const AdminAddress& address,
-                                                  http::request<http::string_body>& request) {
-        TRY(connect(address));
-        error_code failed;
-        if (!step(answer_by_,
-                  [&] { http::async_write(stream_, request, [&](error_code error, std::size_t) { failed = error; }); }))
-            return late();
-        if (failed) return broken(failed);
-        boost::beast::flat_buffer buffer;
-        http::response_parser<http::string_body> parser;
-        parser.body_limit(kMaxAnswer);
-        if (!step(answer_by_, [&] {
-                http::async_read(stream_, buffer, parser, [&](error_code error, std::size_t) { failed = error; });
-            }))
-            return late();
-        if (failed) return broken(failed);
-        return parser.release();
-    }
-
-  private:
-    Status connect(const AdminAddress& address) {
-        const auto by = Deadline::in(Clock::system(), kConnectTimeout).or_sooner(answer_by_);
-        asio::ip::tcp::resolver resolver(loop_);
-        asio::ip::tcp::resolver::results_type found;
-        error_code failed;
-        const auto port = fmt::format("{}", address.port);
-        if (!step(by, [&] {
-                resolver.async_resolve(address.host, port,
-                                       [&](error_code error, auto results) { failed = error, found = results; });
-            })) {
-            return fail(Errc::unavailable, fmt::format("the name {} was not resolved in time", address.host));
-        }
-        if (failed) return fail(Errc::unavailable, fmt::format("{}: {}", address.host, failed.message()));
-        if (!step(by, [&] {
-                asio::async_connect(stream_.tcp().socket(), found,
-                                    [&](error_code error, const auto&) { failed = error; });
-            })) {
-            return fail(Errc::unavailable, fmt::format("no connection within {} s", kConnectTimeout / Seconds(1)));
-        }
-        if (failed) return fail(Errc::unavailable, failed.message());
-        if (!address.tls) return ok();
-        const auto at = stream_.tcp().socket().remote_endpoint(failed);
-        if (failed) return fail(Errc::unavailable, failed.message());
-        const auto peer = Endpoint::from_sockaddr(at.data(), static_cast<socklen_t>(at.size()));
-        address.tls->known_as(address.host, {peer});
-        if (!step(by, [&] {
-                stream_.async_handshake(*address.tls, peer, [&](error_code error, std::size_t) { failed = error; });
-            })) {
-            return fail(Errc::unsupported, "the server did not answer in TLS in time");
-        }
-        return failed ? Status(broken(failed)) : ok();
-    }
-
-    /// False when time was up; what was started has then ended all the same, so that nothing refers to our caller's
-    /// frame.
-    template <class Start>
-    bool step(Deadline by, Start&& start) {
-        loop_.restart();
-        start();
-        while (!loop_.stopped() && !by.passed(Clock::system().now()) && !stop_.stop_requested()) {
-            const auto left = by.left(Clock::system().now());
-            loop_.run_for(stop_.stop_possible() ? std::min<Nanos>(left, kStopLook) : left);
-        }
-        if (loop_.stopped()) return true;
-        error_code ignored;
-        stream_.tcp().socket().close(ignored);
-        loop_.run();
-        return false;
-    }
-
-    static BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> late() { return fail(Errc::timeout, "no answer in time"); }
-    BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> broken(error_code error) const {
-        if (stream_.failure()) return fail(Errc::unsupported, stream_.failure()->what);
-        const bool went_away = error == http::error::end_of_stream || error == http::error::partial_message ||
-                               error.category() == boost::system::system_category() || error == asio::error::eof;
-        if (went_away) return fail(Errc::closed, "the connection was closed before the whole answer came");
-        return fail(Errc::malformed, fmt::format("the answer is not HTTP ({})", error.message()));
-    }
-
-    asio::io_context loop_{1};
-    AsioStream stream_{boost::beast::tcp_stream(loop_)};
-    Deadline answer_by_;
-    std::stop_token stop_;
-};
 
 }  // namespace
 
@@ -203,37 +101,33 @@ std::string path_segment(std::string_view text) {
 
 namespace {
 
-http::verb verb_of(Method method) {
+std::string verb_of(Method method) {
     switch (method) {
         case Method::get:
-            return http::verb::get;
+            return "GET";
         case Method::post:
-            return http::verb::post;
+            return "POST";
         case Method::delete_:
-            return http::verb::delete_;
+            return "DELETE";
     }
-    return http::verb::unknown;
+    return {};
 }
 
 }  // namespace
 
-Result<AdminClient::Answer> AdminClient::exchange(const Request& request) const {
-    http::request<http::string_body> message;
-    message.version(11);
-    message.method(verb_of(request.method));
-    message.target(request.path);
-    message.set(http::field::host, to_string(address_));
-    message.set(http::field::user_agent, "penumbra");
-    message.set(http::field::accept, "application/json");
-    if (!token_.empty()) message.set(http::field::authorization, "Bearer " + token_);
-    message.keep_alive(false);
+Result<http::Response> AdminClient::exchange(const Request& request) const {
+    const auto by = Deadline::in(Clock::system(), answer_timeout_);
+    auto addresses = resolve({address_.host, address_.port});
+    if (!addresses) return fail(Errc::unavailable, addresses.error().what);
+    if (address_.tls) address_.tls->known_as(address_.host, addresses.value());
+    http::ClientRequest message{verb_of(request.method), request.path};
+    message.headers = {{"Host", to_string(address_)}, {"User-Agent", "penumbra"}, {"Accept", "application/json"}};
+    if (!token_.empty()) message.headers.emplace_back("Authorization", "Bearer " + token_);
     if (request.method == Method::post) {
-        message.set(http::field::content_type, "application/json");
-        message.body() = boost::json::serialize(request.body);
+        message.headers.emplace_back("Content-Type", "application/json");
+        message.body = boost::json::serialize(request.body);
     }
-    message.prepare_payload();
-    TRY(auto answer, Exchange(answer_timeout_, stop_).run(address_, message));
-    return Answer{answer.result_int(), std::move(answer.body())};
+    return http::Client({std::move(addresses).value(), address_.tls}).send(message, by, stop_);
 }
 
 Result<std::string> AdminClient::fetch(const std::string& path) const {

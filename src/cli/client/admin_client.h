@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "cli/environment/surroundings.h"
+#include "http/message.h"
 #include "runtime/tls_context.h"
 
 namespace penumbra::cli {
@@ -64,11 +65,7 @@ class AdminClient {
     }
 
   private:
-    struct Answer {
-        unsigned status = 0;
-        std::string body;
-    };
-    Result<Answer> exchange(const Request& request) const;
+    Result<http::Response> exchange(const Request& request) const;
 
     AdminAddress address_;
     Nanos answer_timeout_;
