@@ -31,7 +31,7 @@ std::string message_of(const json::object& refusal) {
 
 }  // namespace
 
-Result<std::vector<Endpoint>> Gateway::look_up(const Options& options) {
+Result<std::vector<Endpoint>> look_up(const Options& options) {
     std::vector<Endpoint> all;
     Error last;
     for (const auto& member : options.members) {

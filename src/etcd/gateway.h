@@ -16,14 +16,15 @@
 
 namespace penumbra::etcd {
 
+/// All addresses of the members. Blocks on DNS, which has no deadline: not while anything waits.
+Result<std::vector<Endpoint>> look_up(const Options& options);
+
 /// The transport of Client: logins, failover between members, and errors with remedies. It uses the JSON gateway that
 /// etcd 3.4 and later serve on the client port, which requires no gRPC library. Blocks; one thread at a time.
 class Gateway {
   public:
     explicit Gateway(Options options) : options_(std::move(options)) {}
 
-    /// All addresses of the members. Blocks on DNS, which has no deadline: not while anything waits.
-    static Result<std::vector<Endpoint>> look_up(const Options& options);
     void set_addresses(std::vector<Endpoint> addresses) { addresses_ = std::move(addresses); }
 
     /// One call, "/v3/kv/txn", by the first member that answers. Errc::timeout, closed and unavailable: it may have

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "etcd/gateway.h"
+#include "etcd/client.h"
 #include "fleet/record.h"
 #include "runtime/endpoint.h"
 
@@ -44,7 +44,7 @@ class FleetStore {
     std::string key(std::string_view below) const;
 
     etcd::Options options_;
-    etcd::Gateway client_;
+    etcd::Client client_;
 };
 
 }  // namespace penumbra::member

@@ -10,7 +10,7 @@
 
 #include "base/log.h"
 #include "control/store/state_tables.h"
-#include "etcd/gateway.h"
+#include "etcd/client.h"
 #include "storage/state_directory.h"
 
 namespace penumbra::control {
@@ -54,17 +54,16 @@ class EtcdOwner {
     EtcdOwner(etcd::Options options, storage::StateDirectory& directory, std::string directory_id);
 
     std::string key(std::string_view below) const;
-    boost::json::object compare_owner() const;
-    boost::json::object compare_head() const;
-    boost::json::object put_owner() const;
-    boost::json::object put_head(bool ended) const;
-    boost::json::array look() const;
-    Result<Seen> see(const boost::json::array& responses) const;
+    std::vector<etcd::Unchanged> unchanged() const;
+    etcd::Put put_owner() const;
+    etcd::Put put_head(bool ended) const;
+    std::vector<etcd::Operation> look() const;
+    Result<Seen> see(const std::vector<etcd::KeyValue>& reads) const;
     Error refusal(const Seen& seen);
     Status read_rows(std::int64_t revision, std::vector<StoredRow>* rows);
     Status grant_lease();
     Status own_again(const Seen& seen);
-    Status commit(boost::json::array operations, bool ended);
+    Status commit(std::vector<etcd::Operation> operations, bool ended);
     Status settle();
     Status renew();
     void keep_renewing();
@@ -75,7 +74,7 @@ class EtcdOwner {
     Log log_{"state"};
 
     std::mutex mutex_;  // guards all that follows but the thread
-    etcd::Gateway client_;
+    etcd::Client client_;
     std::int64_t lease_ = 0;
     std::int64_t owner_revision_ = 0;  // at which `owner` was made; 0: there is none
     std::int64_t head_revision_ = 0;   // at which `head` was written last

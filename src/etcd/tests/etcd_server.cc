@@ -74,7 +74,7 @@ void EtcdServer::start() {
         ::_exit(127);
     }
     Gateway client_of_it(state("none"));
-    client_of_it.set_addresses(Gateway::look_up(state("none")).value());
+    client_of_it.set_addresses(look_up(state("none")).value());
     for (;;) {
         int status = 0;
         ASSERT_EQ(::waitpid(process_, &status, WNOHANG), 0)
@@ -110,7 +110,7 @@ boost::json::object EtcdServer::call(std::string_view path, const boost::json::o
     auto options = state("none");
     options.user = options.password = user;
     Gateway client(options);
-    client.set_addresses(Gateway::look_up(options).value());
+    client.set_addresses(look_up(options).value());
     auto answer = client.call(path, request);
     EXPECT_TRUE(answer) << path << ": " << answer.error().what;
     return answer ? answer.value() : boost::json::object();

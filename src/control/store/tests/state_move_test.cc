@@ -103,7 +103,7 @@ TEST(StateMove, OneThatWasCutOffIsTakenUp) {
     ASSERT_TRUE(StateStore::move(file, etcd));
     {
         etcd::Gateway client(*etcd.etcd);
-        client.set_addresses(etcd::Gateway::look_up(*etcd.etcd).value());
+        client.set_addresses(etcd::look_up(*etcd.etcd).value());
         const auto note =
             boost::json::serialize(boost::json::object{{"key", "moving_from"}, {"value", to_string(file)}});
         ASSERT_TRUE(client.call("/v3/kv/put", {{"key", etcd::to_base64("/penumbra/cut-off/rows/notes/moving_from")},
