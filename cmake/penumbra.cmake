@@ -66,14 +66,15 @@ function(penumbra_unite target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 endfunction()
 
-# penumbra_module(NAME USES module... LIBS third-party...)
+# penumbra_module(NAME USES module... FOLDERS layer... LIBS third-party...)
+# FOLDERS lists the subfolders bottom first; tools/check-layers describes it.
 # NAME is the folder below src/. A part of a module is named with its path (cql/types) and makes penumbra_cql_types.
 # Sources are *.cc of the folder and of its sub-folders, except tests/, bench/ and fuzz/. tests/*_test.cc become one test
 # program NAME_test; each fuzz/*_fuzz.cc becomes one fuzzer of its own name.
 function(penumbra_module path)
   string(REPLACE "/" "_" name ${path})
   string(REGEX REPLACE "/.*" "" layer ${path})
-  cmake_parse_arguments(ARG "" "" "USES;LIBS;TEST_LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "USES;FOLDERS;LIBS;TEST_LIBS" ${ARGN})
   file(GLOB_RECURSE all CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc *.h)
   set(sources ${all})
   list(FILTER sources EXCLUDE REGEX "(^|/)(tests|bench|fuzz)/|(^|/)main\\.cc$")
@@ -99,6 +100,7 @@ function(penumbra_module path)
   set(stamp ${CMAKE_CURRENT_BINARY_DIR}/layers.stamp)
   add_custom_command(OUTPUT ${stamp}
     COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/check-layers ${CMAKE_CURRENT_SOURCE_DIR} --module ${layer} --uses "${ARG_USES}"
+      --folders "${ARG_FOLDERS}"
     COMMAND ${CMAKE_COMMAND} -E touch ${stamp}
     DEPENDS ${all} ${CMAKE_SOURCE_DIR}/tools/check-layers ${CMAKE_CURRENT_SOURCE_DIR}/CMakeLists.txt
     COMMENT "Layers of ${name}" VERBATIM)

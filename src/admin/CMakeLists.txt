@@ -1,5 +1,6 @@
 penumbra_module(admin
   USES base runtime http config metrics cql routing cluster journal sync schema proxy control
+  FOLDERS routes documents handlers .
   LIBS fmt::fmt Boost::json OpenSSL::Crypto Threads::Threads)
 
 # The dashboard: one script out of web/src, and all of it as a source of this module (pages.h).

@@ -136,7 +136,9 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
 
     void on_error(error_code error) {
         if (error == boost::beast::error::timeout) return abort(Errc::timeout, "no answer in time");
-        if (stream_.failure()) return abort(Errc::unsupported, stream_.failure()->what);
+        // In TLS 1.3 a server refuses a client certificate after the handshake, in place of its response.
+        if (stream_.failure())
+            return abort(parser_->got_some() ? Errc::closed : Errc::unsupported, stream_.failure()->what);
         if (error == wire::error::end_of_stream || error == wire::error::partial_message || error == asio::error::eof ||
             error.category() == boost::system::system_category())
             return abort(Errc::closed, "the connection was closed before the whole answer came");

@@ -1,1 +1,4 @@
-penumbra_module(sync USES base metrics runtime cql routing cluster journal LIBS fmt::fmt)
+penumbra_module(sync
+  USES base metrics runtime cql routing cluster journal
+  FOLDERS rows pending throttle locks io reconcile replay jobs
+  LIBS fmt::fmt)
