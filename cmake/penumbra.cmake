@@ -7,6 +7,7 @@ option(PENUMBRA_BENCH "Build the benchmarks" ON)
 option(PENUMBRA_WERROR "Warnings end the build" ON)
 option(PENUMBRA_SHIP "Build what is installed: the program alone, hardened" OFF)
 option(PENUMBRA_UNITE "Compile several sources at a time: quicker from nothing, slower after a change" OFF)
+option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries: quicker after a change" OFF)
 set(PENUMBRA_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, empty for none")
 
 add_library(penumbra_options INTERFACE)
@@ -48,8 +49,27 @@ endif()
 
 if(PENUMBRA_UNITE)
   target_compile_options(penumbra_options INTERFACE
-    $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)  # takes the sources of a group for headers
+    $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>  # takes the sources of a group for headers
+    -fmacro-prefix-map=${CMAKE_SOURCE_DIR}=.)  # groups include absolute paths, and checkouts must share ccache
 endif()
+
+# Makes `target` use the precompiled headers of its kind (library or test), which all modules share.
+function(penumbra_precompile target kind)
+  if(NOT PENUMBRA_PRECOMPILE)
+    return()
+  endif()
+  if(NOT TARGET precompiled_${kind})
+    file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
+    add_library(precompiled_${kind} OBJECT ${CMAKE_BINARY_DIR}/empty.cc)
+    target_link_libraries(precompiled_${kind} PRIVATE penumbra_options fmt::fmt $<TARGET_NAME_IF_EXISTS:GTest::gmock>)
+    target_precompile_headers(precompiled_${kind} PRIVATE ${PENUMBRA_HEADERS_${kind}})
+  endif()
+  target_precompile_headers(${target} REUSE_FROM precompiled_${kind})
+endfunction()
+set(PENUMBRA_HEADERS_library <algorithm> <atomic> <chrono> <coroutine> <deque> <filesystem> <functional> <map> <memory>
+  <mutex> <optional> <random> <set> <span> <thread> <unordered_map> <variant> <boost/container/small_vector.hpp>
+  <boost/intrusive/list.hpp> <boost/json.hpp> <boost/outcome/basic_result.hpp> <fmt/format.h>)
+set(PENUMBRA_HEADERS_test ${PENUMBRA_HEADERS_library} <future> <gmock/gmock.h>)
 
 # Compiles the sources of `target` several at a time, since most of the time goes into headers that they share.
 function(penumbra_unite target)
@@ -90,6 +110,7 @@ function(penumbra_module path)
     # Headers compile alone: built by the all_verify_interface_header_sets target (./test --only headers).
     target_sources(penumbra_${name} PUBLIC FILE_SET HEADERS BASE_DIRS ${CMAKE_SOURCE_DIR}/src FILES ${headers})
     set_target_properties(penumbra_${name} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
+    penumbra_precompile(penumbra_${name} library)
     if(PENUMBRA_UNITE)
       penumbra_unite(penumbra_${name} ${compiled})
     endif()
@@ -112,8 +133,12 @@ function(penumbra_module path)
     list(FILTER tests INCLUDE REGEX "(^|/)tests/.*\\.(cc)$")
     if(tests)
       add_executable(${name}_test ${tests})
+      penumbra_precompile(${name}_test test)
       if(PENUMBRA_UNITE)
         penumbra_unite(${name}_test ${tests})
+      endif()
+      if(CMAKE_BUILD_TYPE)
+        target_compile_options(${name}_test PRIVATE -Og -g0)  # optimizing a test takes longer than running it
       endif()
       target_link_libraries(${name}_test PRIVATE penumbra_${name} ${ARG_LIBS} ${ARG_TEST_LIBS} GTest::gmock GTest::gtest GTest::gtest_main)
       add_test(NAME ${name} COMMAND ${name}_test)

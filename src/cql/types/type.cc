@@ -377,7 +377,7 @@ std::string to_cql(const DataType& type) {
             return out + "'";
         }
         case TypeKind::vector: return "vector<" + inner + ", " + std::to_string(type.dimension) + ">";
-        case TypeKind::udt: out = is_native_name(type.name) ? quoted(type.name) : quote_identifier(type.name); break;
+        case TypeKind::udt: out = is_native_name(type.name) ? cql::quoted(type.name) : quote_identifier(type.name); break;
         default: out = std::string(to_string(type.kind)) + "<" + inner + ">"; break;
     }
     return type.frozen ? "frozen<" + out + ">" : out;

@@ -183,7 +183,7 @@ void json(const Node& node, int indent, int level, std::string& out) {
                 case ScalarType::string:
                     break;
             }
-            out += quoted(node.text);
+            out += kube::quoted(node.text);
             return;
         case Node::Kind::list:
             out += '[';
@@ -196,7 +196,7 @@ void json(const Node& node, int indent, int level, std::string& out) {
         case Node::Kind::map:
             out += '{';
             for (std::size_t i = 0; i < node.entries.size(); ++i) {
-                out += (i ? "," : "") + line + quoted(node.entries[i].key) + (indent > 0 ? ": " : ":");
+                out += (i ? "," : "") + line + kube::quoted(node.entries[i].key) + (indent > 0 ? ": " : ":");
                 json(node.entries[i].value, indent, level + 1, out);
             }
             out += node.entries.empty() ? "}" : close + "}";
