@@ -259,7 +259,7 @@ class Node:
                             f"remove {lib.parent} and try again, it is downloaded anew")
         command = [
             str(java), self._mark(), f"-javaagent:{jamm}", f"-Xms{spec.heap}", f"-Xmx{spec.heap}", "-Xss256k",
-            "-XX:+UseG1GC", "-XX:+ParallelRefProcEnabled", "-XX:MaxGCPauseMillis=300", "-XX:+ExitOnOutOfMemoryError",
+            *os.environ.get("PENUMBRA_JVM_OPTIONS", _JVM_OPTIONS).split(), "-XX:+ExitOnOutOfMemoryError",
             "-XX:+PerfDisableSharedMem", "-Djdk.attach.allowAttachSelf=true",
             "-Dio.netty.tryReflectionSetAccessible=true", "-Djava.net.preferIPv4Stack=true",
             *_jpms(spec.version),
@@ -340,6 +340,9 @@ class Node:
                 "require_client_auth": spec.tls == "mutual",
             }
         return yaml | spec.settings
+
+
+_JVM_OPTIONS = "-XX:+UseG1GC -XX:+ParallelRefProcEnabled -XX:MaxGCPauseMillis=300"
 
 
 def _jpms(version: str) -> list[str]:
