@@ -70,17 +70,24 @@ class Statement:
 
     text: str
     values: list[tuple[str, Any]] = field(default_factory=list)
+    named: bool = False              # The markers get names, and the values travel by name, last first.
+
+    def with_markers(self) -> str:
+        if not self.named:
+            return self.text
+        first, *rest = self.text.split("?")
+        return first + "".join(f":v{number}{part}" for number, part in enumerate(rest))
 
     def with_literals(self) -> str:
         parts = self.text.split("?")
         return "".join(part + literal(*value) for part, value in zip(parts, self.values)) + parts[-1]
 
     def encoded(self) -> bytes:
-        out = struct.pack(">H", len(self.values))
-        for kind, value in self.values:
+        parts = []
+        for number, (kind, value) in enumerate(self.values):
             raw = encoded(kind, value)
-            out += struct.pack(">i", len(raw)) + raw
-        return out
+            parts.append((wire.text(f"v{number}") if self.named else b"") + struct.pack(">i", len(raw)) + raw)
+        return struct.pack(">H", len(parts)) + b"".join(reversed(parts) if self.named else parts)
 
 
 @dataclass
@@ -93,12 +100,20 @@ class Request:
     timestamp: int | None = None     # in the frame
     consistency: int = LOCAL_QUORUM
     serial: int | None = None
+    page_size: int | None = None
+    paging_state: bytes | None = None
+
+
+class Page(list[list[bytes | None]]):
+    """The rows of one answer."""
+
+    paging_state: bytes | None = None
 
 
 class Refused(Exception):
     def __init__(self, code: int, message: str) -> None:
         super().__init__(f"{code:#06x} {message}")
-        self.code = code
+        self.code, self.message = code, message
 
 
 class Client:
@@ -139,7 +154,7 @@ class Client:
         self._history.add(op)
         rows = None
         try:
-            rows = self._ask(request)
+            rows = self.ask(request)
             op.outcome = OK
         except Refused as refusal:
             op.detail = str(refusal)
@@ -155,7 +170,7 @@ class Client:
     def read(self, statement: Statement) -> list[list[bytes | None]] | None:
         """Rows, or nothing when the read failed."""
         try:
-            return self._ask(Request([statement]))
+            return self.ask(Request([statement]))
         except Refused:
             return None
         except Lost as lost:
@@ -169,7 +184,8 @@ class Client:
 
     # --- bytes ---
 
-    def _ask(self, request: Request) -> list[list[bytes | None]] | None:
+    def ask(self, request: Request) -> Page | None:
+        """Sends a request without recording it. Raises Refused or Lost."""
         for attempt in range(4):
             opcode, body = self._encode(request)
             assert self._connection is not None
@@ -193,18 +209,25 @@ class Client:
                     body += b"\0" + long_text(each.text) + each.encoded()
             return wire.BATCH, body + struct.pack(">H", request.consistency) + self._options(request, 0, b"")
         if request.how == "prepared":
-            identity, metadata = self._prepare(first.text)
+            identity, metadata = self._prepare(first.with_markers())
             body = struct.pack(">H", len(identity)) + identity
             if self._version >= 5:
                 body += struct.pack(">H", len(metadata)) + metadata
             opcode, values = wire.EXECUTE, first.encoded()
         elif request.how == "bound":
-            opcode, body, values = wire.QUERY, long_text(first.text), first.encoded()
+            opcode, body, values = wire.QUERY, long_text(first.with_markers()), first.encoded()
         else:
             opcode, body, values = wire.QUERY, long_text(first.with_literals()), b""
-        return opcode, body + struct.pack(">H", request.consistency) + self._options(request, 1 if values else 0, values)
+        flags = (0x41 if first.named else 0x01) if values else 0
+        return opcode, body + struct.pack(">H", request.consistency) + self._options(request, flags, values)
 
     def _options(self, request: Request, flags: int, tail: bytes) -> bytes:
+        if request.page_size is not None:
+            flags |= 0x04
+            tail += struct.pack(">i", request.page_size)
+        if request.paging_state is not None:
+            flags |= 0x08
+            tail += struct.pack(">i", len(request.paging_state)) + request.paging_state
         if request.serial is not None:
             flags |= 0x10
             tail += struct.pack(">H", request.serial)
@@ -234,13 +257,14 @@ def _opened(frame: wire.Frame) -> Reader:
     return reader
 
 
-def _result(frame: wire.Frame) -> list[list[bytes | None]] | None:
+def _result(frame: wire.Frame) -> Page | None:
     reader = _opened(frame)
     if reader.int() != 2:   # not rows
         return None
     flags, columns = reader.int(), reader.int()
+    page = Page()
     if flags & 2:
-        reader.bytes()
+        page.paging_state = reader.bytes()
     if flags & 8:
         reader.short_bytes()
     if not flags & 4:
@@ -251,7 +275,8 @@ def _result(frame: wire.Frame) -> list[list[bytes | None]] | None:
                 reader.text(), reader.text()
             reader.text()
             _skip_type(reader)
-    return [[reader.bytes() for _ in range(columns)] for _ in range(reader.int())]
+    page.extend([reader.bytes() for _ in range(columns)] for _ in range(reader.int()))
+    return page
 
 
 def _skip_type(reader: Reader) -> None:
