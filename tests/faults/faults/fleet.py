@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
+import json
 import random
 import threading
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -161,8 +164,11 @@ class Fleet(Process):
     def ask(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         return leader_of([one.member for one in self.all], self.patience).http(method, path, body)
 
-    def changed_leader(self) -> bool:
-        return sum(log.read_text(errors="replace").count(BEGAN_TO_LEAD) for log in self.logs) > 1
+    def last_takeover(self) -> int | None:
+        leads = sorted((datetime.fromisoformat(json.loads(line)["time"]), log) for log in self.logs
+                       for line in log.read_text(errors="replace").splitlines() if BEGAN_TO_LEAD in line)
+        changes = [at for (_, before), (at, after) in itertools.pairwise(leads) if before != after]
+        return int(changes[-1].timestamp() * 1_000_000) if changes else None
 
     def end(self) -> None:
         self._over.set()

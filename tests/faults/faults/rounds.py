@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import io
 import json
 import random
@@ -10,17 +11,21 @@ import shutil
 import threading
 import time
 import uuid
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import compare as comparer
-from support import eventually
+from cassandra import DriverException
+from cassandra.cluster import NoHostAvailable
+from support import connect, eventually
 
 from .client import Client, Request, Statement, now_micros
 from .history import OK, UNKNOWN, Effect, History, Op, wrong_list
 from .fleet import Fleet
 from .kinds import CLOCK_STEP, Fault, Scene, all_faults, run_fault
+from .lost_journal import LostJournal
 from .stage import SIDES, ClockShift, HarnessError, Process, Stage, Tmpfs, may_mount
 from .workload import CROWD, CROWD_SIZE, FEW, MARKER, TABLES, TENANT, Load
 
@@ -69,6 +74,8 @@ class Outcome:
     immortal: int = 0
     memory: int = 0
     slowest: float = 0       # answer, seconds
+    expected: list[str] = field(default_factory=list)    # findings that a lost leader's journal explains
+    repaired: int = 0
 
     def line(self) -> str:
         counts = ", ".join(f"{self.counts.get(name, 0)} {name}" for name in ("ok", "failed", "unknown"))
@@ -76,6 +83,8 @@ class Outcome:
         bare = f" ({self.bare_rows} bare on one side)" if self.bare_rows else ""
         bare += f" ({self.unacknowledged} cut short)" if self.unacknowledged else ""
         bare += f" ({self.immortal} without their TTL)" if self.immortal else ""
+        bare += f" ({len(self.expected)} expected: a leader's journal was lost)" if self.expected else ""
+        bare += f" ({self.repaired} repaired)" if self.repaired else ""
         return (f"round {self.number}: {' > '.join(self.phases)}; {counts}, slowest {self.slowest:.1f} s; {self.rows} rows{bare}; "
                 f"{', '.join(self.faults) or 'no fault'}; {self.seconds:.1f} s; {said}")
 
@@ -92,6 +101,9 @@ class Round:
         self._bare: set[tuple] = set()
         self._unacknowledged = 0
         self._immortal = 0
+        self._lost_journal: LostJournal | None = None
+        self._expected: list[str] = []
+        self._repaired = 0
         self._forgets = False
         self._forgets_ends = False
         self._intent = random.Random(f"{seed} durability").random() < 0.25
@@ -131,6 +143,9 @@ class Round:
                 self._count_up()
             phases.append(self._phase())
             rows = self._judge()
+            if isinstance(self.process, Fleet):
+                phases += self._judge_from_other_cluster()
+                self._repair()
             self.process.stop()
             if self.process.largest > MEMORY:
                 self.problems.append(f"penumbra took {self.process.largest >> 20} MiB of memory")
@@ -145,7 +160,8 @@ class Round:
         return Outcome(self._number, phases, told, dict(self.load.counts) if self.load else {}, self.problems,
                        time.monotonic() - began, rows, len(self._bare), self._unacknowledged,
                        self._immortal, self.process.largest if self.process else 0,
-                       max((writer.longest for writer in self.load.writers), default=0) if self.load else 0)
+                       max((writer.longest for writer in self.load.writers), default=0) if self.load else 0,
+                       self._expected, self._repaired)
 
     def _choose(self) -> list[Fault]:
         rng, settings = self._rng, self._settings
@@ -271,7 +287,11 @@ class Round:
             if at == "target_primary":
                 verb, body = "reverse", {}
             elif at == "shadow_sync":
-                self.process.job(self._name, "verify", within=20, repair=self._rng.random() < 0.3)
+                # This repair tests repairs under load. After a takeover it would hide what the lost journal held.
+                if self._rng.random() < 0.3 and self.process.last_takeover() is None:
+                    self._repair(within=20)
+                else:
+                    self.process.job(self._name, "verify", within=20)
                 if self._rng.random() < 0.2:
                     body = {"to": "shadow_async"}
             elif at == "shadow_async":
@@ -387,10 +407,13 @@ class Round:
         except AssertionError:
             raise AssertionError(f"what is owed was not paid in {within:.0f} s: {json.dumps(self._left)}; "
                                  f"{self._reasons()}") from None
-        if isinstance(process, Fleet) and process.changed_leader():
-            # The journal of a lost leader is not replayed: docs/several-proxies.md tells operators to do this.
-            process.job(self._name, "verify", repair=True)
-            eventually(drained, "what the repair owes is paid", within)
+
+    def _repair(self, within: float = 120.0) -> None:
+        assert self.process
+        job = self.process.job(self._name, "verify", within=within, repair=True)
+        if job["state"] != "done":
+            raise AssertionError(f"the repair failed: {json.dumps(job)[:1500]}")
+        self._repaired += job["result"]["repaired"]
 
     def _count_up(self) -> None:
         """What the faults left to be counted, through Penumbra; then each cluster must have counted exactly so far."""
@@ -441,7 +464,9 @@ class Round:
     # --- judging ---
 
     def _judge(self) -> int:
-        assert self.load
+        assert self.load and self.process
+        if takeover := self.process.last_takeover():
+            self._lost_journal = LostJournal(self.load.history, takeover)
         found = self._compared()
         if found["differences"]:
             # What is about to expire may be there on one side alone, and the comparer cannot see that of elements.
@@ -458,10 +483,41 @@ class Round:
             elif all(self._mortal_elements(each["table"], each["key"], column) for column in each["held"] or [each["column"]]):
                 self._immortal += 1
             else:
-                self.problems.append(f"{each['kind']}: {each['table']} ({each['key']}) {each['column']}: {each['text']}")
+                known = self._lost_journal and each["key"] and self._lost_journal.explains_row(_row(each["table"], each["key"]))
+                (self._expected if known else self.problems).append(
+                    f"{each['kind']}: {each['table']} ({each['key']}) {each['column']}: {each['text']}")
+        self._judge_application("the application reads", shadow=False)
         for side in SIDES:
-            self.problems += [f"on the {side}: {problem}" for problem in self._against_history(side)]
+            self._against_history(f"on the {side}", functools.partial(self._stage.execute, side), side != self._primary())
         return found["rows_compared"]
+
+    def _judge_application(self, where: str, shadow: bool) -> None:
+        """Reads every cell through a proxy."""
+        assert self.process
+        try:
+            session = connect(self.process.contact_point, protocol_version=4, schema_metadata_enabled=False)
+            with session.cluster:
+                self._against_history(where, session.execute, shadow)
+        except (DriverException, NoHostAvailable) as error:
+            self.problems.append(f"{where}: {error!r}")
+
+    def _judge_from_other_cluster(self) -> list[str]:
+        """Makes the shadow answer if the gates allow it, and reads again. Returns the new phase, if there is one."""
+        assert self.process
+        process = self.process
+        eventually(lambda: all(job["state"] != "running" for job in process.must("GET", "/v1/jobs")["jobs"]), "jobs end", 120)
+        if self._phase() == "target_primary":
+            status, _ = self._change("reverse", {})
+        else:
+            self._lost_journal = None    # The gate `verified` must notice a loss in this direction.
+            if self._phase() == "shadow_async":
+                self._change("switch", {"to": "shadow_sync"})
+            self.process.job(self._name, "verify")
+            status, _ = self._change("switch", {"to": "target_primary"})
+        if status >= 400:
+            return []
+        self._judge_application(f"the application reads in {self._phase()}", shadow=True)
+        return [self._phase()]
 
     def _compared(self) -> dict:
         with contextlib.redirect_stdout(io.StringIO()):
@@ -500,11 +556,18 @@ class Round:
                     return True
         return False
 
-    def _against_history(self, side: str) -> list[str]:
+    def _against_history(self, where: str, execute: Callable[[str], Any], shadow: bool) -> None:
+        """`shadow`: the cluster that answers was the shadow when the load ended."""
         assert self.load
-        history, problems = self.load.history, []
+        history, lost = self.load.history, self._lost_journal if shadow else None
+
+        def report(problem: str, explained: bool | None) -> None:
+            (self._expected if explained else self.problems).append(f"{where}: {problem}")
+
+        def report_cell(path: tuple, wrong: str) -> None:
+            report(f"{path}: {wrong}", lost and lost.explains_cell(path, seen.get(path), asked, answered))
         asked = now_micros()
-        seen = self._read_all(side)
+        seen = self._read_all(execute)
         answered = now_micros()
         for path in history.cells():
             if path[0] in ("lists", "shifting"):
@@ -513,10 +576,10 @@ class Round:
             if path[0] == "locks":
                 if wrong := history.wrong(path, here, asked, answered):
                     # Past the quota ranges are resynced, and no SELECT shows how long such a row lives.
-                    if self._forgets_ends and side != self._primary() and wrong.endswith(" s to live"):
+                    if self._forgets_ends and shadow and wrong.endswith(" s to live"):
                         self._immortal += 1
                     else:
-                        problems.append(f"{path}: {wrong}")
+                        report_cell(path, wrong)
                 continue
             if path[3] == MARKER and here is True and any(other[:3] == path[:3] for other in seen if other[3] not in (MARKER, "s")):
                 continue    # It lives by its cells, whether or not by itself.
@@ -528,30 +591,29 @@ class Round:
                 if len(path) == 5 and wrong.endswith(" s to live"):
                     self._immortal += 1
                 else:
-                    problems.append(f"{path}: {wrong}")
+                    report_cell(path, wrong)
         for path, value in seen.items():
             if path[0] in ("plain", "wide", "made") and path[3] != MARKER and (wrong := history.wrong(path, value, asked, answered)):
-                problems.append(f"{path}: {wrong}") if path not in history._by_path else None
+                report_cell(path, wrong) if path not in history._by_path else None
         for ident in {ident for writer in self.load.writers for ident in writer.lists}:
             path = ("lists", ident, None, "l")
-            problems += [f"list {ident}: {wrong}" for wrong in wrong_list(history, path, seen.get(path, []), asked, answered,
-                                                                                 any(map(self._stage.is_scylla, SIDES)))]
+            for wrong in wrong_list(history, path, seen.get(path, []), asked, answered, any(map(self._stage.is_scylla, SIDES))):
+                report(f"list {ident}: {wrong}", lost and lost.explains_row(path[:3]))
         for path in history.counters:
             if wrong := history.wrong_counter(path, seen.get(path)):
-                problems.append(f"{path}: {wrong}")
-        may_miss = side != self._primary() and not self._intent
+                report(f"{path}: {wrong}", lost and lost.explains_counter(path, seen.get(path)))
+        may_miss = shadow and not self._intent
         for writer in self.load.writers:
             for ident, register in writer.registers().items():
                 if wrong := register.wrong(seen.get(("cas", ident, None, "v")), may_miss):
-                    problems.append(f"conditional row {ident}: {wrong}")
-        return problems
+                    report(f"conditional row {ident}: {wrong}", lost and lost.explains_row(("cas", ident, None)))
 
-    def _read_all(self, side: str) -> dict[tuple, Any]:
-        """Every cell of the tenant on one cluster."""
+    def _read_all(self, execute: Callable[[str], Any]) -> dict[tuple, Any]:
+        """Every cell of the tenant."""
         seen: dict[tuple, Any] = {}
 
         def rows(table: str, columns: str) -> Any:
-            return self._stage.execute(side, f"SELECT {columns} FROM {self._keyspace}.{table} WHERE {TENANT} = {self._tenant} ALLOW FILTERING")
+            return execute(f"SELECT {columns} FROM {self._keyspace}.{table} WHERE {TENANT} = {self._tenant} ALLOW FILTERING")
         for row in rows("plain", "id, c, a, b, s, tags, props"):
             if row.c is not None:
                 seen["plain", row.id, row.c, MARKER] = True

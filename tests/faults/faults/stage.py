@@ -189,6 +189,10 @@ class Process:
         """Chooses the process that the next fault hits, and names it. Empty: there is one alone."""
         return ""
 
+    def last_takeover(self) -> int | None:
+        """When the lead last went to another proxy, in microseconds since 1970. None if it never did."""
+        return None
+
     def end(self) -> None:
         self.kill9()
 
