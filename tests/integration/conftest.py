@@ -21,6 +21,7 @@ from cassandra.cluster import Session
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools" / "demo"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
 
 import support  # noqa: E402
 from support import CassandraCluster, Penumbra  # noqa: E402
