@@ -6,8 +6,9 @@
 
 Part `switches`: a Cassandra 4.1 and a 5.0, etcd, three proxies, and a load on 30 tenants through all of them. Tenants
 move one after the other to the target and back; then the leader is killed while one more is being switched. Each
-request of the load is kept with its times, so a wait is what a client saw. Afterwards both clusters are compared by
-tools/demo/compare.py, and each row must be at least as new as its last acknowledged write. Part `forward`: CPU time
+request of the load is kept with its times, so a wait is what a client saw. Afterwards each row must be at least as
+new as its last acknowledged write, through a proxy and on both clusters.
+tools/demo/compare.py compares the clusters. A repair runs only after these checks. Part `forward`: CPU time
 between null servers. Needs `tools/build release penumbra bench_load bench_null_server`. What the figures mean is in
 bench/README.md. Exit status: 0 all goals met; 1 some missed; 2 cannot measure.
 """
@@ -28,7 +29,7 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
@@ -36,7 +37,7 @@ from typing import Any
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import WhiteListRoundRobinPolicy
 from fleet_stand import Fleet, Refused
-from load_trace import Trace
+from load_trace import Request, Trace
 from stand import ROOT, CannotMeasure, Pinning, Processes, program, schedule
 
 sys.path.insert(0, str(ROOT / "tools" / "demo"))
@@ -59,6 +60,8 @@ CALM = 0.4  # seconds before a switch in which nothing but the load happens
 GOALS: dict[str, tuple[str, float]] = {
     "requests_per_second": (">=", 3000),
     "client_errors": ("<=", 0),
+    "stale_reads": ("<=", 0),
+    "stale_reads_after_switch": ("<=", 0),
     "differences": ("<=", 0),
     "wait_ms_median": ("<=", 30),
     "wait_ms_worst_beyond_calm": ("<=", 150),
@@ -195,12 +198,13 @@ class Clusters:
         for load in loads:
             load.wait()
 
-    def times(self, side: int, tenant: int) -> dict[int, int]:
-        """When each row was written."""
-        found = self.sessions[side].execute(
-            f"SELECT id, WRITETIME(value) AS at FROM bench.rows WHERE system_domain_id = {TENANT.format(tenant)}"
-        )
-        return {row.id: row.at for row in found}
+
+def write_times(session: Any, tenant: int) -> dict[int, int]:
+    """When each row was written."""
+    found = session.execute(
+        f"SELECT id, WRITETIME(value) AS at FROM bench.rows WHERE system_domain_id = {TENANT.format(tenant)}"
+    )
+    return {row.id: row.at for row in found}
 
 
 class Switches:
@@ -211,6 +215,7 @@ class Switches:
         self.moving = range(args.switches)
         self.staying = range(args.switches, args.tenants)
         self.acknowledged: dict[tuple[int, int], int] = {}
+        self.unacknowledged: list[Request] = []  # writes around the kill
 
     @staticmethod
     def name(tenant: int) -> str:
@@ -227,8 +232,10 @@ class Switches:
         load = Load(self.args, self.fleet, "kill", SETTLE / 5)
         killed = self.kill_leader()
         self.judge_kill(*load.finish(), killed)
-        self.heal()
+        self.drain()
+        self.judge_application()
         self.count_differences()
+        self.repair()
 
     def shadow(self, tenant: int) -> None:
         name = self.name(tenant)
@@ -323,21 +330,63 @@ class Switches:
         """Its own clients' requests had an unknown outcome; no other client may notice more than a wait."""
         errors, unknown = self.count_errors(trace), sum(request.outcome == "lost" for request in trace.all())
         self.figures.values["takeover_ms"] = max(trace.goes_on_after_ms(tenant, killed) for tenant in self.moving)
+        self.unacknowledged = [request for request in trace.all() if request.writes and request.outcome != "ok"]
         self.figures.values["kill_errors"] = errors
         self.figures.values["kill_unknown"] = unknown
         self.figures.values["client_errors"] += max(0, errors - unknown) + load["not_sent"]
         self.remember(trace)
 
-    def heal(self) -> None:
-        """What docs/several-proxies.md tells operators to do after the loss of a leader."""
+    def drain(self) -> None:
         self.fleet.leader()
-        repaired = 0
-        for tenant in self.moving:
-            repaired += self.fleet.job(self.name(tenant), "verify", repair=True)["differences"]
-        self.figures.values["repaired_after_kill"] = repaired
         deadline = time.monotonic() + PATIENCE
         while self.fleet.ask("GET", "/v1/status")["journal"]["owed"] and time.monotonic() < deadline:
             time.sleep(0.1)
+
+    def count_lost(self, session: Any, tenants: Iterable[int]) -> int:
+        """Rows that are older than their last acknowledged write."""
+        times = {tenant: write_times(session, tenant) for tenant in tenants}
+        return sum(times[of].get(row, 0) < at for (of, row), at in self.acknowledged.items() if of in times)
+
+    def judge_application(self) -> None:
+        """Reads through a proxy. Then the other cluster answers where the gates allow it, and is read too."""
+        if not self.acknowledged:
+            raise CannotMeasure("no write was acknowledged")
+        address = self.fleet.leader().address.rpartition(":")[0]
+        profile = ExecutionProfile(WhiteListRoundRobinPolicy([address]), request_timeout=60)
+        with Cluster([address], execution_profiles={EXEC_PROFILE_DEFAULT: profile}) as cluster:
+            session = cluster.connect()
+            self.figures.values["stale_reads"] = self.count_lost(session, range(self.args.tenants))
+            turned = [tenant for tenant in self.moving if self.change_primary(tenant)]
+            self.figures.values["switched_after_kill"] = len(turned)
+            self.figures.values["stale_reads_after_switch"] = self.count_lost(session, turned)
+
+    def change_primary(self, tenant: int) -> bool:
+        """False if a gate refuses."""
+        path = f"/v1/migrations/{self.name(tenant)}"
+        try:
+            if self.fleet.ask("GET", path)["phase"] == "target_primary":
+                self.fleet.ask("POST", f"{path}/reverse", {})
+            else:
+                self.fleet.job(self.name(tenant), "verify")
+                self.fleet.ask("POST", f"{path}/switch", {"to": "target_primary"})
+        except Refused as refused:
+            if not refused.closed_gates():
+                raise
+            return False
+        return True
+
+    def repair(self) -> None:
+        """Runs after every verdict, because a repair can hide a loss."""
+        results = [self.fleet.job(self.name(tenant), "verify", repair=True) for tenant in self.moving]
+        self.figures.values["repaired_after_kill"] = sum(result["repaired"] for result in results)
+
+    def is_cut_short(self, key: str) -> bool:
+        """True if the newest write of a differing row was never acknowledged. It may be on one cluster alone."""
+        return any(
+            key == f"system_domain_id={TENANT.format(write.tenant)}, id={write.row}"
+            and write.timestamp > self.acknowledged.get((write.tenant, write.row), 0)
+            for write in self.unacknowledged
+        )
 
     def count_differences(self) -> None:
         """Between the clusters, and between them and what clients were told."""
@@ -350,19 +399,17 @@ class Switches:
                 tenants=[uuid.UUID(TENANT.format(tenant)) for tenant in self.moving],
                 tenant_column="system_domain_id",
                 ranges=1,
+                max_shown=10_000,
             )
         if not found["rows_compared"]:
             raise CannotMeasure("no row was there to compare")
-        lost = 0
-        for tenant in range(self.args.tenants):
-            for side in (0, 1) if tenant in self.moving else (0,):
-                times = self.clusters.times(side, tenant)
-                lost += sum(
-                    times.get(row, 0) < timestamp for (of, row), timestamp in self.acknowledged.items() if of == tenant
-                )
+        lost = self.count_lost(self.clusters.sessions[0], range(self.args.tenants))
+        lost += self.count_lost(self.clusters.sessions[1], self.moving)
+        cut_short = sum(self.is_cut_short(each["key"]) for each in found["shown"])
         if found["differences"]:
             self.figures.notes.append(shown.getvalue()[:2000])
-        self.figures.values |= {"differences": found["differences"] + lost, "lost_writes": lost}
+        differences = found["differences"] - cut_short + lost
+        self.figures.values |= {"differences": differences, "lost_writes": lost, "cut_short": cut_short}
 
 
 def measure_switches(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
