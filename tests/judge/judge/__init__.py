@@ -1,0 +1,1 @@
+"""The application-side judge: see ../README.md."""

@@ -1,0 +1,158 @@
+"""The operator: random commands through the admin API, never forced. Every refusal is legal."""
+
+from __future__ import annotations
+
+import http.client
+import random
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from differ.moving import PHASES
+from faults.stage import Process
+from support import eventually
+
+from .report import Report
+from .schema import Key, Table
+
+
+@dataclass
+class Migration:
+    name: str
+    tables: list[str]
+    tenants: Key = ()
+    weight: int = 2
+    phase: str = "source_only"
+    exists: bool = False
+    differs: bool = False  # The last verify left differences.
+    reached: set[str] = field(default_factory=set)
+
+
+def plan(keyspace: str, tables: list[Table], whole_keyspace: bool) -> list[Migration]:
+    if whole_keyspace:
+        return [Migration("whole", [table.name for table in tables])]
+    # The weights spread the tenants over the phases. No migration names the fourth tenant.
+    migrations = [
+        Migration(f"tenant{number}", [f"{keyspace}.*"], (tables[0].tenants[number],), weight)
+        for number, weight in enumerate((8, 3, 1))
+    ]
+    if shared := [table.name for table in tables if table.shared]:
+        migrations.append(Migration("shared", shared))
+    return migrations
+
+
+class Operator:
+    def __init__(self, process: Process, migrations: list[Migration], report: Report) -> None:
+        self._process, self.migrations, self._report = process, migrations, report
+        self.target_may_answer = False  # A switch of a tenant to the target was requested.
+
+    def migration_of(self, table: Table, partition: Key) -> Migration | None:
+        tenant = table.tenant_of(partition)
+        return next((each for each in self.migrations if table.name in each.tables or tenant in each.tenants), None)
+
+    def draw(self, rng: random.Random) -> tuple[str, Migration]:
+        weights = [0.5 if each.phase == "target_only" else each.weight for each in self.migrations]
+        migration = rng.choices(self.migrations, weights)[0]
+        verb = rng.choices(list(VERBS), [weight for weight, _ in VERBS.values()])[0]
+        return "repair" if verb == "advance" and migration.differs else verb, migration
+
+    def run(self, verb: str, migration: Migration, disturbed: bool = False) -> None:
+        try:
+            VERBS[verb][1](self, migration)
+        except (OSError, http.client.HTTPException) as error:
+            self._report.note(f"{verb} {migration.name}: no answer", subject=migration.name)
+            if not disturbed:
+                self._report.violation("the admin API did not answer", f"{verb} {migration.name}: {error}")
+
+    def refresh(self) -> None:
+        """Reads the phases. A command without an answer may have changed one."""
+        phases = {each["name"]: each["phase"] for each in self._process.must("GET", "/v1/migrations")["migrations"]}
+        for migration in self.migrations:
+            migration.exists = migration.name in phases
+            migration.phase = phases.get(migration.name, "source_only")
+            if migration.exists:
+                migration.reached.add(migration.phase)
+
+    def create(self, migration: Migration) -> None:
+        body = {"name": migration.name, "tenants": [*map(str, migration.tenants)]}
+        self._ask(migration, "create", "POST", "", body | {"tables": {"allow": migration.tables}})
+
+    def delete(self, migration: Migration) -> None:
+        self._ask(migration, "delete", "DELETE", f"/{migration.name}", None)
+
+    def post(self, migration: Migration, verb: str, **body: Any) -> Any:
+        if migration.tenants and migration.phase == "shadow_sync" and body.get("to") == "target_primary":
+            self.target_may_answer = True
+        return self._ask(migration, f"{verb} {body}" if body else verb, "POST", f"/{migration.name}/{verb}", body)
+
+    def job(self, migration: Migration, verb: str, **body: Any) -> None:
+        migration.differs = False
+        started = self.post(migration, verb, **body)
+        if "id" not in started:
+            return
+
+        def ended() -> Any:
+            job = self._process.ask("GET", f"/v1/jobs/{started['id']}")[1]
+            return job.get("state") != "running" and job
+
+        result = eventually(ended, f"{verb} of {migration.name} ends", 120).get("result") or {}
+        if result.get("differences"):
+            migration.differs = not body.get("repair")
+            self._report.figures["differences repaired"] += result["repaired"]
+            self._report.note(f"{migration.name}: {verb} found {result}")
+
+    def advance(self, migration: Migration) -> None:
+        """Asks for the next phase. If a closed gate wants a job, runs that job and asks again."""
+        if not migration.exists:
+            self.create(migration)
+
+        def forward() -> Any:
+            if migration.phase in ("target_primary", "target_only"):
+                return self.post(migration, "complete")
+            return self.post(migration, "switch", to=PHASES[PHASES.index(migration.phase) + 1])
+
+        if jobs := [REMEDIES[gate] for gate in _closed_gates(forward()) if gate in REMEDIES]:
+            for verb in jobs:
+                self.job(migration, verb)
+            forward()
+
+    def _ask(self, migration: Migration, label: str, method: str, path: str, body: Any) -> Any:
+        status, answer = self._process.ask(method, f"/v1/migrations{path}", body)
+        if status < 400:
+            self._report.note(f"{migration.name}: {label}", subject=migration.name)
+            return answer
+        self._report.note(f"{migration.name}: {label} refused: {answer['error']['message']}")
+        self._report.figures.update(f"refusals by the gate {gate}" for gate in _closed_gates(answer))
+        return answer
+
+
+def _closed_gates(answer: Any) -> list[str]:
+    return [gate["gate"] for gate in answer.get("gates", []) if not gate["passed"]]
+
+
+Verb = Callable[[Operator, Migration], Any]
+
+
+def _post(verb: str, **body: Any) -> Verb:
+    return lambda operator, migration: operator.post(migration, verb, **body)
+
+
+def _job(verb: str, **body: Any) -> Verb:
+    return lambda operator, migration: operator.job(migration, verb, **body)
+
+
+REMEDIES = {"copied": "copy", "verified": "verify"}  # The job that opens a gate.
+# The weight and the action of each verb.
+VERBS: dict[str, tuple[int, Verb]] = {
+    "advance": (36, Operator.advance),
+    "create": (1, Operator.create),
+    "delete": (1, Operator.delete),
+    "copy": (1, _job("copy")),
+    "detached copy": (1, _post("copy")),
+    "verify": (1, _job("verify")),
+    "repair": (2, _job("verify", repair=True)),
+    "reverse": (5, _post("reverse")),
+    "cancel": (2, _post("cancel")),
+    "complete": (1, _post("complete")),
+    **{f"switch to {phase}": (1, _post("switch", to=phase)) for phase in PHASES},
+}
