@@ -70,7 +70,8 @@ def draw_read(rng: random.Random, table: Table) -> Read:
     if read.shape == "rows" and path in ("scan", "in", "view") and table.clustering_key and rng.random() < 0.15:
         read.partition_limit = rng.choice((1, 2))
     read.request = draw_request(rng, _statement(read, Speller(rng, table)))
-    if read.shape != "ordered":  # Cassandra cannot page ORDER BY over several partitions.
+    # Cassandra cannot page ORDER BY over several partitions. In 5.0.5 a paged DISTINCT can fail on flushed tables.
+    if read.shape != "ordered" and (read.shape != "distinct" or table.short_grace == "never"):
         read.request.page_size = rng.choice((None, 5000, 5000, 17, 7, 3, 2 if path == "scan" else 1))
     return read
 

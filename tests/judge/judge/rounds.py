@@ -21,8 +21,8 @@ from .commands import Migration, Operator, plan
 from .model import EXPIRES_LATE
 from .reads import draw_read, plain_read
 from .report import Report
-from .schema import SHORT_GRACE, draw_tables
-from .writes import SHORT_TTLS, Writes
+from .schema import GRACE_SECONDS, SHORT_GRACE, Table, draw_tables
+from .writes import SHORT_TTLS, Writes, delete_partition
 
 UNKNOWN_WRITES_PER_STEP = 2  # More would leave few partitions with a certain content.
 
@@ -126,9 +126,19 @@ class Round:
             self._read_partitions(migration)
             self._find_strays()
         if migration.tenants and migration.phase == "target_only" and self._to_shorten:
-            text = f"ALTER TABLE {self._to_shorten.pop().name} WITH {SHORT_GRACE}"
-            done = direct.answers(self._process.contact_point, text)
-            self.report.note(f"{'ok' if done else 'failed'}: {text}", subject="all")
+            self._age(self._to_shorten.pop())
+
+    def _age(self, table: Table) -> None:
+        """Stands for weeks of operation: the application deletes old partitions, and their tombstones expire."""
+        partitions = table.partitions()
+        for partition in self._rng("age").sample(partitions, len(partitions) // 2):
+            write = delete_partition(table, partition)
+            self._application.write(write)
+            self._application.read_back(write)
+        text = f"ALTER TABLE {table.name} WITH {SHORT_GRACE}"
+        done = direct.answers(self._process.contact_point, text)
+        self.report.note(f"{'ok' if done else 'failed'}: {text}", subject="all")
+        time.sleep(GRACE_SECONDS + 1)
 
     def _command(self, step: int, verb: str, migration: Migration, disturbed: bool) -> None:
         """Starts at a random moment. During a fault it may start late, when writes are pending."""

@@ -28,7 +28,8 @@ LAYOUTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {**TENANT_LAYOUTS,
 COLLECTIONS = {"tags": "set<int>", "props": "map<int,int>", "items": "list<int>"}
 STATIC = "s"
 NUMBERS = (0, 1, 2, 3)  # The values of id, c and v.
-SHORT_GRACE = "gc_grace_seconds = 1"
+GRACE_SECONDS = 1
+SHORT_GRACE = f"gc_grace_seconds = {GRACE_SECONDS}"
 # The server flushes and compacts such a table by itself. That purges tombstones without the cost of nodetool.
 _COMPACT_OFTEN = (
     "memtable_flush_period_in_ms = 1000 AND compaction = {'class': 'SizeTieredCompactionStrategy', 'min_threshold': 2}"
