@@ -23,7 +23,7 @@ Alteration alteration_of(const Statement& statement) {
     const auto& change = *statement.schema;
     if (change.verb != Verb::alter || change.object != Object::table) return found;
     const auto text = statement.text.substr(0, statement.range.end).substr(change.name.range.end);
-    std::vector<Token> tokens;
+    std::vector<Lexeme> tokens;
     Lexer lexer(text);
     for (auto token = lexer.next(); token.kind != TokenKind::end; token = lexer.next()) tokens.push_back(token);
     const auto is = [&](std::size_t i, std::string_view word) {

@@ -10,7 +10,7 @@ namespace penumbra::cql::ddl {
 namespace {
 
 /// The string as it stands there; names of data centres have no quotes in them.
-std::string_view inside(std::string_view text, const Token& token) {
+std::string_view inside(std::string_view text, const Lexeme& token) {
     return token.range.in(text).substr(token.quotes, token.range.size() - 2 * std::size_t{token.quotes});
 }
 
@@ -18,16 +18,16 @@ std::string_view inside(std::string_view text, const Token& token) {
 
 std::string rename_datacenters(std::string_view text, const DatacenterRenames& names) {
     struct Map {
-        std::vector<Token> keys;
+        std::vector<Lexeme> keys;
         bool of_datacenters = false;
     };
     std::vector<Map> open;
     std::map<std::size_t, std::pair<std::size_t, std::string_view>> changes;  // by place: how much, and by what
     Lexer lexer(text);
-    Token before[2];  // the latest first
+    Lexeme before[2];  // the latest first
     for (auto token = lexer.next(); token.kind != TokenKind::end; token = lexer.next()) {
         using Kind = TokenKind;
-        const auto is_string = [](const Token& one) { return one.kind == Kind::string || one.kind == Kind::quoted; };
+        const auto is_string = [](const Lexeme& one) { return one.kind == Kind::string || one.kind == Kind::quoted; };
         if (token.kind == Kind::open_brace) {
             open.emplace_back();
         } else if (token.kind == Kind::colon && !open.empty() && is_string(before[0])) {

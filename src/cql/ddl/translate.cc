@@ -18,11 +18,11 @@ namespace {
 using Verb = SchemaStatement::Verb;
 using Object = SchemaStatement::Object;
 
-bool opens(const Token& t) {
+bool opens(const Lexeme& t) {
     return t.kind == TokenKind::open_paren || t.kind == TokenKind::open_bracket || t.kind == TokenKind::open_brace ||
            t.kind == TokenKind::lt;
 }
-bool closes(const Token& t) {
+bool closes(const Lexeme& t) {
     return t.kind == TokenKind::close_paren || t.kind == TokenKind::close_bracket || t.kind == TokenKind::close_brace ||
            t.kind == TokenKind::gt;
 }
@@ -171,7 +171,7 @@ class Work {
     std::string_view text_;
     const Dialect& to_;
     const Options& options_;
-    std::vector<Token> tokens_;
+    std::vector<Lexeme> tokens_;
     struct Edit {
         TextRange range;
         std::string with;

@@ -97,9 +97,9 @@ void Lexer::skip_blank() {
     }
 }
 
-Token Lexer::next() {
+Lexeme Lexer::next() {
     skip_blank();
-    Token token;
+    Lexeme token;
     token.range.begin = static_cast<std::uint32_t>(at_);
     const auto single = [&](TokenKind kind) {
         token.kind = kind;
@@ -221,7 +221,7 @@ std::size_t Lexer::ident_end(std::size_t at, bool& upper) const {
     return at;
 }
 
-void Lexer::word(Token& token) {
+void Lexer::word(Lexeme& token) {
     if (is_hex(text_[at_]) && uuid_at(at_)) {
         token.kind = TokenKind::uuid;
         at_ += 36;
@@ -300,7 +300,7 @@ std::size_t Lexer::iso_duration_end(std::size_t start) const {
     return any && ident_end(i, upper) == i ? i : 0;
 }
 
-void Lexer::number(Token& token) {
+void Lexer::number(Lexeme& token) {
     const std::size_t start = at_;
     std::size_t i = start;
     if (text_[i] == '-') {
@@ -361,7 +361,7 @@ void Lexer::number(Token& token) {
     at_ = i;
 }
 
-void Lexer::string(Token& token) {
+void Lexer::string(Lexeme& token) {
     token.kind = TokenKind::string;
     token.quotes = 1;
     for (std::size_t i = at_ + 1;;) {
@@ -380,7 +380,7 @@ void Lexer::string(Token& token) {
     }
 }
 
-void Lexer::dollar_string(Token& token) {
+void Lexer::dollar_string(Lexeme& token) {
     token.kind = TokenKind::bad;
     if (at(at_ + 1) != '$') {
         ++at_;
@@ -396,7 +396,7 @@ void Lexer::dollar_string(Token& token) {
     at_ = end + 2;
 }
 
-void Lexer::quoted(Token& token) {
+void Lexer::quoted(Lexeme& token) {
     token.kind = TokenKind::quoted;
     token.quotes = 1;
     for (std::size_t i = at_ + 1;;) {
@@ -415,7 +415,7 @@ void Lexer::quoted(Token& token) {
     }
 }
 
-void Lexer::colon(Token& token) {
+void Lexer::colon(Lexeme& token) {
     token.kind = TokenKind::colon;
     ++at_;
     // In {a: b} the first colon that follows a whole term separates. All others begin a marker.
@@ -430,7 +430,7 @@ void Lexer::colon(Token& token) {
     if (at_ < text_.size() && is_letter(text_[at_])) {
         at_ = ident_end(at_, token.decode);
     } else if (at_ < text_.size() && text_[at_] == '"') {
-        Token name_token;
+        Lexeme name_token;
         quoted(name_token);
         if (name_token.kind == TokenKind::bad) {
             token.kind = TokenKind::bad;
@@ -470,7 +470,7 @@ void Lexer::close_bracket() {
     }
 }
 
-void Lexer::note_string(const Token& token) {
+void Lexer::note_string(const Lexeme& token) {
     const auto content = text_.substr(token.range.begin + token.quotes, token.range.size() - 2 * token.quotes);
     if (content.size() < 3) return;
     if (equals_lower(content, "now")) {
@@ -485,7 +485,7 @@ void Lexer::note_string(const Token& token) {
     if (json && json_has_now(content)) add_volatile(VolatileKind::now_in_json, token.range);
 }
 
-void Lexer::note_type(const Token& token) {
+void Lexer::note_type(const Lexeme& token) {
     closed_type_ = false;
     switch (token.kind) {
         case TokenKind::open_paren:
@@ -514,7 +514,7 @@ void Lexer::note_type(const Token& token) {
     maybe_type_ = false;
 }
 
-void Lexer::note(const Token& token) {
+void Lexer::note(const Lexeme& token) {
     if (!brackets_.empty()) note_type(token);
     switch (token.kind) {
         case TokenKind::open_paren:
@@ -566,7 +566,7 @@ void Lexer::note(const Token& token) {
     before_[0] = token;
 }
 
-std::string_view Decoder::decode(const Token& token) {
+std::string_view Decoder::decode(const Lexeme& token) {
     TextRange range = token.range;
     if (token.kind == TokenKind::marker) {
         if (token.name == 0) return {};

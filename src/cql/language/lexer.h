@@ -47,7 +47,7 @@ enum class TokenKind : std::uint8_t {
     bad,  ///< what no lexer of a server takes: a stray character, or a string or comment without its end
 };
 
-struct Token {
+struct Lexeme {
     TokenKind kind = TokenKind::end;
     bool decode =
         false;  ///< word: holds upper-case letters. quoted, string: holds doubled quotes. marker: its name does either
@@ -58,7 +58,7 @@ struct Token {
 };
 
 /// Is the token this keyword? `lower` in lower case.
-inline bool is_word(std::string_view text, const Token& token, std::string_view lower) {
+inline bool is_word(std::string_view text, const Lexeme& token, std::string_view lower) {
     if (token.kind != TokenKind::word || token.range.size() != lower.size()) return false;
     const char* at = text.data() + token.range.begin;
     for (std::size_t i = 0; i < lower.size(); ++i) {
@@ -75,7 +75,7 @@ class Lexer {
   public:
     explicit Lexer(std::string_view text) : text_(text) {}
 
-    Token next();
+    Lexeme next();
 
     std::string_view text() const { return text_; }
     std::uint32_t marker_count() const { return marker_count_; }
@@ -89,20 +89,20 @@ class Lexer {
     static constexpr std::size_t kMaxBrackets = 1 << 16;
 
     void skip_blank();
-    void number(Token& token);
-    void word(Token& token);
-    void string(Token& token);
-    void dollar_string(Token& token);
-    void quoted(Token& token);
-    void colon(Token& token);
+    void number(Lexeme& token);
+    void word(Lexeme& token);
+    void string(Lexeme& token);
+    void dollar_string(Lexeme& token);
+    void quoted(Lexeme& token);
+    void colon(Lexeme& token);
     bool uuid_at(std::size_t at) const;
     std::size_t duration_end(std::size_t digits) const;
     std::size_t iso_duration_end(std::size_t at) const;
-    void note(const Token& token);
+    void note(const Lexeme& token);
     void open_bracket(Bracket bracket);
     void close_bracket();
-    void note_type(const Token& token);
-    void note_string(const Token& token);
+    void note_type(const Lexeme& token);
+    void note_string(const Lexeme& token);
     void add_volatile(VolatileKind kind, TextRange range);
     std::size_t ident_end(std::size_t at, bool& upper) const;
     char at(std::size_t i) const { return i < text_.size() ? text_[i] : '\0'; }
@@ -121,7 +121,7 @@ class Lexer {
     bool maybe_type_ = false;
     bool closed_type_ = false;
     /// The tokens before the current one: before_[0] the latest.
-    Token before_[4];
+    Lexeme before_[4];
     std::size_t unterminated_ = std::string_view::npos;  ///< where a block comment without end begins
 };
 
@@ -132,7 +132,7 @@ class Decoder {
     explicit Decoder(std::string_view text) : text_(text) {}
 
     /// Of a word (lower case), a quoted identifier, a string or a marker's name ("" for `?`).
-    std::string_view decode(const Token& token);
+    std::string_view decode(const Lexeme& token);
     std::shared_ptr<const TextArena> arena() const { return arena_; }
 
   private:

@@ -24,7 +24,7 @@ class Parser {
 
   private:
     // --- tokens ---
-    const Token& peek() {
+    const Lexeme& peek() {
         if (!peeked_) {
             next_ = lexer_.next();
             peeked_ = true;
@@ -162,8 +162,8 @@ class Parser {
     std::string_view text_;
     Lexer lexer_;
     Decoder decoder_;
-    Token token_;
-    Token next_;
+    Lexeme token_;
+    Lexeme next_;
     bool peeked_ = false;
     std::uint32_t end_ = 0;      ///< of the token consumed last
     std::uint32_t markers_ = 0;  ///< consumed

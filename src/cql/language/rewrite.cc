@@ -304,7 +304,7 @@ std::string shape(std::string_view text, std::size_t limit) {
                 return false;
         }
     };
-    for (Token token = lexer.next(); token.kind != TokenKind::end; token = lexer.next()) {
+    for (Lexeme token = lexer.next(); token.kind != TokenKind::end; token = lexer.next()) {
         if (out.size() >= limit) return out + " ...";
         if (literal(token.kind)) {
             // One value stands for any number of them, so that lists of all lengths have one shape.
