@@ -257,6 +257,33 @@ state: /var/lib/penumbra
 # Column that says whose row it is.
 #tenant-column: system_domain_id
 
+# Reads over tenants on both clusters that cannot be merged, such as sum(). gate refuses them and stops
+# `complete` if one was seen; refuse only refuses them; source answers with the source's stale rows.
+# Allowed: one of gate, refuse, source; live
+#unmergeable-reads: gate
+
+# Clients that may connect to the clusters directly, such as backup agents: USER, ADDRESS, USER@ADDRESS or a
+# driver's name, with * as a wildcard.
+# Allowed: live
+#expected-clients: []
+
+# TTL of copied collection elements where the primary hides it: KEYSPACE.TABLE=none, =row (as the row's other
+# cells) or =DURATION. The first match applies.
+# Allowed: live
+#collection-ttl: []
+
+# Find the exact TTL of collection elements on Cassandra 4.x by additional reads. Without it, collection-ttl
+# applies.
+#probe-ttls: on
+
+# Disk for the values that repairs removed. A repair stops when it is full.
+# Allowed: at least 1MiB
+#undo.quota: 1GiB
+
+# How long the values that repairs removed are kept.
+# Allowed: at least 1s
+#undo.retention: 30d
+
 # SOURCE=TARGET[:RF]: how the target calls a datacenter that a schema change names; several with commas.
 #map-datacenter: []
 

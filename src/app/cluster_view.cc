@@ -12,18 +12,8 @@ namespace {
 
 /// ScyllaDB's own version, which a node tells of itself alone; empty: it does not.
 Task<std::string> scylla_version_of(cluster::Session* session, Endpoint node, Deadline by) {
-    Bytes request;
-    cql::RequestHead head;
-    cql::Parameters parameters;
-    parameters.consistency = cql::Consistency::one;
-    cql::encode_query(request, head, "SELECT version FROM system.versions WHERE key='local'", parameters);
-    std::optional<Endpoint> asked = node;
-    auto asking = session->send_to(&asked, std::move(request), {}, by);
-    const auto reply = co_await std::move(asking);
-    if (!reply) co_return std::string();
-    const auto frame = cql::view_frame(reply.value(), cql::Direction::response);
-    if (!frame) co_return std::string();
-    const auto rows = cql::Rows::from(frame.value());
+    const auto rows =
+        co_await cluster::read_on_node(session, node, "SELECT version FROM system.versions WHERE key='local'", by);
     if (!rows || rows.value().empty()) co_return std::string();
     auto version = rows.value()[0].text("version");
     co_return version ? std::move(version).value() : std::string();
@@ -105,6 +95,17 @@ Task<Result<cluster::OwnRights>> LiveClusterView::rights(Deadline by) {
     if (!roles && roles.error().code == Errc::server) co_return cluster::OwnRights{{}, true, {}};
     if (!roles) co_return fail(roles.error());
     co_return fail(Errc::unsupported, "the cluster takes our role from a certificate, which does not tell its name");
+}
+
+Task<cluster::OtherClients> LiveClusterView::other_clients(Nanos max_age, Deadline by) {
+    if (clients_read_at_ && Shard::here().now() - *clients_read_at_ < max_age) co_return clients_;
+    std::vector<Endpoint> nodes;
+    if (const auto topology = cluster_.topology()) {
+        for (const auto& node : topology->nodes) nodes.push_back(node.endpoint);
+    }
+    clients_ = co_await cluster::read_other_clients(session_.get(), std::move(nodes), by);
+    clients_read_at_ = Shard::here().now();
+    co_return clients_;
 }
 
 }  // namespace penumbra::app

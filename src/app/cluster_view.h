@@ -23,10 +23,13 @@ class LiveClusterView final : public control::ClusterView {
     control::ClusterStatus status() const override;
     Task<std::vector<std::string>> versions(Deadline by) override;
     Task<Result<cluster::OwnRights>> rights(Deadline by) override;
+    Task<cluster::OtherClients> other_clients(Nanos max_age, Deadline by) override;
 
   private:
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
+    cluster::OtherClients clients_;
+    std::optional<SteadyTime> clients_read_at_;
 };
 
 }  // namespace penumbra::app

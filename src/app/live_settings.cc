@@ -41,18 +41,36 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
         log_.error("the settings cannot be read again; all stay as they are", {kv("error", next.error().what)});
         return;
     }
+    if (const auto rules = sync::parse_ttl_rules(next.value()->collection_ttl()); !rules) {
+        log_.error("collection-ttl is invalid; all settings stay as they are", {kv("error", rules.error().what)});
+        return;
+    }
     const auto changes = current.registry.adopt(next.value()->registry);
     if (!changes.need_restart.empty())
         log_.warn("some settings have changed and hold after a restart only",
                   {kv("settings", fmt::format("{}", fmt::join(changes.need_restart, ",")))});
     if (!changes.adopted.empty()) {
         copy_pace_.take(current);
+        if (const auto applied = apply_choices(); !applied)
+            log_.error("a setting was not applied", {kv("error", applied.error())});
         if (context_) context_->reads->set_share(current.shadow_reads().per_million);
         if (coordinator_) coordinator_->set_hold_timeout(current.hold_timeout());
     }
     // Scripts wait for this line, so it comes when the changes hold; but for the level, which may hide it.
     log_.info("settings read again", {kv("changed", fmt::format("{}", fmt::join(changes.adopted, ",")))});
     if (!changes.adopted.empty()) set_log_level(current);
+}
+
+Status Server::apply_choices() {
+    auto rules = sync::parse_ttl_rules(settings_.collection_ttl());
+    if (!rules) return fail(rules.error().in("--collection-ttl"));
+    evidence_.ttl_rules->set(std::move(rules).value());
+    using Reads = control::UnmergeableReads;
+    const auto& name = settings_.unmergeable_reads();
+    const auto reads = name == "source" ? Reads::source : name == "refuse" ? Reads::refuse : Reads::gate;
+    if (context_) context_->allows_stale_reads = reads == Reads::source;
+    if (coordinator_) coordinator_->set_gate_choices(reads, settings_.expected_clients());
+    return ok();
 }
 
 void Server::CopyPace::take(const Settings& settings) {
@@ -65,6 +83,7 @@ control::MakeMover Server::movers() {
     copy_pace_.take(settings_);
     return [this](control::MoverOrder order) {
         sync::WorkOptions options;
+        options.evidence = evidence_;
         options.parallelism = copy_pace_.parallelism;
         options.rows_per_second = copy_pace_.rows_per_second;
         options.allowed_p99 = copy_pace_.allowed_p99;

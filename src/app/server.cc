@@ -77,6 +77,9 @@ Status Server::open_state() {
         keep_store(std::move(store));
     }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
+    TRY(undo_log_, sync::UndoLog::open(directory_, {settings_.undo_quota().bytes, settings_.undo_retention()}));
+    evidence_.undo = undo_log_.get();
+    evidence_.probes_ttls = settings_.probe_ttls();
     TRY(auto known, control::KnownClusters::load(directory_));
     known_clusters_.emplace(std::move(known));
     identity_.emplace(directory_);
@@ -272,6 +275,8 @@ Task<Status> Server::start_workers() {
     context_->journal = journal_.get();
     context_->range_orders = range_orders_.get();
     context_->late_writes = late_writes;
+    context_->observations = evidence_.observations;
+    CO_TRY(apply_choices());
     context_->options.journal_quota = settings_.journal_quota().bytes;
     context_->options.journal_most_entries = memory_.journal / journal::kMemoryPerOwed;
     context_->tls = tls_.listen;
@@ -366,8 +371,9 @@ Task<Status> Server::start_coordinator() {
     control::Surroundings surroundings{
         *store_,       *proxy_,     *owed_,   *source_view_,
         *target_view_, background_, movers(), [this](const routing::Scope& scope) { return schema_problems(scope); },
-        member_.get()};
+        member_.get(), evidence_};
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
+    CO_TRY(apply_choices());
     auto loaded = co_await coordinator_->start();
     coordinator_started_ = loaded.has_value();
     co_return loaded;
@@ -395,6 +401,7 @@ Task<Status> Server::start_upkeep() {
         replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
         replay.range_orders = range_orders_.get();
         replay.late = context_->late_writes.get();
+        replay.evidence = evidence_;
         replay.owes_schema = [owed = context_->owed_schema](routing::Side to, const std::string& keyspace,
                                                             const std::string& table) {
             return owed->concerns(to, keyspace, table);
@@ -455,6 +462,9 @@ Result<Endpoint> Server::start_admin() {
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*journal_, *coordinator_, background_);
     api.set_aside = set_aside_.get();
+    repair_undo_ = std::make_unique<control::RepairUndo>(*undo_log_, *journal_, *coordinator_,
+                                                         std::array{source_->session(), target_->session()});
+    api.undo = repair_undo_.get();
     api.names = settings_.admin_names();
     api.journal_quota = settings_.journal_quota().bytes;
     api.journal_most_entries = context_->options.journal_most_entries;
@@ -551,6 +561,7 @@ Task<void> Server::stop() {
     if (member_) co_await leave_fleet(by);
     if (admin_) co_await admin_->stop();
     admin_.reset();
+    repair_undo_.reset();
     recent_answers_.reset();
     if (clocks_) co_await clocks_->stop();
     if (peers_) co_await peers_->stop();

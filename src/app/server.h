@@ -106,6 +106,8 @@ class Server {
         void take(const Settings& settings);
     };
     control::MakeMover movers();
+    /// Hands on the live settings that decide gates and reads.
+    Status apply_choices();
 
     /// What no comparison of the schemas shows, a sentence each.
     std::vector<std::string> schema_problems(const routing::Scope& scope) const;
@@ -140,6 +142,8 @@ class Server {
     std::function<void()> state_lost_;
     std::optional<control::StateStore> store_;
     std::unique_ptr<schema::SqliteSchemaLedger> schema_ledger_;
+    std::unique_ptr<sync::UndoLog> undo_log_;
+    sync::Evidence evidence_;
     std::optional<control::KnownClusters> known_clusters_;
     std::optional<control::Identity> identity_;
     std::unique_ptr<journal::Journal> journal_;
@@ -158,6 +162,7 @@ class Server {
     std::unique_ptr<control::ClockWatch> clocks_;
     std::unique_ptr<proxy::RecentAnswers> recent_answers_;
     std::unique_ptr<control::SetAside> set_aside_;
+    std::unique_ptr<control::RepairUndo> repair_undo_;
     metrics::Collectors collectors_;
     std::unique_ptr<admin::Api> api_;
     std::unique_ptr<admin::AdminServer> admin_;

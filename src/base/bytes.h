@@ -129,4 +129,8 @@ class Writer {
     Bytes* out_;
 };
 
+inline Bytes copy_of(BytesView bytes) {
+    return {bytes.begin(), bytes.end()};
+}
+
 }  // namespace penumbra

@@ -28,7 +28,8 @@ Task<Status> Coordinator::start() {
         const auto primary = routing::primary_of(migration.phase);
         if (const auto owed = surroundings_.owed.of(primary, id); owed.entries > 0) {
             log_.warn(
-                "writes for the primary are pending, as after a forced switch; reads may miss them until they are replayed",
+                "writes for the primary are pending, as after a forced switch; reads may miss them until they are "
+                "replayed",
                 {kv("migration", migration.name), kv("primary", primary), kv("pending", owed.entries)});
         }
     }
@@ -80,6 +81,10 @@ Task<Status> Coordinator::load() {
     auto read = co_await std::move(read_task);
     CO_TRY(auto all, std::move(read));
     for (auto& migration : all) book_.all().emplace(migration.id, std::move(migration));
+    auto observed_task = book_.on_store([](StateStore& store) { return store.observations(); });
+    auto observed = co_await std::move(observed_task);
+    CO_TRY(const auto seen, std::move(observed));
+    for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
     auto followed = co_await follow_fleet();
     co_return followed;
 }
@@ -123,8 +128,9 @@ Task<void> Coordinator::stop() {
     // What may still come is known in memory only. The next process would not look for it.
     for (const auto& migration : list()) {
         if (!surroundings_.owed.uncertain_for(migration.id)) continue;
-        auto stored = co_await outdate_one(migration.id, JobKind::verify,
-                                           "penumbra was stopped while a write that was not confirmed could still come");
+        auto stored =
+            co_await outdate_one(migration.id, JobKind::verify,
+                                 "penumbra was stopped while a write that was not confirmed could still come");
         if (!stored) log_.error("a verify cannot be marked as outdated", {kv("error", stored.error())});
     }
 }
@@ -154,12 +160,13 @@ void Coordinator::update_replay_scopes() {
     auto& of_rest = scopes[routing::kDefaultScope];
     of_rest = {routing::Scope{}, options_.tenant_column, default_shadow_since_.value_or(0) - kUnknownTimestampMargin,
                rest};
+    of_rest.is_shadowed = routing::is_shadowed(options_.default_phase);
     for (const auto& [id, migration] : book_.all()) {
         const auto primary = routing::primary_of(migration.phase);
-        of_rest.merges |= primary != rest;
+        if (of_rest.is_shadowed) of_rest.scope.except.push_back(migration.scope);
         if (routing::is_shadowed(migration.phase))
             scopes[id] = {migration.scope, options_.tenant_column,        unknown_timestamp(migration),
-                          primary,         source_known_until(migration), false,
+                          primary,         source_known_until(migration), true,
                           migration.name};
     }
     replay_scopes_.set(std::move(scopes));

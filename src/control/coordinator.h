@@ -11,6 +11,7 @@
 #include "control/checks/left_behind.h"
 #include "control/checks/preflight.h"
 #include "control/jobs/jobs.h"
+#include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
 #include "control/model/others.h"
 #include "control/model/scope_edit.h"
@@ -41,6 +42,9 @@ struct CoordinatorOptions {
     /// A write that is owed for so long was not late, but the shadow away: what was verified before counts no longer.
     Nanos outage = Seconds(5);
     Nanos watch_interval = Millis(250);
+    Nanos compare_wait = Seconds(30);  ///< `complete` waits so long for its verify, which then continues as a job
+    UnmergeableReads unmergeable_reads = UnmergeableReads::gate;
+    std::vector<std::string> expected_clients;
     std::uint64_t journal_quota = 0;  ///< compared with the disk at the start; 0: not told
     /// Told when the disk of the state directory is nearly full, and when it has room again: the journal then takes
     /// only what does not grow with the writes.
@@ -65,6 +69,7 @@ struct Surroundings {
     /// A sentence for each schema change that concerns the scope and that a cluster has not got. May be empty.
     std::function<std::vector<std::string>(const routing::Scope&)> owed_schema = {};
     Others* others = nullptr;  ///< of the fleet that this process leads
+    sync::Evidence evidence = {};
 };
 
 struct ChangeOrder {
@@ -144,13 +149,15 @@ class Coordinator {
     Task<Result<Migration>> create(NewMigration order);
     /// What create() would make of it; nothing is made.
     Task<Result<Draft>> draft(NewMigration order);
+    Draft drafted(Migration migration) const;
     /// Only in source_only. `dry_run`: what it would be.
     Task<Result<Draft>> edit(std::string name, ScopeEdit edit, bool dry_run, std::string by = {});
     /// Only in source_only: it then routes as if it had never been.
     Task<Result<Migration>> remove(std::string name, std::string by = {});
+    /// A change to target_only first compares the clusters, unless it is forced.
     Task<ChangeReport> change(ChangeOrder order);
     Task<Result<JobView>> start_job(std::string migration, JobKind kind, bool repair, PaceChange pace = {},
-                                    std::string by = {});
+                                    std::string by = {}, NewerValues newer = NewerValues::keep);
     Task<Result<JobView>> job(JobId id) { return jobs_.view(id); }
     /// Pauses it, lets it go on, or sets how fast it may go.
     Task<Result<JobView>> change_pace(JobId id, PaceChange change, std::string by = {});
@@ -181,6 +188,12 @@ class Coordinator {
     const CoordinatorOptions& options() const { return options_; }
     /// For changes of phase that begin from now on.
     void set_hold_timeout(Nanos longest) { options_.hold_timeout = longest; }
+    void set_gate_choices(UnmergeableReads reads, std::vector<std::string> expected_clients) {
+        options_.unmergeable_reads = reads;
+        options_.expected_clients = std::move(expected_clients);
+    }
+    /// See ClusterView::other_clients().
+    Task<ClientsOfClusters> other_clients(Nanos max_age, Nanos timeout);
     const Surroundings& surroundings() const { return surroundings_; }
 
     /// A cluster's schema is another one: route by it from now on, under the same epoch.
@@ -197,6 +210,9 @@ class Coordinator {
 
   private:
     Task<Facts> gather(Migration migration, Move move);
+    Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, bool source_is_up);
+    /// With `needs_verify`, a change that lacks only a fresh verify sets it and is not made.
+    Task<ChangeReport> try_change(ChangeOrder order, bool* needs_verify);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<Status> inside_fence(routing::ScopeId scope, Move move, bool force, Deadline by, ChangeReport* report);
     Task<Status> move_on(routing::ScopeId scope, Move move);
@@ -214,7 +230,7 @@ class Coordinator {
     Status check_scope(const routing::Scope& scope, const Migrations& others) const;
     /// Checked, beside the others, and not stored.
     Task<Result<Migration>> prepare(NewMigration order, Migrations others);
-    Draft drafted(Migration migration) const;
+
     Task<std::vector<Remaining>> left_on_source(Migrations migrations);
     /// Errc::conflict when --phase jumps to the target past rows that only the source has.
     Task<Status> check_default_phase(std::optional<routing::Phase> before, Migrations migrations);
@@ -223,6 +239,7 @@ class Coordinator {
     Task<void> see_disk();
     void see_pending();
     void see_copied();
+    Task<void> store_observations();
     Task<Status> outdate_one(routing::ScopeId scope, JobKind kind, std::string why);
     void step(std::string_view name) const {
         if (options_.at_step) options_.at_step(name);
@@ -239,6 +256,8 @@ class Coordinator {
     std::optional<WallMicros> default_shadow_since_;
     storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;
+    std::uint64_t stored_observations_ = 0;  ///< Observations::version()
+    SteadyTime store_observations_at_{};
     std::set<routing::ScopeId> copied_;  ///< as last told
     StopSignal stop_watching_;
     Turnstile changes_;     // one command at a time

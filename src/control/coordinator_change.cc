@@ -86,6 +86,7 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
         facts.schema_differences.insert(facts.schema_differences.begin(), std::make_move_iterator(owed.begin()),
                                         std::make_move_iterator(owed.end()));
     }
+    facts.decided = co_await decide_data_gates(migration, move, facts.source_problem.empty());
     facts.copy = migration.copy;
     if (migration.copy.state == CopyState::failed) {
         auto left = co_await jobs_.left_by_copy(migration.id);
@@ -99,7 +100,54 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
     co_return facts;
 }
 
+Task<ClientsOfClusters> Coordinator::other_clients(Nanos max_age, Nanos timeout) {
+    const auto by = Deadline::in(Shard::here().clock(), timeout);
+    std::vector<Task<cluster::OtherClients>> reads;
+    reads.push_back(surroundings_.source.other_clients(max_age, by));
+    reads.push_back(surroundings_.target.other_clients(max_age, by));
+    auto clients = co_await when_all(std::move(reads));
+    co_return ClientsOfClusters{std::move(clients[0]), std::move(clients[1])};
+}
+
+Task<std::vector<GateResult>> Coordinator::decide_data_gates(Migration migration, Move move, bool source_is_up) {
+    std::vector<GateResult> gates;
+    gates.push_back(compared_gate(migration, source_is_up));
+    if (std::ranges::count(gates_of(move), MoveGate::other_clients) > 0) {
+        const auto clients = co_await other_clients(Nanos(0), options_.probe_timeout / 4);
+        gates.push_back(clients_gate(unexpected_clients(clients, options_.expected_clients)));
+    }
+    const auto target = surroundings_.target.schema();
+    const auto source = surroundings_.source.schema() ? surroundings_.source.schema() : target;
+    if (!target) co_return gates;
+    const auto tables = sync::tables_in_scope(*source, migration.scope, options_.tenant_column);
+    const auto& evidence = surroundings_.evidence;
+    gates.push_back(tombstones_gate(tables, *target));
+    gates.push_back(ttls_gate(tables, migration, routing::primary_of(move.to), evidence));
+    gates.push_back(reads_gate(tables, migration, evidence.observations->all(), options_.unmergeable_reads,
+                               Shard::here().clock().wall_micros()));
+    co_return gates;
+}
+
 Task<ChangeReport> Coordinator::change(ChangeOrder order) {
+    const auto hold = gate_.try_hold();
+    bool needs_verify = false;
+    auto report = co_await try_change(order, &needs_verify);
+    if (!needs_verify) co_return report;
+    // Other commands go on while the verify runs.
+    const PaceChange pace;
+    const auto job = co_await start_job(report.migration, JobKind::verify, false, pace, order.by);
+    if (!job) {
+        report.refusal = job.error();
+        co_return report;
+    }
+    const auto ended =
+        co_await jobs_.wait(job.value().record.scope, Deadline::in(Shard::here().clock(), options_.compare_wait));
+    if (!ended) log_.info("the verify before `complete` continues as a job", {kv("migration", report.migration)});
+    report = co_await try_change(std::move(order), nullptr);
+    co_return report;
+}
+
+Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify) {
     ChangeReport report;
     report.migration = order.migration;
     report.dry_run = order.dry_run;
@@ -147,6 +195,11 @@ Task<ChangeReport> Coordinator::change(ChangeOrder order) {
         report.gates = check_all(move, facts);
         entry.gates = report.gates;
         if (move.to == Phase::target_only) {
+            const bool can_verify = needs_verify && facts.source_problem.empty() && !order.dry_run && !order.force;
+            if (can_verify && all_passed(report.gates) && !is_freshly_compared(migration, entry.at)) {
+                *needs_verify = true;
+                co_return report;
+            }
             const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
             const auto schema = surroundings_.source.schema();
             auto survey = schema ? survey_tenants(*schema, migration, book_.all(), options_.tenant_column) : Survey{};

@@ -47,7 +47,7 @@ Task<Result<JobView>> Coordinator::change_pace(JobId id, PaceChange change, std:
 }
 
 Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, bool repair, PaceChange pace,
-                                             std::string by) {
+                                             std::string by, NewerValues newer) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
     auto turn = co_await changes_.take();
@@ -60,7 +60,7 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
         co_return fail(Errc::conflict, fmt::format("{}: {} {} is under way; one at a time", migration.name,
                                                    to_string(running->kind), running->id.value()));
     }
-    auto started = co_await jobs_.start(migration, kind, repair, pace);
+    auto started = co_await jobs_.start(migration, kind, repair, pace, newer);
     CO_TRY(auto view, std::move(started));
     AuditEntry entry;
     entry.at = view.record.started_at;
@@ -69,6 +69,7 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
     entry.by = std::move(by);
     entry.from = migration.phase;
     entry.reason = fmt::format("job {}{}", view.record.id.value(), repair ? ", repairs" : "");
+    if (newer == NewerValues::discard) entry.reason += ", discards newer values";
     entry.outcome = "done";
     co_await record(std::move(entry));
     co_return view;

@@ -75,6 +75,8 @@ Task<Result<Migration>> Coordinator::prepare(NewMigration order, Migrations othe
         if (other.name == order.name)
             co_return fail(Errc::already_exists, fmt::format("there is a migration '{}' already", order.name));
     }
+    if (const auto schema = surroundings_.source.schema())
+        order.scope.splits_partitions = has_split_partitions(*schema, order.scope, others, options_.tenant_column);
     auto known = check_scope(order.scope, others);
     if (!known) {
         // It may be of a table that was made a moment ago, past this proxy.

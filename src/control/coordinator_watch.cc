@@ -29,7 +29,24 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->see_outages();
         self->see_pending();
         self->see_copied();
+        if (Shard::here().now() >= self->store_observations_at_ || self->stop_watching_.requested())
+            co_await self->store_observations();
     }
+}
+
+Task<void> Coordinator::store_observations() {
+    auto& observations = *surroundings_.evidence.observations;
+    const auto version = observations.version();
+    if (version == stored_observations_) co_return;
+    auto stored_task =
+        book_.on_store([seen = observations.all()](StateStore& store) { return store.set_observations(seen); });
+    const auto stored = co_await std::move(stored_task);
+    if (stored) {
+        stored_observations_ = version;
+        co_return;
+    }
+    log_.warn("the observed statements cannot be stored; retry in 30 s", {kv("error", stored.error())});
+    store_observations_at_ = Shard::here().now() + Seconds(30);
 }
 
 void Coordinator::see_copied() {
@@ -112,7 +129,7 @@ Task<Status> Coordinator::outdate(Outdated what) {
         if (!routing::is_shadowed(migration.phase)) continue;
         // A table that was dropped is in no schema any more, and may have had the tenant column.
         const auto* table = schema && !what.table.empty() ? schema->table(what.keyspace, what.table) : nullptr;
-        if (table && !migration.scope.all_tenants() && !table->column(options_.tenant_column)) continue;
+        if (table && !migration.scope.can_select(*table, options_.tenant_column)) continue;
         if (may_cover(migration.scope, what.keyspace, what.table)) touched.push_back(id);
     }
     Status all = ok();

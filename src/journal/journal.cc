@@ -162,6 +162,14 @@ void Journal::settle(EntryId id) {
     if (state_->index->settle(id)) state_->writer->clean_up_soon();
 }
 
+void Journal::discard(EntryId id) {
+    const auto place = state_->index->place(id);
+    if (!place) return;
+    state_->writer->note(
+        {RecordKind::forget_one, place->info.stream, place->info.scope, state_->clock.wall_micros(), id, {}});
+    settle(id);
+}
+
 bool Journal::release(EntryId id) {
     return state_->index->release(id);
 }

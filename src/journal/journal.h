@@ -96,6 +96,8 @@ class Journal {
                 UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled);
     /// The shadow has it: nothing is owed any more. Forgotten settles (a crash) only mean a replay.
     void settle(EntryId id);
+    /// Settles an entry that a restart must not replay. The writer stores that with its next group commit.
+    void discard(EntryId id);
     /// Whoever appended it gives up on it: offered for replay from now on. False: nothing is owed under this id.
     bool release(EntryId id);
     /// Whatever became of it: settled, forgotten with its scope, dropped.

@@ -198,13 +198,27 @@ ScopeGate& ProxyShard::new_gate(routing::ScopeId scope) {
     return gate;
 }
 
-Exchange* ProxyShard::take_exchange(std::size_t frame_bytes) {
+void ProxyShard::observe(const std::vector<sync::Observation>& observations) {
+    const auto now = shard_.clock().wall_micros();
+    for (const auto& observation : observations) {
+        if (observed_.size() > sync::Observations::kMaxPerKind) observed_.clear();
+        auto& reported = observed_[observation];
+        if (now - reported < sync::Observations::kResolution) continue;
+        reported = now;
+        context_.observations->add(observation, now);
+    }
+}
+
+Exchange* ProxyShard::take_exchange(std::size_t frame_bytes, Stream::Refusal refusal) {
     const auto cost = Exchange::cost_of(frame_bytes);
     if (memory_.is_tight() && !due_shadows_.empty() && exchanges_hold_ > memory_.limit() / 8) [[unlikely]] {
         memory_is_short_ = true;
         shard_.defer(*this);
     }
-    if (!memory_.try_take(cost)) return nullptr;
+    if (!memory_.try_take(cost)) {
+        if (refusal == Stream::Refusal::allowed) return nullptr;
+        memory_.take(cost);
+    }
     exchanges_hold_ += cost;
     if (free_.empty()) {
         // Kept for good, so counted for good.

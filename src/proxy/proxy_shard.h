@@ -101,6 +101,9 @@ struct ProxyContext {
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
     std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();
+    std::shared_ptr<sync::Observations> observations = std::make_shared<sync::Observations>();
+    /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
+    std::atomic<bool> allows_stale_reads{false};
     std::shared_ptr<ReadReports> reads = std::make_shared<ReadReports>();
     sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
@@ -182,7 +185,9 @@ class ProxyShard final : Deferred {
     /// Microseconds, strictly increasing on this shard.
     std::int64_t next_timestamp();
     /// For a request of that many bytes; null where the shard's memory does not allow another.
-    Exchange* take_exchange(std::size_t frame_bytes);
+    Exchange* take_exchange(std::size_t frame_bytes, Stream::Refusal refusal = Stream::Refusal::allowed);
+    /// Takes the lock of the shared set only for what this shard has not reported within the last hour.
+    void observe(const std::vector<sync::Observation>& observations);
     /// They run so far ahead of our clock from now on: not behind what a cluster gave out.
     void lead_timestamps(Nanos lead) { timestamp_lead_ = std::chrono::duration_cast<Micros>(lead).count(); }
     ShadowBreaker& breaker(routing::Side shadow) { return breakers_[static_cast<std::size_t>(shadow)]; }
@@ -263,6 +268,7 @@ class ProxyShard final : Deferred {
     std::vector<ScopeGate*> gates_by_number_;  ///< the same, for the first few thousand numbers: no hash on the way
     Statements statements_;
     TextCache texts_;
+    sync::Observations::Seen observed_;
     VirtualTables virtual_tables_;
     cql::FrameEdit edit_;
     Bytes scratch_;

@@ -11,6 +11,7 @@ namespace penumbra::routing {
 
 /// The two clusters of a migration, fixed for its lifetime.
 enum class Side : std::uint8_t { source, target };
+inline constexpr std::array kSides{Side::source, Side::target};
 constexpr Side other(Side side) {
     return side == Side::source ? Side::target : Side::source;
 }

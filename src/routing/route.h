@@ -9,6 +9,7 @@ namespace penumbra::routing {
 struct Route {
     ScopeId scope = kDefaultScope;
     Phase phase = Phase::source_only;
+    bool operator==(const Route&) const = default;
 };
 
 }  // namespace penumbra::routing

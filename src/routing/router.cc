@@ -8,13 +8,26 @@
 
 namespace penumbra::routing {
 
+void TableRoutes::add(Route route) {
+    all_.push_back(route);
+    if (std::ranges::find(phases_, route.phase) == phases_.end()) phases_.push_back(route.phase);
+}
+
+bool share_primary(std::span<const Phase> phases) {
+    return std::ranges::adjacent_find(phases, std::not_equal_to(), primary_of) == phases.end();
+}
+
+bool share_clusters(std::span<const Phase> phases) {
+    return share_primary(phases) &&
+           std::ranges::adjacent_find(phases, std::not_equal_to(), is_shadowed) == phases.end();
+}
+
 Phase meet(std::span<const Phase> phases) {
     const bool all_on_target =
         std::ranges::all_of(phases, [](Phase phase) { return primary_of(phase) == Side::target; });
     const bool same = std::ranges::all_of(phases, [&](Phase phase) { return phase == phases.front(); });
     if (same) return phases.front();
     if (all_on_target) return Phase::target_primary;
-    // Mixed: the source answers, and what is written reaches both because some of these rows are shadowed or moved.
     const bool wait =
         std::ranges::any_of(phases, [](Phase phase) { return waits_for_shadow(phase) || phase == Phase::target_only; });
     return wait ? Phase::shadow_sync : Phase::shadow_async;
@@ -34,10 +47,9 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
     router->system_ = {kDefaultScope,
                        primary_of(in.default_phase) == Side::source ? Phase::source_only : Phase::target_only};
     router->untouched_.others_ = router->default_;
-    router->untouched_.without_tenant_ = router->default_;
-    router->untouched_.scopes_ = {kDefaultScope};
+    router->untouched_.add(router->default_);
     router->system_table_.others_ = router->system_;
-    router->system_table_.without_tenant_ = router->system_;
+    router->system_table_.phases_ = {router->system_.phase};
     if (!in.schema) return router;
 
     for (const auto* table : in.schema->tables()) {
@@ -48,16 +60,14 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
         const auto* tenant_column = in.tenant_column.empty() ? nullptr : holder->column(in.tenant_column);
         TableRoutes routes;
         routes.others_ = router->default_;
-        std::vector<Phase> phases;
         for (const auto& migration : in.migrations) {
-            if (!migration.scope.covers_table(holder->keyspace, holder->name)) continue;
+            if (!migration.scope.moves(*holder, in.tenant_column)) continue;
             const Route route{migration.id, migration.phase};
             if (migration.scope.all_tenants()) {
                 routes.others_ = route;
-                routes.scopes_.push_back(migration.id);
+                routes.add(route);
                 continue;
             }
-            if (tenant_column == nullptr) continue;
             bool any = false;
             for (const auto& tenant : migration.scope.tenants) {
                 auto bytes = cql::from_text(*tenant_column->type, tenant);
@@ -72,23 +82,11 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
                 routes.by_tenant_.put(bytes.value(), route);
                 any = true;
             }
-            if (any) {
-                routes.scopes_.push_back(migration.id);
-                phases.push_back(migration.phase);
-            }
+            if (any) routes.add(route);
         }
-        if (routes.scopes_.empty()) continue;
+        if (routes.all_.empty()) continue;
         if (tenant_column) routes.tenant_column_ = *tenant_column;
-        // Named migrations do not cover the tenants that nobody named: those count as well.
-        phases.push_back(routes.others_.phase);
-        if (routes.others_.scope == kDefaultScope) routes.scopes_.push_back(kDefaultScope);
-        routes.without_tenant_ = {routes.by_tenant_.empty() ? routes.others_.scope : kDefaultScope, meet(phases)};
-        if (tenant_column && !table->column(in.tenant_column)) {
-            // A view that leaves the tenant out: each request may mean the rows of all.
-            routes.tenant_column_.reset();
-            routes.by_tenant_ = {};
-            routes.others_ = routes.without_tenant_;
-        }
+        if (routes.others_.scope == kDefaultScope) routes.add(routes.others_);
         router->tables_[table->keyspace].insert_or_assign(table->name, std::move(routes));
     }
     return router;

@@ -40,22 +40,24 @@ class TableRoutes {
         const auto* found = by_tenant_.find(tenant);
         return found ? *found : others_;
     }
-    /// Route of a request that names no tenant although rows of several routes may be meant: reads go to the target
-    /// only when every migration of the table has it as primary and nothing else is left; writes go to both clusters
-    /// when any is shadowed.
-    const Route& without_tenant() const { return without_tenant_; }
-    /// Whether of_tenant() can differ from without_tenant(): if not, the tenant need not be looked for.
+    /// Route of the rows whose tenant no migration names.
+    const Route& others() const { return others_; }
+    /// False if all rows have the route others().
     bool depends_on_tenant() const { return !by_tenant_.empty(); }
-    /// Every scope with rows in this table: what a request without tenant is counted against under a hold.
-    const std::vector<ScopeId>& scopes() const { return scopes_; }
+    /// The route of every scope with rows in this table.
+    const std::vector<Route>& all() const { return all_; }
+    /// The distinct phases of all().
+    const std::vector<Phase>& phases() const { return phases_; }
 
   private:
     friend class Router;
+    void add(Route route);
+
     std::optional<cql::ColumnDef> tenant_column_;
     TenantTable by_tenant_;  // key: the column's bytes
     Route others_;           // tenants that no migration names
-    Route without_tenant_;
-    std::vector<ScopeId> scopes_;
+    std::vector<Route> all_;
+    std::vector<Phase> phases_;
 };
 
 /// The routing of everything under one epoch: immutable, built by the control plane, one pointer per shard, swapped
@@ -98,9 +100,13 @@ class Router {
 };
 using RouterPtr = std::shared_ptr<const Router>;
 
-/// One phase for a request that touches rows of several: its reads must find every row, its writes must reach every
-/// cluster that has them. The source has all rows until a scope is complete (in target_primary it is kept in step), so
-/// it answers for as long as anybody needs it.
+/// Whether one cluster is the primary in all of these phases.
+bool share_primary(std::span<const Phase> phases);
+/// Whether a write goes to the same clusters, in the same roles, in all of these phases.
+bool share_clusters(std::span<const Phase> phases);
+
+/// The phase that reaches every cluster that one of `phases` uses. It routes rows only if share_clusters() holds, or
+/// share_primary() for a read. It also routes statements that are not about rows, such as PREPARE and TRUNCATE.
 Phase meet(std::span<const Phase> phases);
 inline Phase meet(std::initializer_list<Phase> phases) {
     return meet(std::span(phases.begin(), phases.size()));

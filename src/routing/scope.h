@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "base/strong.h"
+#include "cql/schema/schema.h"
 
 namespace penumbra::routing {
 
@@ -39,10 +40,19 @@ struct Scope {
     std::vector<std::string> tenants;
     std::vector<TablePattern> allow;  // empty: all tables
     std::vector<TablePattern> deny;
+    /// True for a stored migration that moves tenants out of tables whose partition key lacks the tenant column. A
+    /// partition has one Paxos state and one set of statics, so other migrations move such a table as a whole.
+    bool splits_partitions = false;
+    /// Only the default scope has these: the scopes of all migrations, whose rows are not its own.
+    std::vector<Scope> except = {};
 
     bool all_tenants() const { return tenants.empty(); }
     /// By name alone; system keyspaces never.
     bool covers_table(std::string_view keyspace, std::string_view table) const;
+    /// Whether this scope can select the rows of its tenants in the table, whatever the table's name.
+    bool can_select(const cql::Table& table, std::string_view tenant_column) const;
+    /// Whether the table can have rows of this scope.
+    bool moves(const cql::Table& table, std::string_view tenant_column) const;
     /// Whether a row could belong to both, so that two migrations would fight over it.
     bool overlaps(const Scope& other) const;
 };

@@ -9,7 +9,6 @@
 
 namespace penumbra::schema {
 
-
 namespace {
 
 constexpr int kVersion = 1;

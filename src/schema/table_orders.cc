@@ -8,23 +8,6 @@
 
 namespace penumbra::schema {
 
-namespace {
-
-/// Nothing where the rows of the scope are on one cluster alone, and stay there.
-std::optional<routing::Side> shadow_of(const routing::Router& router, routing::ScopeId scope) {
-    auto phase = router.default_phase();
-    if (scope != routing::kDefaultScope) {
-        const auto& migrations = router.migrations();
-        const auto found = std::ranges::find(migrations, scope, &routing::ScopeRoute::id);
-        if (found == migrations.end()) return std::nullopt;
-        phase = found->phase;
-    }
-    if (!routing::is_shadowed(phase)) return std::nullopt;
-    return routing::other(routing::primary_of(phase));
-}
-
-}  // namespace
-
 Task<Status> order_tables(sync::RangeOrders* orders, routing::RouterPtr router, std::vector<TableName> tables,
                           Deadline by) {
     struct Pending {
@@ -38,11 +21,11 @@ Task<Status> order_tables(sync::RangeOrders* orders, routing::RouterPtr router, 
         if (--pending->under_way == 0) done.set(std::move(pending->how));
     };
     for (const auto& [keyspace, table] : tables) {
-        for (const auto scope : router->table(keyspace, table).scopes()) {
-            const auto shadow = shadow_of(*router, scope);
-            if (!shadow) continue;
+        for (const auto& [scope, phase] : router->table(keyspace, table).all()) {
+            if (!routing::is_shadowed(phase)) continue;
+            const auto shadow = routing::other(routing::primary_of(phase));
             ++pending->under_way;
-            orders->order_anew(static_cast<std::uint8_t>(*shadow), scope, keyspace, table, ended);
+            orders->order_anew(static_cast<std::uint8_t>(shadow), scope, keyspace, table, ended);
         }
     }
     ended(ok());

@@ -147,6 +147,7 @@ json::object to_json(const control::JobView& job) {
                                        {"key", as_json(sample.key)},
                                        {"column", as_json(sample.column)},
                                        {"kind", as_json(sync::to_string(sample.kind))},
+                                       {"newer_on_shadow", sample.is_newer_on_shadow},
                                        {"source", as_json(sample.source)},
                                        {"target", as_json(sample.target)}});
     }
@@ -154,6 +155,9 @@ json::object to_json(const control::JobView& job) {
                                  {"differences", job.record.report.differences},
                                  {"repaired", job.record.report.repaired},
                                  {"unread", job.record.report.unread},
+                                 {"rejected", job.record.report.refused},
+                                 {"newer_on_shadow", job.record.report.newer_on_shadow},
+                                 {"saved_for_undo", job.record.report.saved_for_undo},
                                  {"samples", std::move(samples)}};
     if (job.record.error.empty()) {
         out["error"] = nullptr;
@@ -243,6 +247,18 @@ json::object to_json(const control::ClusterStatus& cluster) {
             {"down", std::move(down)},
             {"nodes", cluster.nodes},
             {"nodes_up", cluster.nodes_up}};
+}
+
+json::object to_json(const cluster::OtherClients& clients, const std::vector<std::string>& expected) {
+    json::array connected;
+    for (const auto& [client, count] : clients.connections) {
+        connected.push_back(json::object{{"user", client.user},
+                                         {"address", client.address},
+                                         {"driver", client.driver},
+                                         {"connections", count},
+                                         {"expected", control::is_expected(client, expected)}});
+    }
+    return {{"connected", std::move(connected)}, {"error", optional_text(clients.problem)}};
 }
 
 json::value latency_json(const metrics::HistogramSnapshot& answers) {

@@ -27,6 +27,8 @@ boost::json::object to_json(const control::ClusterStatus& cluster);
 /// Null where nothing was recorded.
 boost::json::value latency_json(const metrics::HistogramSnapshot& answers);
 
+boost::json::object to_json(const cluster::OtherClients& clients, const std::vector<std::string>& expected);
+
 /// The copy or verify that failed last and has not been done again: {"kind", "error"}, or null.
 boost::json::value failure_of(const control::Migration& migration);
 

@@ -29,6 +29,16 @@ std::string opens(MoveGate gate, const std::string& migration) {
             return fmt::format("`penumbra rejected list {}` shows the writes that were refused", migration);
         case MoveGate::no_job_running:
             return fmt::format("wait for its job; `penumbra migration show {}` shows how far it is", migration);
+        case MoveGate::tombstones_kept:
+            return "raise gc_grace_seconds on the target";
+        case MoveGate::ttls_known:
+            return "choose a rule for the table in the setting collection-ttl";
+        case MoveGate::other_clients:
+            return {};
+        case MoveGate::reads_mergeable:
+            return "restrict these reads to one tenant, or set unmergeable-reads";
+        case MoveGate::source_compared:
+            return fmt::format("penumbra verify {}", migration);
         case MoveGate::lifetimes_over:
             return "wait until the last copied row with a lifetime has ended";
     }

@@ -12,6 +12,7 @@
 #include "admin/documents/listing.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
+#include "admin/handlers/undo.h"
 #include "admin/routes/pages.h"
 #include "admin/routes/routes.h"
 
@@ -270,6 +271,10 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
         auto answer = co_await set_aside(std::move(request), order->migration, order->verb);
         co_return answer;
     }
+    if (path.size() > 3 && path[3] == "undo" && options_.undo) {
+        auto answer = co_await handle_undo(options_.undo, std::move(request));
+        co_return answer;
+    }
     if (get && path[1] == "tenants" && path.size() <= 3) co_return tenants(request);
     if (get && path.size() == 2 && path[1] == "jobs") {
         auto asked =
@@ -445,8 +450,14 @@ Task<Result<http::Response>> Api::events(Role role) {
 }
 
 Task<Result<http::Response>> Api::status() {
-    auto object = co_await status_json();
-    co_return http::json_response(object);
+    // Status must stay quick while a cluster is frozen, and cheap when it is polled.
+    const auto clients = co_await coordinator_.other_clients(Seconds(2), Millis(300));
+    auto out = co_await status_json();
+    for (const auto side : routing::kSides) {
+        out["clusters"].at(as_json(routing::to_string(side))).as_object()["other_clients"] =
+            to_json(clients[static_cast<std::size_t>(side)], coordinator_.options().expected_clients);
+    }
+    co_return http::json_response(out);
 }
 
 Task<json::object> Api::status_json() {

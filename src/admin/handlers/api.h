@@ -10,6 +10,7 @@
 #include "admin/routes/access.h"
 #include "config/registry.h"
 #include "control/coordinator.h"
+#include "control/repair_undo.h"
 #include "control/set_aside.h"
 #include "http/message.h"
 #include "metrics/exposition.h"
@@ -31,6 +32,7 @@ struct ApiOptions {
     const schema::SchemaChanges* schema_changes = nullptr;
     schema::SchemaCopy* schema_copy = nullptr;
     control::SetAside* set_aside = nullptr;
+    control::RepairUndo* undo = nullptr;
     std::uint64_t journal_quota = 0;         ///< 0: not told
     std::uint64_t journal_most_entries = 0;  ///< 0: not told
     std::function<sync::ReplayCounts(routing::Side owed)> replay = {};

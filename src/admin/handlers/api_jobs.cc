@@ -29,15 +29,20 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
     auto parsed = Body::parse(body);
     CO_TRY(auto members, std::move(parsed));
     bool repair = false;
+    auto newer = control::NewerValues::keep;
     if (kind == JobKind::verify) {
         auto asked = members.boolean("repair");
         CO_TRY(repair, std::move(asked));
+        auto chosen = members.boolean("discard_newer");
+        CO_TRY(const bool discards, std::move(chosen));
+        if (discards) newer = control::NewerValues::discard;
+        repair |= discards;
     }
     auto pace = pace_of(members);
     CO_TRY(const auto change, std::move(pace));
     auto finished = members.finish();
     CO_TRY(std::move(finished));
-    auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by));
+    auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer);
     CO_TRY(const auto view, std::move(started));
     co_return http::json_response(to_json(view), 202);
 }

@@ -85,6 +85,10 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     CO_TRY(const auto migration, std::move(created));
     auto out = admin::to_json(migration, journal::Owed(), now);
     out["job"] = nullptr;
+    auto& shared = out["shared_tables"].emplace_array();
+    const auto draft = coordinator_.drafted(migration);
+    for (const auto& left : draft.tables.shared)
+        shared.push_back(json::object{{"table", left.table}, {"why", left.why}});
     co_return http::json_response(out, 201);
 }
 

@@ -242,6 +242,42 @@ struct Settings {
                                        {.required = true}};
     config::Setting<std::string> tenant_column{registry, "tenant-column", "Column that says whose row it is.",
                                                "system_domain_id"};
+    config::Setting<std::string> unmergeable_reads{
+        registry,
+        "unmergeable-reads",
+        "Reads over tenants on both clusters that cannot be merged, such as sum(). gate refuses them and stops "
+        "`complete` if one was seen; refuse only refuses them; source answers with the source's stale rows.",
+        "gate",
+        {.choices = {"gate", "refuse", "source"}, .live = true}};
+    config::Setting<std::vector<std::string>> expected_clients{
+        registry,
+        "expected-clients",
+        "Clients that may connect to the clusters directly, such as backup agents: USER, ADDRESS, USER@ADDRESS or a "
+        "driver's name, with * as a wildcard.",
+        {},
+        {.live = true}};
+    config::Setting<std::vector<std::string>> collection_ttl{
+        registry,
+        "collection-ttl",
+        "TTL of copied collection elements where the primary hides it: KEYSPACE.TABLE=none, =row (as the row's other "
+        "cells) or =DURATION. The first match applies.",
+        {},
+        {.live = true}};
+    config::Setting<bool> probe_ttls{registry, "probe-ttls",
+                                     "Find the exact TTL of collection elements on Cassandra 4.x by additional reads. "
+                                     "Without it, collection-ttl applies.",
+                                     true};
+    config::Setting<config::Size> undo_quota{
+        registry,
+        "undo.quota",
+        "Disk for the values that repairs removed. A repair stops when it is full.",
+        1_GiB,
+        {.min = 1_MiB}};
+    config::Setting<Nanos> undo_retention{registry,
+                                          "undo.retention",
+                                          "How long the values that repairs removed are kept.",
+                                          std::chrono::days(30),
+                                          {.min = 1s}};
     config::Setting<std::vector<std::string>> map_datacenter{
         registry,
         "map-datacenter",
@@ -272,8 +308,8 @@ struct Settings {
         "intent is before anybody is asked, so that a crash in between leaves nothing on one cluster alone.",
         "acked",
         {.choices = {"acked", "intent"}}};
-    config::Setting<std::uint64_t> replay_rate{
-        registry, "replay.writes-per-second", "Bound on how fast pending writes are replayed; 0 is none.", 0};
+    config::Setting<std::uint64_t> replay_rate{registry, "replay.writes-per-second",
+                                               "Bound on how fast pending writes are replayed; 0 is none.", 0};
     config::Setting<Nanos> replay_slow{registry,
                                        "replay.slow",
                                        "Pending writes that take longer on average are sent fewer at a time.",

@@ -47,6 +47,7 @@ std::string overview(const Surroundings& around) {
     section("Finish, or go back", {Verb::complete, Verb::finish, Verb::reverse, Verb::cancel});
     section("Writes that a cluster rejected", {Verb::set_aside_list, Verb::set_aside_export, Verb::set_aside_retry,
                                                Verb::set_aside_resync, Verb::set_aside_drop});
+    section("Values that a repair removed", {Verb::undo_list, Verb::undo_export, Verb::undo_restore, Verb::undo_drop});
     section("Around it", {Verb::debug_bundle, Verb::completion, Verb::man});
     if (!around.other_verbs.empty()) {
         Table table({{""}, {""}});
@@ -162,6 +163,10 @@ class Parser {
         if (command_.force && command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
             return complain("--force wants a --reason TEXT, which is kept in the audit trail");
         }
+        if ((command_.verb == Verb::undo_restore || command_.verb == Verb::undo_drop) &&
+            command_.all != command_.entries.empty())
+            return complain("give either --entry ID or --all");
+        command_.repair |= command_.discard_newer;
         if (command_.verb == Verb::set_aside_drop && command_.entries.empty() && !command_.all)
             return complain("which: --entry ID names one, --all means all of them");
         if (command_.verb == Verb::set_aside_drop && command_.confirm.empty())
@@ -253,6 +258,7 @@ class Parser {
         if (group == "journal") return "Writes that a cluster has not got yet";
         if (group == "debug") return "What a support ticket wants to know";
         if (group == "job") return "Watch, pause, resume and stop a copy or verify, or change its pace";
+        if (group == "undo") return "Values that a repair removed";
         if (group == "rejected") return "Writes that a cluster rejected";
         return "The schemas of both clusters, and what became of schema changes";
     }
@@ -357,8 +363,17 @@ class Parser {
             case Verb::journal_status:
             case Verb::finish:
             case Verb::set_aside_list:
+            case Verb::undo_list:
+            case Verb::undo_export:
             case Verb::set_aside_export:
             case Verb::man:
+                return;
+            case Verb::undo_restore:
+            case Verb::undo_drop:
+                app.add_flag("--all", command_.all, "All entries of the migration");
+                app.add_option("--entry", command_.entries, "One entry; repeatable")
+                    ->option_text("ID")
+                    ->allow_extra_args(false);
                 return;
             case Verb::debug_bundle:
                 app.add_option("FILE", command_.file, "The archive to write, such as penumbra.tar.gz")
@@ -490,6 +505,8 @@ class Parser {
     }
     void add_repair(CLI::App& app) {
         app.add_flag("--repair", command_.repair, "Make the shadow equal to the primary where they differ");
+        app.add_flag("--discard-newer", command_.discard_newer,
+                     "Repair, and also remove values that are newer on the shadow");
     }
     void add_pace(CLI::App& app) {
         app.add_option("--rate", command_.rate, "Most rows a second; 0: no bound (default: the server's)")

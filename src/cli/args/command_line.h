@@ -51,6 +51,10 @@ enum class Verb : std::uint8_t {
     set_aside_retry,
     set_aside_resync,
     set_aside_drop,
+    undo_list,
+    undo_export,
+    undo_restore,
+    undo_drop,
     debug_bundle,
     completion,
     man,
@@ -89,6 +93,7 @@ struct Command {
     bool force = false;
     std::string reason;
     bool repair = false;
+    bool discard_newer = false;
     bool detach = false;
     std::optional<std::uint64_t> rate;  ///< rows per second, of a copy or verify; 0: no bound
     std::optional<std::uint64_t> parallelism;
@@ -100,6 +105,11 @@ struct Command {
     AdminTls admin_tls;
     Format format = Format::table;
 };
+
+constexpr bool is_undo(Verb verb) {
+    return verb == Verb::undo_list || verb == Verb::undo_export || verb == Verb::undo_restore ||
+           verb == Verb::undo_drop;
+}
 
 constexpr bool is_job_order(Verb verb) {
     return verb == Verb::job_watch || verb == Verb::job_pause || verb == Verb::job_resume || verb == Verb::job_stop ||

@@ -74,6 +74,18 @@ constexpr VerbHelp kVerbs[] = {
      "Wants --confirm with the migration's name ('all migrations' where none is named), and --entry or --all. The "
      "audit trail\nkeeps it. `penumbra verify NAME --repair` mends what differs because of it.\n\n"
      "Example:\n  penumbra rejected drop acme --entry 4711 --confirm acme --reason 'table was dropped on purpose'"},
+    {Verb::undo_list, "undo list", "NAME", "List the values that repairs deleted or overwrote",
+     "A repair saves each value with its timestamp and TTL before it changes the shadow.\n\n"
+     "Example:\n  penumbra undo list acme"},
+    {Verb::undo_export, "undo export", "NAME", "Print the saved values as CQL",
+     "Each statement has the value's original timestamp and its remaining TTL.\n\n"
+     "Example:\n  penumbra undo export acme > acme.cql"},
+    {Verb::undo_restore, "undo restore", "NAME", "Write saved values to both clusters",
+     "Applications read the values afterwards. A write made after the repair stays.\n\n"
+     "Examples:\n  penumbra undo restore acme --entry 17\n  penumbra undo restore acme --all"},
+    {Verb::undo_drop, "undo drop", "NAME", "Delete saved values for good",
+     "This frees room in the undo log. The clusters do not change.\n\n"
+     "Example:\n  penumbra undo drop acme --all"},
     {Verb::migration_create, "migration create", "NAME", "Name the tenants and tables that move together",
      "Nothing changes for clients before `penumbra switch`.\n\n"
      "Examples:\n"

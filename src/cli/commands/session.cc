@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/undo.h"
 #include "cli/render/progress.h"
 #include "cli/render/remedy.h"
 #include "cli/text/json_view.h"
@@ -73,6 +74,10 @@ Request request_of(const Command& command) {
         case Verb::top:
         case Verb::rehearse:
         case Verb::debug_bundle:
+        case Verb::undo_list:
+        case Verb::undo_export:
+        case Verb::undo_restore:
+        case Verb::undo_drop:
         case Verb::completion:
         case Verb::man:
             return {Method::get, "/v1/status"};
@@ -97,6 +102,7 @@ Request request_of(const Command& command) {
         case Verb::verify: {
             auto body = pace_of(command);
             body["repair"] = command.repair;
+            if (command.discard_newer) body["discard_newer"] = true;
             return {Method::post, migration + "/verify", std::move(body)};
         }
         case Verb::jobs:
@@ -169,12 +175,16 @@ Exit Session::run() {
     if (command_.verb == Verb::run) return command_.name.empty() ? run_waves() : run_one();
     if (command_.verb == Verb::rehearse) return rehearse();
     if (command_.verb == Verb::top) return top();
+    if (is_undo(command_.verb))
+        return run_undo(
+            command_, [this](const Request& request) { return ask(request); }, out_);
     if (command_.verb == Verb::debug_bundle) return bundle();
     if (command_.verb == Verb::complete && !command_.dry_run && around_.terminal.input_is_terminal && around_.input) {
         if (const auto end = confirm()) return *end;
     }
     const auto request = request_of(command_);
-    auto reply = client_.send(request);
+    const bool may_complete = command_.verb == Verb::complete || command_.verb == Verb::switch_;
+    auto reply = may_complete ? change_phase(request) : client_.send(request);
     if (!reply) return unreachable(reply.error(), request.method);
     const bool starts_job = command_.verb == Verb::copy || command_.verb == Verb::verify;
     if (starts_job && reply.value().status == 409) {
@@ -234,13 +244,18 @@ std::string Session::rendered(const json::value& document) const {
         case Verb::top:
         case Verb::rehearse:
         case Verb::debug_bundle:
+        case Verb::undo_list:
+        case Verb::undo_export:
+        case Verb::undo_restore:
+        case Verb::undo_drop:
         case Verb::completion:
         case Verb::man:
             return render_status(document);
         case Verb::check:
             return command_.format == Format::html ? render_check_page(document) : render_check(document);
         case Verb::migration_create:
-            return truth(document, "dry_run") ? render_draft(document) : render_migration(document, glyphs_);
+            return truth(document, "dry_run") ? render_draft(document)
+                                              : render_migration(document, glyphs_) + render_shared_tables(document);
         case Verb::migration_edit:
             return render_draft(document);
         case Verb::migration_delete:
@@ -357,6 +372,7 @@ Exit Session::ended(const Reply& reply) {
                             state == "cancelled" ? "was cancelled" : "failed", why == "-" ? "" : ": " + why);
         return Exit::refused;
     }
+    if (text(job, "kind") == "copy" && count(job, "result/rejected") > 0) return Exit::refused;
     return text(job, "kind") == "verify" && differences_left(job) > 0 ? Exit::refused : Exit::done;
 }
 

@@ -75,7 +75,7 @@ std::optional<Exit> Session::join_running() {
     const auto* job = job_of(look.value().document);
     if (!job || text(*job, "kind") != (command_.verb == Verb::copy ? "copy" : "verify")) return std::nullopt;
     // One that only looks would leave the differences that were to be repaired.
-    if (command_.repair && !truth(*job, "repair")) return std::nullopt;
+    if (command_.discard_newer || (command_.repair && !truth(*job, "repair"))) return std::nullopt;
     auto running = as_reply(*job);
     err_ << fmt::format("penumbra: {} {} runs already, as job {}\n", text(*job, "kind"), text(*job, "migration"),
                         count(*job, "id"));

@@ -29,6 +29,12 @@ std::optional<ClosedGate> first_closed(const json::value& change) {
     return std::nullopt;
 }
 
+bool lacks_comparison(const json::value& change) {
+    return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
+        return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
+    });
+}
+
 /// The job whose success opens a gate; empty: none does.
 std::string_view job_for(std::string_view gate) {
     return gate == "copied" ? "copy" : gate == "verified" ? "verify" : "";
@@ -106,6 +112,13 @@ std::optional<Exit> Session::go_back(const std::string& phase, const std::string
 Result<Reply> Session::change_phase(const Request& request) {
     const auto begun = Clock::system().now();
     auto reply = client_.send(request);
+    // The verify of a large migration outlasts the request that started it.
+    if (reply && reply.value().refused() && lacks_comparison(reply.value().document)) {
+        TRY(const auto migration,
+            client_.send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))}));
+        auto job = job_under_way(migration.document);
+        if (job && std::holds_alternative<Reply>(watch(std::move(*job)))) reply = client_.send(request);
+    }
     if (reply && !reply.value().refused()) {
         const auto& document = reply.value().document;
         changes_.push_back({text(document, "from"), text(document, "to"), begun, Clock::system().now()});
@@ -180,6 +193,7 @@ Exit Session::run_until() {
 std::optional<Exit> Session::do_job(std::string_view kind) {
     auto body = pace_of(command_);
     if (kind == "verify") body["repair"] = command_.repair;
+    if (kind == "verify" && command_.discard_newer) body["discard_newer"] = true;
     auto begun = ask({Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body});
     if (const auto* end = std::get_if<Exit>(&begun)) return *end;
     auto watched = watch(std::get<Reply>(std::move(begun)));

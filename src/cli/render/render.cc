@@ -96,6 +96,7 @@ std::string render_samples(const json::value& job) {
         for (const std::string_view key : {"table", "key", "column", "kind", "source", "target"}) {
             const auto value = text(samples[i], key);
             row.push_back(key == "key" ? cut_middle(value, kValueWidth) : cut(value, kValueWidth));
+            if (key == "kind" && truth(samples[i], "newer_on_shadow")) row.back() += ", newer on shadow";
         }
         table.add(std::move(row));
     }
@@ -105,6 +106,15 @@ std::string render_samples(const json::value& job) {
         out += fmt::format("and {} more; -o json shows the first {}\n", grouped(all - kSamplesShown), samples.size());
     }
     return out;
+}
+
+std::string render_newer_advice(const json::value& job) {
+    if (count(job, "result/newer_on_shadow") == 0 || differences_left(job) == 0) return {};
+    return fmt::format(
+        "Some values are newer on the shadow: a writer bypassed Penumbra, or a write was lost in a crash.\n"
+        "--repair leaves them. `penumbra verify {0} --discard-newer` moves them to the undo log, and\n"
+        "`penumbra undo restore {0}` can then write them to both clusters.\n",
+        text(job, "migration"));
 }
 
 /// Counts of a result that are worth a word only when they are not zero: whatever the server has beside the usual ones.
@@ -166,6 +176,11 @@ std::string render_status(const json::value& status) {
                       fmt::format("{} of {}", count(*cluster, "nodes_up"), count(*cluster, "nodes"))});
         for (const auto& one : list(*cluster, "down"))
             down += fmt::format("{} {} is down: {}\n", side, text(one, "node"), text(one, "why"));
+        for (const auto& one : list(*cluster, "other_clients/connected")) {
+            if (!truth(one, "expected"))
+                down += fmt::format("{} has a client that bypasses Penumbra: {}@{} ({})\n", side, text(one, "user"),
+                                    text(one, "address"), text(one, "driver"));
+        }
     }
     out += clusters.str() + down + "\n";
     Table numbers({{""}, {""}});
@@ -377,7 +392,8 @@ std::string render_job(const json::value& job) {
     auto verdict = found == 0 ? "no difference" : counted(found, "difference");
     if (repaired > 0)
         verdict += fmt::format(", {} repaired, {} left", grouped(repaired), grouped(differences_left(job)));
-    return fmt::format("{}: {} compared, {}\n{}{}", name, rows, verdict, render_other_counts(job), render_samples(job));
+    return fmt::format("{}: {} compared, {}\n{}{}", name, rows, verdict, render_other_counts(job),
+                       render_samples(job) + render_newer_advice(job));
 }
 
 }  // namespace penumbra::cli

@@ -58,4 +58,7 @@ bool has_closed_gate(const boost::json::value& change);
 /// Differences of a verify that were not repaired, and counters of which nobody knows.
 std::uint64_t differences_left(const boost::json::value& job);
 
+/// The tables that a new migration leaves although its tenants have rows there.
+std::string render_shared_tables(const boost::json::value& migration);
+
 }  // namespace penumbra::cli

@@ -32,4 +32,11 @@ std::string render_draft(const boost::json::value& draft) {
     return dry_run ? out + "Nothing was changed.\n" : out;
 }
 
+std::string render_shared_tables(const boost::json::value& migration) {
+    std::string out;
+    for (const auto& one : list(migration, "shared_tables"))
+        out += fmt::format("{} is not part of this migration: {}\n", text(one, "table"), text(one, "why"));
+    return out;
+}
+
 }  // namespace penumbra::cli

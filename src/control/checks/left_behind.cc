@@ -31,14 +31,14 @@ Survey survey_source(const cql::Schema& source, const cql::Schema* target, const
     }
     for (const auto* table : source.tables()) {
         if (!holds_rows(*table)) continue;
-        const auto* column = table->column(tenant_column);
+
         RowQuestion question{table->keyspace, table->name, "", {}, true};
         bool all_taken = false;
         for (const auto& [id, migration] : migrations) {
-            if (!migration.scope.covers_table(table->keyspace, table->name)) continue;
+            if (!migration.scope.moves(*table, tenant_column)) continue;
             if (migration.scope.all_tenants()) all_taken = true;
             // Tenants that are still on their way are told of above.
-            if (!migration.scope.all_tenants() && column)
+            if (!migration.scope.all_tenants())
                 std::ranges::copy(migration.scope.tenants, std::back_inserter(question.tenants));
         }
         if (target && !target->table(table->keyspace, table->name)) {
@@ -57,14 +57,13 @@ Survey survey_tenants(const cql::Schema& source, const Migration& migration, con
     Survey survey;
     if (migration.scope.all_tenants()) return survey;
     for (const auto* table : source.tables()) {
-        if (!holds_rows(*table) || !table->column(tenant_column) ||
-            migration.scope.covers_table(table->keyspace, table->name))
+        if (!holds_rows(*table) || !table->column(tenant_column) || migration.scope.moves(*table, tenant_column))
             continue;
         RowQuestion question{table->keyspace, table->name, std::string(tenant_column), {}, false};
         for (const auto& tenant : migration.scope.tenants) {
             const bool moved = std::ranges::any_of(migrations, [&](const auto& one) {
                 const auto& other = one.second;
-                return other.phase == Phase::target_only && other.scope.covers_table(table->keyspace, table->name) &&
+                return other.phase == Phase::target_only && other.scope.moves(*table, tenant_column) &&
                        (other.scope.all_tenants() ||
                         std::ranges::find(other.scope.tenants, tenant) != other.scope.tenants.end());
             });

@@ -235,6 +235,15 @@ Task<Result<std::vector<Finding>>> Coordinator::preflight() {
         std::ranges::move(its, std::back_inserter(refused));
     }
     findings.push_back(about_statements(refused));
+    if (const auto target = surroundings_.target.schema()) {
+        findings.push_back(about_gate("tombstones", tombstones_gate(moving.now, *target)));
+        if (findings.back().verdict == Verdict::good && !short_gc_grace(moving.now, *target).empty())
+            findings.back().verdict = Verdict::advice;
+    }
+    const auto clients = co_await other_clients(Nanos(0), options_.probe_timeout);
+    const auto unexpected = unexpected_clients(clients, options_.expected_clients);
+    findings.push_back(
+        {"other_clients", unexpected.empty() ? Verdict::good : Verdict::advice, clients_gate(unexpected).detail});
     if (const auto schema = surroundings_.source.schema()) {
         const auto left = unclaimed_tables(*schema, book_.all(), options_.tenant_column);
         findings.push_back(left.empty() ? Finding{"tables", Verdict::good, "each is in the scope of a migration"}

@@ -14,6 +14,13 @@ constexpr Nanos kFlushInterval = std::chrono::milliseconds(500);
 std::string why_incomplete(const JobRecord& record) {
     if (!record.error.empty()) return record.error;
     const auto& samples = record.report.samples;
+    if (record.report.refused > 0) {
+        const auto first = std::ranges::find(samples, sync::DifferenceKind::refused, &sync::Difference::kind);
+        const auto example = first == samples.end() ? ""
+                                                    : fmt::format(", such as {} {}: {}{}", first->table, first->key,
+                                                                  first->source, first->target);
+        return fmt::format("the shadow rejected {} writes{}", record.report.refused, example);
+    }
     const auto unread = std::ranges::find(samples, sync::DifferenceKind::unread, &sync::Difference::kind);
     if (unread == samples.end()) return {};
     const auto others = record.report.unread > 1 ? fmt::format(" (and {} more)", record.report.unread - 1) : "";
@@ -41,6 +48,7 @@ struct Jobs::Running {
     // Of the control shard.
     JobRecord record;
     std::uint64_t rows_before = 0;  // of the runs that this one goes on from
+    NewerValues newer = NewerValues::keep;
     bool stop_requested = false;
     bool over = false;
     StopSignal wake_flusher;
@@ -127,12 +135,13 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
     co_return view_of(*job);
 }
 
-Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace) {
+Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace, NewerValues newer) {
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
     auto job = std::make_shared<Running>();
     auto& record = job->record;
     record.kind = kind;
     record.repair = repair;
+    job->newer = newer;
     record.scope = migration.id;
     record.migration = migration.name;
     record.started_at = Shard::here().clock().wall_micros();
@@ -144,8 +153,8 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     const bool goes_on = is_copy && migration.copy.state == CopyState::failed && migration.copy.outdated.empty();
     const auto before = migration;
     migration.copy = is_copy ? CopyRecord{CopyState::running, 0, std::nullopt, {}} : migration.copy;
-    migration.verify = is_copy ? migration.verify
-                               : VerifyRecord{VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
+    migration.verify =
+        is_copy ? migration.verify : VerifyRecord{VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
     // In memory first: what happens to its tables from here on voids this record, and not the one before.
     if (auto* kept = book_.find(migration.id)) {
         kept->copy = migration.copy;
@@ -208,8 +217,14 @@ Task<Status> Jobs::resume(JobRecord record) {
 
 void Jobs::launch(RunningPtr job, Migration migration, std::vector<sync::Portion> done) {
     running_.emplace(migration.id, job);
-    MoverOrder order{job->record.kind, job->record.repair, std::move(migration), tenant_column_, std::move(done), {},
-                     job->pace};
+    MoverOrder order{job->record.kind,
+                     job->record.repair,
+                     std::move(migration),
+                     tenant_column_,
+                     std::move(done),
+                     {},
+                     job->pace,
+                     job->newer == NewerValues::discard};
     order.finished = [job](const sync::Portion& portion) {
         const std::lock_guard lock(job->mutex);
         job->finished.push_back(portion);
@@ -232,6 +247,10 @@ Task<Result<sync::Report>> Jobs::drive(RunningPtr job, MakeMover make, MoverOrde
     report.differences = std::max(report.differences, seen.differences);
     report.repaired = report.differences - seen.differences;
     report.unknown_fate = seen.unknown_fate;
+    report.unread = seen.unread;
+    for (const auto& sample : seen.samples) {
+        if (sample.kind == sync::DifferenceKind::unread) report.add_sample(sample);
+    }
     co_return report;
 }
 
@@ -316,9 +335,11 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
     const bool good = record.state == JobState::done;
     switch (record.kind) {
         case JobKind::copy:
-            // Where a cluster could not read something the job is done and the copy is not: another one goes on with it.
-            changed.copy = {good && record.report.unread == 0 ? CopyState::done : CopyState::failed, record.report.rows,
-                            now, changed.copy.outdated, why_incomplete(record)};
+            // Where a cluster could not read something the job is done and the copy is not: another one goes on with
+            // it.
+            changed.copy = {
+                good && record.report.unread == 0 && record.report.refused == 0 ? CopyState::done : CopyState::failed,
+                record.report.rows, now, changed.copy.outdated, why_incomplete(record)};
             break;
         case JobKind::verify: {
             const auto& report = record.report;
@@ -365,10 +386,10 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
     }
     if (record.kind == JobKind::copy) on_copied_();
     if (good) {
-        log_.info("job done", {kv("job", record.id), kv("kind", to_string(record.kind)),
-                               kv("migration", record.migration), kv("rows", record.report.rows),
-                               kv("differences", record.report.differences), kv("repaired", record.report.repaired),
-                               kv("unread", record.report.unread)});
+        log_.info("job done",
+                  {kv("job", record.id), kv("kind", to_string(record.kind)), kv("migration", record.migration),
+                   kv("rows", record.report.rows), kv("differences", record.report.differences),
+                   kv("repaired", record.report.repaired), kv("unread", record.report.unread)});
     } else {
         log_.warn("job ended early",
                   {kv("job", record.id), kv("kind", to_string(record.kind)), kv("migration", record.migration),
@@ -432,10 +453,14 @@ void Jobs::request_stop(const RunningPtr& job) {
 }
 
 Task<Status> Jobs::stop(routing::ScopeId scope, Deadline by) {
+    if (const auto found = running_.find(scope); found != running_.end()) request_stop(found->second);
+    return wait(scope, by);
+}
+
+Task<Status> Jobs::wait(routing::ScopeId scope, Deadline by) {
     const auto found = running_.find(scope);
     if (found == running_.end()) co_return ok();
     const auto job = found->second;
-    request_stop(job);
     const OneShot<Unit> ended;
     job->waiting_for_end.push_back(ended);
     auto& shard = Shard::here();

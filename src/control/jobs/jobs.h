@@ -30,6 +30,9 @@ struct PaceChange {
     sync::PaceOrder after(sync::PaceOrder order) const;
 };
 
+/// What a repair does with a value that is newer on the shadow.
+enum class NewerValues : std::uint8_t { keep, discard };
+
 /// "running, at most 500 rows a second": for the log and the audit.
 std::string to_text(const sync::PaceOrder& order);
 
@@ -44,7 +47,8 @@ class Jobs {
     Jobs(const Jobs&) = delete;
 
     /// The caller has checked that the phase has room for it and that none is running.
-    Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {});
+    Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {},
+                                NewerValues newer = NewerValues::keep);
     /// A copy that a dead process left running.
     Task<Status> resume(JobRecord record);
     /// Takes effect within a moment, and outlives a restart. Errc::conflict: it does not run.
@@ -59,6 +63,8 @@ class Jobs {
     Task<std::string> left_by_copy(routing::ScopeId scope);
     /// Returns when the migration has no job any more; Errc::timeout when it did not end in time.
     Task<Status> stop(routing::ScopeId scope, Deadline by);
+    /// The same, but lets the job run to its end.
+    Task<Status> wait(routing::ScopeId scope, Deadline by);
     /// The process ends: movers stop, copies stay marked as running.
     Task<void> stop_all();
 

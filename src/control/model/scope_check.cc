@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "config/registry.h"
+#include "control/model/scope_tables.h"
 
 namespace penumbra::control {
 
@@ -29,18 +30,21 @@ std::vector<std::string> names_like(const cql::Schema& schema, std::string_view 
     return names;
 }
 
-Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, bool of_tenants,
+Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, const Scope& scope,
                      std::string_view tenant_column) {
     const cql::Table* unfit = nullptr;
     for (const auto* table : schema.tables()) {
         if (routing::is_system_keyspace(table->keyspace) || !pattern.matches(table->keyspace, table->name)) continue;
-        if (!table->is_view && (!of_tenants || table->column(tenant_column))) return ok();
-        unfit = table;
+        if (!table->is_view && scope.can_select(*table, tenant_column)) return ok();
+        if (!unfit || unfit->is_view || (!table->is_view && table->column(tenant_column))) unfit = table;
     }
     if (unfit && unfit->is_view) {
         return fail(Errc::invalid_argument,
                     fmt::format("{} is a view, and goes where its table goes: name the table", unfit->cql_name()));
     }
+    if (unfit && unfit->column(tenant_column))
+        return fail(Errc::invalid_argument,
+                    fmt::format("{}: {}", unfit->cql_name(), why_shared(*unfit, tenant_column)));
     if (unfit) {
         return fail(
             Errc::invalid_argument,
@@ -60,13 +64,13 @@ Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, boo
 
 Status check_patterns(const cql::Schema& schema, const Scope& scope, std::string_view tenant_column) {
     for (const auto& pattern : scope.allow) {
-        auto checked = check_pattern(schema, pattern, !scope.all_tenants(), tenant_column);
+        auto checked = check_pattern(schema, pattern, scope, tenant_column);
         if (!checked) return checked;
     }
     for (const auto& pattern : scope.deny) {
         // `*.migrations` may be said everywhere, whether or not there is one here. A single table is meant.
         if (pattern.text().find('*') != std::string::npos) continue;
-        auto checked = check_pattern(schema, pattern, false, tenant_column);
+        auto checked = check_pattern(schema, pattern, Scope(), tenant_column);
         if (!checked) return checked;
     }
     return ok();
@@ -79,8 +83,7 @@ std::vector<const cql::Table*> shared_tables(const cql::Schema& schema, const Sc
                                              std::string_view tenant_column) {
     auto tables = schema.tables();
     std::erase_if(tables, [&](const cql::Table* table) {
-        return table->is_view || !table->column(tenant_column) || !one.covers_table(table->keyspace, table->name) ||
-               !other.covers_table(table->keyspace, table->name);
+        return table->is_view || !one.moves(*table, tenant_column) || !other.moves(*table, tenant_column);
     });
     return tables;
 }
@@ -134,6 +137,23 @@ Result<Scope> without_moved(const cql::Schema& schema, Scope fresh, const Migrat
                                 (*moved.begin())->cql_name()));
     }
     return beside;
+}
+
+bool has_split_partitions(const cql::Schema& schema, const routing::Scope& fresh, const Migrations& migrations,
+                          std::string_view tenant_column) {
+    if (fresh.all_tenants()) return false;
+    for (const auto* table : schema.tables()) {
+        const auto* column = table->column(tenant_column);
+        if (table->is_view || !column || column->kind == cql::ColumnKind::partition_key ||
+            !fresh.covers_table(table->keyspace, table->name))
+            continue;
+        for (const auto& [id, other] : migrations) {
+            if (other.phase != routing::Phase::source_only && !other.scope.all_tenants() &&
+                other.scope.moves(*table, tenant_column))
+                return true;
+        }
+    }
+    return false;
 }
 
 }  // namespace penumbra::control

@@ -26,4 +26,9 @@ using Migrations = std::map<routing::ScopeId, Migration>;
 Result<routing::Scope> without_moved(const cql::Schema& schema, routing::Scope fresh, const Migrations& migrations,
                                      std::string_view tenant_column);
 
+/// Whether a started migration divides the partitions of a table that `fresh` covers. The other tenants of that table
+/// can only move the same way: see Scope::splits_partitions.
+bool has_split_partitions(const cql::Schema& schema, const routing::Scope& fresh, const Migrations& migrations,
+                          std::string_view tenant_column);
+
 }  // namespace penumbra::control

@@ -21,11 +21,20 @@ ScopeTables tables_of(const cql::Schema& schema, const routing::Scope& scope, st
         } else if (!scope.all_tenants() && !table->column(tenant_column)) {
             out.left.push_back(
                 {name, fmt::format("it has no column {}, so that no tenant has rows there", tenant_column)});
+        } else if (!scope.can_select(*table, tenant_column)) {
+            out.left.push_back({name, why_shared(*table, tenant_column)});
+            out.shared.push_back(out.left.back());
         } else {
             out.moved.push_back(name);
         }
     }
     return out;
+}
+
+std::string why_shared(const cql::Table& table, std::string_view tenant_column) {
+    return fmt::format(
+        "{} is not in its partition key, so the table moves as a whole: `penumbra migration create NAME --table {}.{}`",
+        tenant_column, table.keyspace, table.name);
 }
 
 }  // namespace penumbra::control

@@ -17,8 +17,12 @@ struct ScopeTables {
     };
     std::vector<std::string> moved;  ///< keyspace.table
     std::vector<Left> left;
+    std::vector<Left> shared;  ///< the tables in `left` that have the tenant column outside the partition key
 };
 
 ScopeTables tables_of(const cql::Schema& schema, const routing::Scope& scope, std::string_view tenant_column);
+
+/// How to move a table whose tenant column is outside the partition key.
+std::string why_shared(const cql::Table& table, std::string_view tenant_column);
 
 }  // namespace penumbra::control

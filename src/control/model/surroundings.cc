@@ -86,6 +86,11 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         options.live = std::move(order.pace);
         switch (order.kind) {
             case JobKind::copy:
+                // A copy from the start writes every element again, and reports again what stays unknown.
+                options.evidence.observations->erase_if([&](const sync::Observation& one) {
+                    return options.done.empty() && one.scope == order.migration.id &&
+                           one.kind == sync::Observation::unknown_ttl_on(routing::other(primary));
+                });
                 return std::make_unique<CopyMover>(std::move(pair), std::move(options));
             case JobKind::verify: {
                 sync::VerifyOptions verify;
@@ -100,6 +105,10 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.work.is_undecided = verify.work.owes_resync;
                 verify.work.source_known_until =
                     forward ? std::numeric_limits<std::int64_t>::max() : source_known_until(order.migration);
+                // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
+                verify.work.newer_since =
+                    forward ? order.migration.shadow_since.value_or(0) : std::numeric_limits<std::int64_t>::min();
+                verify.work.discards_newer = order.discards_newer;
                 verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
                 return std::make_unique<VerifyMover>(std::move(pair), std::move(verify));
             }

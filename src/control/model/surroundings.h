@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "cluster/clients.h"
 #include "cluster/rights.h"
 #include "control/model/migration.h"
 #include "cql/schema/schema.h"
@@ -66,6 +67,8 @@ class ClusterView {
     virtual Task<std::vector<std::string>> versions(Deadline by) = 0;
     /// What our own user may do there.
     virtual Task<Result<cluster::OwnRights>> rights(Deadline by) = 0;
+    /// The connections that are not Penumbra's, as of `max_age` ago or later.
+    virtual Task<cluster::OtherClients> other_clients(Nanos max_age, Deadline by) = 0;
 };
 
 /// What the journal knows of owed writes. Any thread.
@@ -114,6 +117,7 @@ struct MoverOrder {
     std::vector<sync::Portion> done;
     std::function<void(const sync::Portion&)> finished;  ///< called on the background shard
     std::shared_ptr<const sync::JobPace> pace = nullptr;
+    bool discards_newer = false;
 };
 
 /// A copy or verify. Made, run and destroyed on the background shard.

@@ -46,6 +46,16 @@ std::string_view to_string(MoveGate gate) {
             return "no_job_running";
         case MoveGate::lifetimes_over:
             return "lifetimes_over";
+        case MoveGate::tombstones_kept:
+            return "tombstones_kept";
+        case MoveGate::ttls_known:
+            return "ttls_known";
+        case MoveGate::other_clients:
+            return "other_clients";
+        case MoveGate::reads_mergeable:
+            return "reads_mergeable";
+        case MoveGate::source_compared:
+            return "source_compared";
     }
     return "unknown";
 }
@@ -119,18 +129,19 @@ std::vector<MoveGate> gates_of(const Move& move) {
             // Clients are answered by the source before and after, unless the target is the primary: then it is a
             // reverse as well.
             if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside, MoveGate::journal_drained};
+                return {MoveGate::clusters_reachable, MoveGate::schemas_agree,   MoveGate::no_job_running,
+                        MoveGate::nothing_set_aside,  MoveGate::journal_drained, MoveGate::ttls_known};
             }
             return {};
         case Phase::shadow_async:
             if (move.from == Phase::source_only)
-                return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::clocks_agree};
+                return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::clocks_agree,
+                        MoveGate::tombstones_kept};
             return {};
         case Phase::shadow_sync:
             if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside, MoveGate::journal_drained};
+                return {MoveGate::clusters_reachable, MoveGate::schemas_agree,   MoveGate::no_job_running,
+                        MoveGate::nothing_set_aside,  MoveGate::journal_drained, MoveGate::ttls_known};
             }
             return {MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::copied,
                     MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained};
@@ -138,10 +149,13 @@ std::vector<MoveGate> gates_of(const Move& move) {
             return {MoveGate::clusters_reachable, MoveGate::schemas_agree,
                     MoveGate::clocks_agree,       MoveGate::copied,
                     MoveGate::verified,           MoveGate::no_job_running,
-                    MoveGate::nothing_set_aside,  MoveGate::journal_drained};
+                    MoveGate::nothing_set_aside,  MoveGate::journal_drained,
+                    MoveGate::tombstones_kept,    MoveGate::ttls_known,
+                    MoveGate::other_clients};
         case Phase::target_only:
             return {MoveGate::target_reachable,  MoveGate::verified,        MoveGate::no_job_running,
-                    MoveGate::nothing_set_aside, MoveGate::journal_drained, MoveGate::lifetimes_over};
+                    MoveGate::nothing_set_aside, MoveGate::journal_drained, MoveGate::lifetimes_over,
+                    MoveGate::reads_mergeable,   MoveGate::other_clients,   MoveGate::source_compared};
     }
     return {};
 }
@@ -233,10 +247,10 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
                 case CopyState::running:
                     return result(gate, false, "the copy is under way");
                 case CopyState::failed:
-                    return result(gate, false,
-                                  fmt::format("the copy {}; `penumbra copy` goes on where it ended",
-                                              facts.left_by_copy.empty() ? "failed"
-                                                                         : "is not complete: " + facts.left_by_copy));
+                    return result(
+                        gate, false,
+                        fmt::format("the copy {}; `penumbra copy` goes on where it ended",
+                                    facts.left_by_copy.empty() ? "failed" : "is not complete: " + facts.left_by_copy));
                 case CopyState::done:
                     if (!facts.copy.outdated.empty()) {
                         return result(gate, false,
@@ -260,7 +274,8 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
                                           "in {} s",
                                           left.count()));
             }
-            if (facts.owed.entries == 0) return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
+            if (facts.owed.entries == 0)
+                return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
             return result(gate, passed,
                           fmt::format("{} writes pending for the {}{}", facts.owed.entries, creditor,
                                       passed ? ", few enough to wait for"
@@ -268,16 +283,25 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         }
         case MoveGate::nothing_set_aside:
             if (facts.owed.set_aside == 0) return result(gate, true, fmt::format("the {} rejected no write", creditor));
-            return result(gate, false,
-                          fmt::format("{} writes were rejected by the {}; `penumbra rejected list` shows them, `retry`, "
-                                      "`resync` and `drop` settle them",
-                                      facts.owed.set_aside, creditor));
+            return result(
+                gate, false,
+                fmt::format("{} writes were rejected by the {}; `penumbra rejected list` shows them, `retry`, "
+                            "`resync` and `drop` settle them",
+                            facts.owed.set_aside, creditor));
         case MoveGate::lifetimes_over: {
             if (facts.open_lifetimes.empty()) return result(gate, true, "no copied row waits for its end");
             std::string detail = facts.open_lifetimes.front();
             if (facts.open_lifetimes.size() > 1)
                 detail += fmt::format(" (and {} more)", facts.open_lifetimes.size() - 1);
             return result(gate, false, detail);
+        }
+        case MoveGate::tombstones_kept:
+        case MoveGate::ttls_known:
+        case MoveGate::other_clients:
+        case MoveGate::reads_mergeable:
+        case MoveGate::source_compared: {
+            const auto found = std::ranges::find(facts.decided, gate, &GateResult::gate);
+            return found != facts.decided.end() ? *found : result(gate, false, "not checked");
         }
         case MoveGate::no_job_running:
             if (!facts.running) return result(gate, true, "no copy or verify is under way");

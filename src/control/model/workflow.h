@@ -53,12 +53,23 @@ enum class MoveGate : std::uint8_t {
     nothing_set_aside,   ///< no owed write was refused for good
     no_job_running,      ///< no copy or verify of the migration is under way
     lifetimes_over,      ///< no copied row can end any more in a way that only the source shows
+    tombstones_kept,     ///< the target does not purge tombstones early
+    ttls_known,          ///< the new primary has no collection element whose TTL is in doubt
+    other_clients,       ///< always open: lists the clients that bypass the proxy
+    reads_mergeable,     ///< no read that applications send will be refused
+    source_compared,     ///< a verify after the switch shows that the source has no rows of its own
 };
 std::string_view to_string(MoveGate gate);
 
 /// Which gates a move has, in the order in which they are shown. Letting go of a shadow has none: it is always safe for
 /// clients.
 std::vector<MoveGate> gates_of(const Move& move);
+
+struct GateResult {
+    MoveGate gate = MoveGate::clusters_reachable;
+    bool passed = false;
+    std::string detail;
+};
 
 /// What the gates are decided on; collected by the coordinator.
 struct Facts {
@@ -78,12 +89,7 @@ struct Facts {
     journal::Owed owed;                  ///< to the move's creditor
     std::uint64_t owed_allowed = 0;
     std::optional<JobKind> running;
-};
-
-struct GateResult {
-    MoveGate gate = MoveGate::clusters_reachable;
-    bool passed = false;
-    std::string detail;
+    std::vector<GateResult> decided;  ///< the gates of data_gates.h
 };
 
 /// One sentence per gate that says what was found.

@@ -5,6 +5,8 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "etcd/json_fields.h"
+
 namespace penumbra::control {
 
 namespace json = boost::json;
@@ -37,6 +39,9 @@ constexpr std::array kCounts{Count{"rows", &sync::Report::rows},
                              Count{"statements", &sync::Report::statements},
                              Count{"differences", &sync::Report::differences},
                              Count{"conflicts", &sync::Report::conflicts},
+                             Count{"newer_on_shadow", &sync::Report::newer_on_shadow},
+                             Count{"saved_for_undo", &sync::Report::saved_for_undo},
+                             Count{"refused", &sync::Report::refused},
                              Count{"repaired", &sync::Report::repaired},
                              Count{"moving", &sync::Report::moving},
                              Count{"collections_without_times", &sync::Report::collections_without_times},
@@ -62,7 +67,12 @@ constexpr std::array kGates{MoveGate::clusters_reachable,
                             MoveGate::journal_drained,
                             MoveGate::nothing_set_aside,
                             MoveGate::no_job_running,
-                            MoveGate::lifetimes_over};
+                            MoveGate::lifetimes_over,
+                            MoveGate::tombstones_kept,
+                            MoveGate::ttls_known,
+                            MoveGate::other_clients,
+                            MoveGate::reads_mergeable,
+                            MoveGate::source_compared};
 
 json::string_view view(std::string_view text) {
     return {text.data(), text.size()};
@@ -126,7 +136,8 @@ std::string encode_report(const sync::Report& report) {
                                        {"column", view(sample.column)},
                                        {"kind", view(to_string(sample.kind))},
                                        {"source", view(sample.source)},
-                                       {"target", view(sample.target)}});
+                                       {"target", view(sample.target)},
+                                       {"newer_on_shadow", sample.is_newer_on_shadow}});
     }
     object["samples"] = std::move(samples);
     return json::serialize(object);
@@ -155,9 +166,40 @@ Result<sync::Report> decode_report(std::string_view text) {
             }
             report.samples.push_back({text_at(*sample, "table"), text_at(*sample, "key"), text_at(*sample, "column"),
                                       kind, text_at(*sample, "source"), text_at(*sample, "target")});
+            const auto* newer = sample->if_contains("newer_on_shadow");
+            report.samples.back().is_newer_on_shadow = newer && *newer == true;
         }
     }
     return report;
+}
+
+std::string encode_observations(const sync::Observations::Seen& seen) {
+    json::array array;
+    for (const auto& [one, at] : seen) {
+        array.push_back(json::object{{"kind", static_cast<int>(one.kind)},
+                                     {"keyspace", one.keyspace},
+                                     {"table", one.table},
+                                     {"shape", one.shape},
+                                     {"scope", one.scope.value()},
+                                     {"at", at}});
+    }
+    return json::serialize(array);
+}
+
+Result<sync::Observations::Seen> decode_observations(std::string_view text) {
+    json::parse_options options;
+    options.allow_invalid_utf8 = true;  // a shape may be cut inside a character
+    boost::system::error_code error;
+    const auto value = json::parse(view(text.empty() ? "[]" : text), error, {}, options);
+    if (error || !value.is_array()) return damaged("the list of observations");
+    sync::Observations::Seen seen;
+    for (const auto& one : value.get_array()) {
+        const auto kind = static_cast<sync::Observation::Kind>(etcd::number(one, "kind"));
+        const routing::ScopeId scope(static_cast<std::uint32_t>(etcd::number(one, "scope")));
+        seen[{kind, etcd::text(one, "keyspace"), etcd::text(one, "table"), etcd::text(one, "shape"), scope}] =
+            etcd::number(one, "at");
+    }
+    return seen;
 }
 
 }  // namespace penumbra::control

@@ -6,6 +6,7 @@
 
 #include "base/result.h"
 #include "control/model/workflow.h"
+#include "sync/evidence/observations.h"
 #include "sync/rows/report.h"
 
 /// How lists are written into one column of the state store: as JSON, which people can read with the sqlite3 shell.
@@ -19,5 +20,8 @@ Result<std::vector<GateResult>> decode_gates(std::string_view json);
 
 std::string encode_report(const sync::Report& report);
 Result<sync::Report> decode_report(std::string_view json);
+
+std::string encode_observations(const sync::Observations::Seen& seen);
+Result<sync::Observations::Seen> decode_observations(std::string_view text);
 
 }  // namespace penumbra::control

@@ -41,7 +41,13 @@ constexpr std::string_view kMigrationColumns =
     "COALESCE((SELECT value FROM notes WHERE key = 'copy_error:' || migrations.id), "
     "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'copy' ORDER BY jobs.id DESC LIMIT 1)), "
     "COALESCE((SELECT value FROM notes WHERE key = 'verify_error:' || migrations.id), "
-    "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'verify' ORDER BY jobs.id DESC LIMIT 1))";
+    "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'verify' ORDER BY jobs.id DESC LIMIT 1)), "
+    "(SELECT value FROM notes WHERE key = 'whole_partitions:' || id)";
+
+/// A migration without this note splits partitions, as all did before the note existed.
+std::string whole_partitions_note(ScopeId id) {
+    return fmt::format("whole_partitions:{}", id.value());
+}
 
 Result<Migration> read_migration(const storage::Database::Query& row) {
     Migration migration;
@@ -53,6 +59,7 @@ Result<Migration> read_migration(const storage::Database::Query& row) {
     migration.scope.allow = std::move(allow);
     TRY(auto deny, patterns_of(row.text(4)));
     migration.scope.deny = std::move(deny);
+    migration.scope.splits_partitions = row.text(26).empty();
     TRY(const auto phase, routing::parse_phase(row.text(5)));
     migration.phase = phase;
     migration.epoch = Epoch(static_cast<std::uint64_t>(row.integer(6)));
@@ -140,6 +147,7 @@ Result<Migration> StateStore::create(Migration migration) {
         TRY(query.run());
     }
     migration.id = ScopeId(static_cast<std::uint32_t>(state_->db.last_id()));
+    TRY(state_->write_note(whole_partitions_note(migration.id), migration.scope.splits_partitions ? "" : "yes"));
     TRY(transaction.commit());
     return migration;
 }
@@ -156,6 +164,7 @@ Result<Epoch> StateStore::set_scope(const Migration& migration) {
             .bind(static_cast<std::int64_t>(migration.id.value()));
         TRY(query.run());
     }
+    TRY(state_->write_note(whole_partitions_note(migration.id), migration.scope.splits_partitions ? "" : "yes"));
     TRY(transaction.commit());
     return epoch;
 }
@@ -211,6 +220,7 @@ Result<Epoch> StateStore::remove(ScopeId id) {
     TRY(state_->write_outdated(id, JobKind::verify, ""));
     TRY(state_->write_error(id, JobKind::copy, ""));
     TRY(state_->write_error(id, JobKind::verify, ""));
+    TRY(state_->write_note(whole_partitions_note(id), ""));
     TRY(transaction.commit());
     return epoch;
 }

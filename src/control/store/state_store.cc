@@ -7,6 +7,7 @@
 
 #include "control/store/etcd_rows.h"
 #include "control/store/file_rows.h"
+#include "control/store/records.h"
 #include "control/store/state_parts.h"
 
 namespace penumbra::control {
@@ -179,6 +180,17 @@ Status StateStore::State::in_steps(const std::string& sql) {
 Status StateStore::State::run_for(std::string_view sql, ScopeId scope) {
     auto query = db.query(sql);
     return query.bind(static_cast<std::int64_t>(scope.value())).run();
+}
+
+Result<sync::Observations::Seen> StateStore::observations() {
+    TRY(const auto text, state_->note("observations"));
+    return decode_observations(text);
+}
+
+Status StateStore::set_observations(const sync::Observations::Seen& seen) {
+    TRY(auto transaction, state_->db.begin());
+    TRY(state_->write_note("observations", encode_observations(seen)));
+    return transaction.commit();
 }
 
 }  // namespace penumbra::control

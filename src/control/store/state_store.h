@@ -14,9 +14,10 @@
 #include "control/model/workflow.h"
 #include "etcd/options.h"
 #include "storage/disk_room.h"
+#include "storage/state_directory.h"
+#include "sync/evidence/observations.h"
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
-#include "storage/state_directory.h"
 
 namespace penumbra::control {
 
@@ -65,7 +66,6 @@ struct StatePlace {
 };
 std::string to_string(const StatePlace& place);
 
-
 /// What a process that died must find again: phases, epoch, finished work, audit. One process at a time has it.
 /// RowKeeper is the interface to where the rows are: an SQLite file, or etcd.
 ///
@@ -106,6 +106,9 @@ class StateStore {
     /// The same of the process that begins. Another phase or column than before is stored under the next epoch; what is
     /// the same keeps `since` and the epoch. Errc::conflict: the migrations go by another column.
     Result<Rest> begin(routing::Phase phase, std::string_view tenant_column, WallMicros now);
+
+    Result<sync::Observations::Seen> observations();
+    Status set_observations(const sync::Observations::Seen& seen);
 
     Result<std::vector<Migration>> migrations();
     /// Gives it its id, which is never given out again, and the next epoch.

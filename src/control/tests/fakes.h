@@ -157,6 +157,8 @@ class FakeCluster final : public ClusterView {
     }
     ClusterStatus status() const override { return {"Test Cluster", version_, 1, down ? 0u : 1u}; }
     Task<std::vector<std::string>> versions(Deadline) override { co_return std::vector{version_}; }
+    Task<cluster::OtherClients> other_clients(Nanos, Deadline) override { co_return clients; }
+    cluster::OtherClients clients;
     Task<Result<cluster::OwnRights>> rights(Deadline) override { co_return may; }
 
     bool down = false;
@@ -180,6 +182,8 @@ struct FakeWork {
     std::atomic<bool> fails{false};
     std::atomic<std::uint64_t> differences{0};
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
+    std::atomic<std::uint64_t> rejected{0};
+    std::atomic<std::uint64_t> unread{0};  ///< by a pass that does not repair
     std::atomic<std::uint64_t> started{0};
     std::atomic<std::uint64_t> portions_done{0};
     std::atomic<std::uint64_t> portions_skipped{0};
@@ -217,6 +221,8 @@ class FakeMover final : public Mover {
             }
             ++done_;
         }
+        report.refused = work_.rejected;
+        if (!order_.repair) report.unread = work_.unread;
         if (order_.kind == JobKind::verify) {
             report.differences = work_.differences;
             if (report.differences > 0) {

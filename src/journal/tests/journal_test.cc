@@ -35,6 +35,13 @@ TEST_F(JournalTest, AnAppendedRecordIsOwedUntilSettled) {
     EXPECT_EQ(journal->read(id).error().code, Errc::not_found);
 }
 
+TEST_F(JournalTest, ADiscardedEntryIsNotOfferedAfterARestart) {
+    append_released("older", 1);
+    journal->discard(append("batch"));
+    restart();
+    EXPECT_THAT(owed(), ElementsAre("older"));
+}
+
 TEST_F(JournalTest, UnknownIdsAreNothing) {
     journal->settle(EntryId(99));
     journal->release(EntryId(99));

@@ -43,4 +43,26 @@ std::string late_journal_text(routing::Side owed_to) {
         routing::to_string(owed_to), routing::to_string(routing::other(owed_to)));
 }
 
+Bytes error_frame(cql::ProtocolVersion version, cql::ErrorCode code, std::string_view message,
+                  cql::ErrorDetail detail) {
+    cql::ErrorMessage error;
+    error.code = code;
+    error.message = message;
+    error.detail = std::move(detail);
+    Bytes frame;
+    cql::encode_error(frame, {.version = version}, error);
+    return frame;
+}
+
+bool changed_nothing(const cql::FrameView& frame) {
+    const auto rows = cql::decode_rows(frame);
+    if (!rows || rows.value().metadata.columns.empty() || rows.value().metadata.columns[0].name != "[applied]")
+        return false;
+    bool applied = rows.value().row_count() == 0;
+    rows.value().for_each([&](std::span<const cql::CellView> row) {
+        applied |= !row[0].has_value() || row[0].bytes().size() != 1 || row[0].bytes()[0] != 0;
+    });
+    return !applied;
+}
+
 }  // namespace penumbra::proxy

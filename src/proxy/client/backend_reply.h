@@ -31,4 +31,10 @@ void reply_outcome(ClientConnection& client, std::int16_t stream, const Result<B
 /// What a client hears whose write one cluster took and the journal's disk did not, in its time.
 std::string late_journal_text(routing::Side owed_to);
 
+Bytes error_frame(cql::ProtocolVersion version, cql::ErrorCode code, std::string_view message,
+                  cql::ErrorDetail detail = {});
+
+/// Whether the response says that a condition did not hold.
+bool changed_nothing(const cql::FrameView& frame);
+
 }  // namespace penumbra::proxy

@@ -23,6 +23,14 @@ inline std::array<Byte, kPagingTagSize> paging_tag(routing::Side side) {
     return {kPagingTag[0], kPagingTag[1], kPagingTag[2], static_cast<Byte>(side)};
 }
 
+/// In place of the side: the state belongs to a read over both clusters (MergeCursor).
+inline constexpr Byte kMergedPaging = 2;
+
+inline bool is_merged_paging_state(BytesView state) {
+    return state.size() >= kPagingTagSize && equal(state.first(kPagingTag.size()), kPagingTag) &&
+           state[kPagingTag.size()] == kMergedPaging;
+}
+
 /// Nothing for a state that we did not tag: from before the application came to us, or not ours at all.
 inline std::optional<TaggedPagingState> untag_paging_state(BytesView state) {
     if (state.size() < kPagingTagSize || !equal(state.first(kPagingTag.size()), kPagingTag) ||

@@ -60,7 +60,12 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
         if (cluster::is_result(reply)) {
             frame = cluster::text_request(client->version(), text);
             auto there = co_await shard->session(routing::other(primary)).send(std::move(frame), keyspace, soon());
-            if (!cluster::is_result(there))
+            if (!cluster::is_result(there) && !routing::share_primary(phases))
+                reply = error_frame(
+                    client->version(), cql::ErrorCode::truncate_error,
+                    "the target holds some tenants of this table and did not truncate it; repeat the statement: " +
+                        cluster::error_text(there));
+            else if (!cluster::is_result(there))
                 shard->log().error("TRUNCATE failed on the shadow; the table will be resynced",
                                    {kv("error", cluster::error_text(there))});
         }

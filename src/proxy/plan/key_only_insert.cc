@@ -43,6 +43,11 @@ bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, st
     };
     const bool binds_row = std::ranges::all_of(part.key, bind) && std::ranges::all_of(part.clustering, bind);
     if (!binds_row || (part.key_only->ttl && !bind(*part.key_only->ttl))) return false;
+    return append_row_statement(part, values, part.key_only->text, cells, timestamp, out);
+}
+
+bool append_row_statement(const PlanPart& part, const cql::ValuesView& values, std::string_view text,
+                          std::span<const cql::CellView> cells, std::int64_t timestamp, Bytes& out) {
     const auto before = out.size();
     sync::OwedStatementWriter writer(out, {}, sync::AddsToLists::no);
     writer.close_prepared();
@@ -57,7 +62,7 @@ bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, st
     parameters.consistency = cql::Consistency::local_quorum;
     parameters.values = cells;
     parameters.timestamp = timestamp;
-    cql::encode_query(out, {}, part.key_only->text, parameters);
+    cql::encode_query(out, {}, text, parameters);
     return true;
 }
 

@@ -29,4 +29,8 @@ bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, st
 std::optional<sync::OwedResync> key_only_order(const PlanPart& part, const cql::ValuesView& values,
                                                std::optional<cql::Consistency> first_read, std::int64_t now_seconds);
 
+/// Appends the journal record of `text` with `cells`, a statement about the row of `part`.
+bool append_row_statement(const PlanPart& part, const cql::ValuesView& values, std::string_view text,
+                          std::span<const cql::CellView> cells, std::int64_t timestamp, Bytes& out);
+
 }  // namespace penumbra::proxy

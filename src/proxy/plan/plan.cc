@@ -8,7 +8,9 @@
 #include "cql/language/rewrite.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
+#include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
+#include "proxy/plan/mergeable.h"
 #include "proxy/plan/server_times.h"
 #include "proxy/topology/virtual_tables.h"
 
@@ -18,34 +20,6 @@ namespace {
 
 using cql::Statement;
 using cql::StatementKind;
-
-/// What counts the markers: the batch, where the statement is a child of one.
-struct WholeText {
-    std::uint32_t markers = 0;
-    const RepeatedNames* repeated_names = nullptr;
-};
-
-/// `column`: what servers call a `?` by.
-ValueSource source_of_marker(const cql::Term& marker, const WholeText& whole, std::string_view column) {
-    ValueSource source;
-    source.is_marker = true;
-    source.marker = source.shared_slot = marker.marker;
-    source.markers = whole.markers;
-    if (whole.repeated_names != nullptr) source.shared_slot = whole.repeated_names->slots().slots()[marker.marker];
-    source.marker_name = marker.text.empty() ? column : marker.text;
-    return source;
-}
-
-std::optional<ValueSource> source_of(const Statement& statement, const WholeText& whole, const cql::ColumnDef& column) {
-    const auto* term = statement.value_of(column.name);
-    if (term == nullptr) return std::nullopt;
-    if (term->is_marker()) return source_of_marker(*term, whole, column.name);
-    ValueSource source;
-    auto bytes = cql::from_literal(*column.type, term->range.in(statement.text));
-    if (!bytes) return std::nullopt;  // a function, a time of the server's own, or nothing that it would take
-    source.literal = std::move(bytes).value();
-    return source;
-}
 
 bool is_list(const cql::ColumnDef* column) {
     return column != nullptr && column->type->kind == cql::TypeKind::list && column->type->is_multi_cell();
@@ -75,32 +49,47 @@ Mirroring mirroring_of(const Statement& statement, const cql::Table* table) {
     return worst;
 }
 
-/// All of them, or none.
-std::vector<ValueSource> sources_of(const Statement& statement, const WholeText& whole,
-                                    const std::vector<const cql::ColumnDef*>& columns) {
-    std::vector<ValueSource> sources;
-    for (const auto* column : columns) {
-        auto source = source_of(statement, whole, *column);
-        if (!source) return {};
-        sources.push_back(std::move(*source));
-    }
-    return sources;
-}
-
-KeyOnlyInsertPtr key_only_of(const Statement& statement, const WholeText& whole, const cql::Table& table,
+KeyOnlyInsertPtr key_only_of(const Statement& statement, const ValueFinder& finder, const cql::Table& table,
                              const PlanPart& part) {
     if (!is_key_only_insert(table, statement, part)) return nullptr;
     const auto& ttl = statement.with.ttl;
     if (!ttl) return key_only_insert(table, part, std::nullopt);
-    if (ttl.is_marker()) return key_only_insert(table, part, source_of_marker(ttl, whole, "[ttl]"));
-    auto seconds = cql::from_literal(*cql::scalar(cql::TypeKind::int_), ttl.range.in(statement.text));
-    if (!seconds) return nullptr;
-    ValueSource literal;
-    literal.literal = std::move(seconds).value();
-    return key_only_insert(table, part, std::move(literal));
+    auto seconds = finder.term(ttl, *cql::scalar(cql::TypeKind::int_), "[ttl]");
+    return seconds ? key_only_insert(table, part, std::move(seconds)) : nullptr;
 }
 
-void add_part(const Statement& statement, const WholeText& whole, std::string_view session_keyspace, Plan& plan) {
+void add_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table, Plan& plan) {
+    using Kind = sync::Observation::Kind;
+    if (writes_collection_with_ttl(statement, table))
+        plan.observations.push_back({Kind::collection_ttl, table.keyspace, table.name});
+    const auto* tenant = plan.is_select ? table.column(plan.router->tenant_column()) : nullptr;
+    if (!tenant) return;
+    if (merge_obstacle(statement, table, *plan.router->schema(), tenant->name).empty() ||
+        finder.column(statement, *tenant))
+        return;
+    plan.observations.push_back(
+        {Kind::unmergeable_read, table.keyspace, table.is_view ? table.base : table.name, cql::shape(statement.text)});
+}
+
+void add_scope(routing::ScopeId scope, Scopes& scopes) {
+    if (std::ranges::find(scopes, scope) == scopes.end()) scopes.push_back(scope);
+}
+
+void add_route(const routing::Route& route, Phases& phases, Scopes& scopes) {
+    if (std::ranges::find(phases, route.phase) == phases.end()) phases.push_back(route.phase);
+    add_scope(route.scope, scopes);
+}
+
+void add_all_routes(const routing::TableRoutes& routes, Phases& phases, Scopes& scopes) {
+    for (const auto phase : routes.phases()) phases.push_back(phase);
+    const bool may_repeat = !scopes.empty();
+    for (const auto& route : routes.all()) scopes.push_back(route.scope);
+    if (!may_repeat) return;
+    std::sort(scopes.begin(), scopes.end());
+    scopes.erase(std::unique(scopes.begin(), scopes.end()), scopes.end());
+}
+
+void add_part(const Statement& statement, const ValueFinder& finder, std::string_view session_keyspace, Plan& plan) {
     PlanPart part;
     part.keyspace = statement.table.qualified() ? statement.table.keyspace : session_keyspace;
     part.table = statement.table.name;
@@ -113,18 +102,24 @@ void add_part(const Statement& statement, const WholeText& whole, std::string_vi
         const auto times = server_times_of(statement, table);
         if (times.in_text) plan.mirroring = Mirroring::resync;
         // What servers call a marker there differs by version.
-        for (const auto& json : times.json)
-            plan.json.push_back({source_of_marker(*json.marker, whole, {}), json.row_of});
+        for (const auto& json : times.json) plan.json.push_back({finder.marker(*json.marker, {}), json.row_of});
     }
     if (table == nullptr) {
         plan.unknown_table |= !routing::is_system_keyspace(part.keyspace);
     } else {
         plan.is_counter |= table->is_counter;
-        if (part.routes->depends_on_tenant()) part.tenant = source_of(statement, whole, *part.routes->tenant_column());
-        part.key = sources_of(statement, whole, table->partition_key());
-        if (!part.key.empty() && !table->is_counter)
-            part.clustering = sources_of(statement, whole, table->clustering());
-        part.key_only = key_only_of(statement, whole, *table, part);
+        if (part.routes->depends_on_tenant()) {
+            part.tenant = finder.column(statement, *part.routes->tenant_column());
+            if (!part.tenant) part.tenant_list = finder.in_list(statement, *part.routes->tenant_column());
+        }
+        // A key in JSON costs a scan of the document. Only a table that moves requires it.
+        const auto& phases = part.routes->phases();
+        if (!statement.json || std::ranges::any_of(phases, routing::is_shadowed))
+            part.key = finder.columns(statement, table->partition_key());
+        if (!part.key.empty() && !table->is_counter) part.clustering = finder.columns(statement, table->clustering());
+        part.key_only = key_only_of(statement, finder, *table, part);
+        if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
+        add_observations(statement, finder, *table, plan);
     }
     plan.parts.push_back(std::move(part));
 }
@@ -182,12 +177,6 @@ std::string_view to_string(Mirroring mirroring) {
     return "unknown";
 }
 
-std::optional<BytesView> ValueSource::in_named(const cql::ValuesView& values) const {
-    const auto bound = values.by_name(marker_name);
-    if (!bound || !bound->value.has_value()) return std::nullopt;
-    return bound->value.bytes();
-}
-
 std::string_view protected_keyspace(const Statement& statement, std::string_view keyspace) {
     for (const auto& part : statement.parts()) {
         const auto of = part.table.qualified() ? part.table.keyspace : keyspace;
@@ -202,12 +191,13 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
     plan->kind = kind_of(statement, keyspace);
     plan->needs_keyspace = !cql::fully_qualified(statement);
     plan->is_conditional = statement.conditional();
+    plan->is_select = statement.kind == StatementKind::select;
     plan->not_understood = !statement.complete || statement.kind == StatementKind::unknown;
     plan->repeated_names = RepeatedNames::of(statement);
-    const WholeText whole{statement.marker_count, plan->repeated_names.get()};
+    const ValueFinder finder(statement, plan->repeated_names.get());
     if (plan->kind == Plan::Kind::read || plan->kind == Plan::Kind::write || plan->kind == Plan::Kind::truncate) {
         for (const auto& part : statement.parts()) {
-            if (part.table) add_part(part, whole, keyspace, *plan);
+            if (part.table) add_part(part, finder, keyspace, *plan);
         }
         const bool system = !plan->parts.empty() && std::ranges::all_of(plan->parts, [](const auto& part) {
             return routing::is_system_keyspace(part.keyspace);
@@ -236,30 +226,32 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
 }
 
 void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& phases, Scopes& scopes) {
-    const auto add_scope = [&](routing::ScopeId scope) {
-        if (std::ranges::find(scopes, scope) == scopes.end()) scopes.push_back(scope);
-    };
     if (plan.parts.empty()) {
         // No table that we could find: it may touch any. Reads of nothing we know go where everything is.
         phases.push_back(plan.router->of_everything());
-        add_scope(routing::kDefaultScope);
+        add_scope(routing::kDefaultScope, scopes);
         if (plan.kind != Plan::Kind::read) {
-            for (const auto& migration : plan.router->migrations()) add_scope(migration.id);
+            for (const auto& migration : plan.router->migrations()) add_scope(migration.id, scopes);
         }
         return;
     }
     for (const auto& part : plan.parts) {
-        std::optional<BytesView> tenant;
-        if (part.tenant) tenant = part.tenant->in(values);
-        if (tenant) {
-            const auto& route = part.routes->of_tenant(*tenant);
-            phases.push_back(route.phase);
-            add_scope(route.scope);
+        if (const auto tenant = part.tenant ? part.tenant->in(values) : std::nullopt) {
+            add_route(part.routes->of_tenant(*tenant), phases, scopes);
+        } else if (const auto tenants = part.tenant_list ? named_tenants(part, values) : std::nullopt) {
+            if (tenants->empty()) add_route(part.routes->others(), phases, scopes);
+            for (const auto one : *tenants) add_route(part.routes->of_tenant(one), phases, scopes);
         } else {
-            phases.push_back(part.routes->without_tenant().phase);
-            for (const auto scope : part.routes->scopes()) add_scope(scope);
+            add_all_routes(*part.routes, phases, scopes);
         }
     }
+}
+
+std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView& values) {
+    if (const auto tenant = part.tenant ? part.tenant->in(values) : std::nullopt) return Tenants{*tenant};
+    Tenants tenants;
+    if (part.tenant_list && part.tenant_list->append_to(values, tenants)) return tenants;
+    return std::nullopt;
 }
 
 bool binds_server_time(const Plan& plan, const cql::ValuesView& values) {

@@ -15,30 +15,12 @@
 #include "cql/language/statement.h"
 #include "cql/protocol/requests.h"
 #include "proxy/plan/repeated_names.h"
+#include "proxy/plan/value_source.h"
 #include "proxy/plan/volatiles.h"
 #include "routing/router.h"
+#include "sync/evidence/observations.h"
 
 namespace penumbra::proxy {
-
-/// Where the value of a column stands in a request: in a bind marker, or in the text.
-struct ValueSource {
-    bool is_marker = false;
-    std::uint32_t marker = 0;       ///< among `markers` values: one for each occurrence
-    std::uint32_t markers = 0;      ///< of the whole text
-    std::uint32_t shared_slot = 0;  ///< among fewer values: one for each name (RepeatedNames)
-    std::string marker_name;        ///< for requests that name their values
-    Bytes literal;                  ///< serialized for the column's type
-
-    /// Nothing when it is not bound, null or unset.
-    std::optional<BytesView> in(const cql::ValuesView& values) const {
-        if (!is_marker) return BytesView(literal);
-        if (values.named()) return in_named(values);
-        const auto cell = values.cell(values.size() == markers ? marker : shared_slot);
-        if (!cell.has_value()) return std::nullopt;
-        return cell.bytes();
-    }
-    std::optional<BytesView> in_named(const cql::ValuesView& values) const;
-};
 
 /// How a write gets to the shadow (docs/architecture.md, "What happens to a statement").
 enum class Mirroring : std::uint8_t {
@@ -56,6 +38,13 @@ struct KeyOnlyInsert {
 };
 using KeyOnlyInsertPtr = std::shared_ptr<const KeyOnlyInsert>;
 
+/// See collection_effect().
+struct CollectionEffect {
+    std::string text;
+    std::vector<ValueSource> values;
+};
+using CollectionEffectPtr = std::shared_ptr<const CollectionEffect>;
+
 /// One table's share of a statement: a DML statement, or one child of a batch.
 struct PlanPart {
     const routing::TableRoutes* routes = nullptr;  ///< lives in the plan's router
@@ -69,6 +58,8 @@ struct PlanPart {
     KeyOnlyInsertPtr key_only;  ///< null for most
     /// By Side: where its rows are. Looked up by the shard that made the plan, which alone uses it.
     mutable cluster::TableRoutePtr place[2];
+    std::optional<ValueList> tenant_list;  ///< in place of `tenant`
+    CollectionEffectPtr collection_effect;
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).
@@ -96,6 +87,7 @@ struct Plan {
     bool unknown_table = false;
     /// Needs the connection's keyspace to be understood by a server.
     bool needs_keyspace = false;
+    bool is_select = false;
     bool is_counter = false;
     bool is_conditional = false;
     /// A read of system_traces: the trace is on the cluster that ran the traced request.
@@ -113,6 +105,8 @@ struct Plan {
     /// Null unless all that keeps the write from being sent to both is what can become a value.
     VolatilesPtr volatiles;
     routing::RouterPtr router;
+    /// Recorded when a cluster has executed the statement. Empty for most.
+    std::vector<sync::Observation> observations;
 };
 /// Of one shard: plans and what holds them never leave the shard that made them, so counting needs no atomics.
 using PlanPtr = boost::local_shared_ptr<const Plan>;
@@ -133,7 +127,11 @@ struct Routed {
     Scopes scopes;
     bool operator==(const Routed&) const = default;
 };
-/// Adds what `plan` says of a request with these values. `phases` collects one phase per part.
+using Tenants = boost::container::small_vector<BytesView, 16>;
+/// The tenants that the part names with these values. Nothing if it may be about any tenant.
+std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView& values);
+
+/// Adds the phases and scopes of all rows that a request with these values may touch.
 void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& phases, Scopes& scopes);
 
 /// Whether servers would make different times of what is bound: the write is Mirroring::resync then. Asked only of

@@ -11,6 +11,8 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/split/merged_read.h"
+#include "proxy/split/split_write.h"
 
 namespace penumbra::proxy {
 
@@ -49,9 +51,14 @@ void Exchange::begin(ClientPtr client, const cql::FrameView& frame) {
     if (decode()) start();
 }
 
+void Exchange::begin(ClientPtr client, SubrequestPtr part) {
+    subrequest_ = std::move(part);
+    begin(std::move(client), cql::view_frame(subrequest_->frame, cql::Direction::request).value());
+}
+
 bool Exchange::decode() {
     const auto refuse = [this](const Error& error) {
-        client_->reply_error(stream_, cql::ErrorCode::protocol_error, error.what);
+        reply_error(cql::ErrorCode::protocol_error, error.what);
         answered_ = true;
         finish();
         return false;
@@ -101,7 +108,7 @@ bool Exchange::add_prepared(BytesView id, const cql::ValuesView& values) {
     const auto& prepared = shard_.statements().find(id);
     if (!prepared) {
         // Prepared before our restart, or so long ago that it was dropped: every driver prepares again on this answer.
-        client_->reply_unprepared(stream_, id);
+        reply_unprepared(id);
         answered_ = true;
         finish();
         return false;
@@ -122,7 +129,8 @@ void Exchange::plan_pieces() {
     const auto& router = shard_.router();
     kind_ = Plan::Kind::read;
     mirroring_ = Mirroring::exact;
-    needs_keyspace_ = has_strange_piece_ = repeats_names_ = binds_json_ = has_json_condition_ = false;
+    needs_keyspace_ = has_strange_piece_ = repeats_names_ = binds_json_ = has_json_condition_ = has_observations_ =
+        false;
     for (auto& piece : pieces_) {
         if (piece.prepared) {
             piece.plan = Statements::plan_of(*piece.prepared, router);
@@ -135,6 +143,7 @@ void Exchange::plan_pieces() {
         }
         repeats_names_ |= piece.plan->repeated_names != nullptr;
         binds_json_ |= !piece.plan->json.empty();
+        has_observations_ |= !piece.plan->observations.empty();
         has_json_condition_ |= piece.plan->has_json_condition;
         // A batch that also writes to a system table is still a write: its other rows belong on both clusters.
         if (piece.plan->kind == Plan::Kind::write) kind_ = Plan::Kind::write;
@@ -221,6 +230,8 @@ bool Exchange::may_write_to(const sync::Place& place) const {
 }
 
 void Exchange::start() {
+    if (subrequest_) [[unlikely]]
+        return start_subrequest();
     waiting_at_ = nullptr;
     waiting_for_schema_ = false;
     plan_pieces();
@@ -251,17 +262,88 @@ void Exchange::start() {
     if (shard_.fleet() && is_elsewhere()) [[unlikely]]
         return;
     if (opcode_ != cql::Opcode::prepare && !pass_gates()) return;
+    if ((phases.size() > 1 || parameters_.paging_state) && needs_split(phases)) [[unlikely]] {
+        if (kind_ == Plan::Kind::write && !evaluate_volatiles()) return;
+        is_split_ = true;
+        shard_.tasks().spawn(run_split(this));
+        return;
+    }
+    dispatch();
+}
+
+bool Exchange::needs_split(const Phases& phases) const {
+    if (kind_ == Plan::Kind::write) return !routing::share_clusters(phases) && touches_rows();
+    if (kind_ != Plan::Kind::read || !touches_rows() || !pieces_.front().plan->is_select) return false;
+    return !routing::share_primary(phases) ||
+           (parameters_.paging_state && is_merged_paging_state(parameters_.paging_state->bytes()));
+}
+
+Task<void> Exchange::run_split(Exchange* self) {
+    const auto own_timestamp = self->parameters_.timestamp ? self->parameters_.timestamp : self->timestamp_;
+    SplitRequest request{.shard = self->shard_,
+                         .client = self->client_,
+                         .frame = self->view_,
+                         .pieces = self->pieces_,
+                         .parameters = self->parameters_,
+                         .keyspace = self->session_keyspace_,
+                         .batch_type = self->batch_type_,
+                         .timestamp = own_timestamp.value_or(self->shard_.next_timestamp()),
+                         .by = {self->request_due_}};
+    auto running = self->kind_ == Plan::Kind::write ? split_write(&request) : merged_read(&request);
+    const auto response = co_await std::move(running);
+    if (self->needs_lease_ && self->lost_lease())
+        self->answer_failure(Error(Errc::timeout, "another proxy may lead the fleet by now"), Applied::unknown);
+    if (!self->answered_) {
+        const auto frame = cql::view_frame(response.frame, cql::Direction::response).value();
+        self->note_answered();
+        if (frame.header.opcode == cql::Opcode::error) ++self->shard_.counters().errors;
+        self->client_->reply(self->stream_, frame, response.paged_by);
+    }
+    for (const auto& finished : request.unfinished) co_await finished;
+    self->is_split_ = false;
+    self->finish();
+}
+
+void Exchange::start_subrequest() {
+    session_keyspace_ = subrequest_->keyspace;
+    phase_ = subrequest_->route.phase;
+    scopes_ = subrequest_->route.scopes;
+    plan_pieces();
+    if (opcode_ == cql::Opcode::prepare) kind_ = Plan::Kind::read;
+    if (kind_ == Plan::Kind::write && !parameters_.timestamp) timestamp_ = subrequest_->timestamp;
+    if (subrequest_->by_resync) mirroring_ = Mirroring::resync;
+    dispatch();
+}
+
+void Exchange::adopt(const LegResult& sent) {
+    const bool is_primary = sent.side == routing::primary_of(phase_);
+    auto& leg = is_primary ? primary_ : shadow_;
+    leg.side = sent.side;
+    leg.ended_there = sent.ended_there;
+    // A statement that depends on state may have had another effect on the shadow.
+    leg.outcome = !is_primary && mirroring_ == Mirroring::resync ? Outcome::unknown : sent.outcome;
+    if (!is_primary) {
+        primary_.send(routing::primary_of(phase_));
+    } else if (sent.outcome == Outcome::ok) {
+        cql::encode_void(reply_, {.version = version_});
+        if (mirroring_ == Mirroring::exact) send_to_shadow();
+    } else {
+        failure_ = Error(Errc::timeout, "the primary did not confirm the write");
+    }
+}
+
+void Exchange::dispatch() {
     find_token();
     if (refuse_lost_condition()) return;
     mirrored_ = kind_ == Plan::Kind::write && routing::is_shadowed(phase_);
-    if (mirrored_ && mirroring_ == Mirroring::resync && !evaluate_volatiles()) return;
+    if (mirrored_ && mirroring_ == Mirroring::resync && !subrequest_ && !evaluate_volatiles()) return;
     if (mirrored_ && binds_json_ && mirroring_ != Mirroring::resync && binds_server_time())
         mirroring_ = Mirroring::resync;
     // Also where one cluster takes the write alone: a server orders its own timestamps per connection and by
     // milliseconds, and one client's writes leave on several of ours.
     if (kind_ == Plan::Kind::write && !parameters_.timestamp && !timestamp_) timestamp_ = shard_.next_timestamp();
 
-    if (mirrored_ && append_intents()) return;
+    if (mirrored_ && !subrequest_ && append_intents()) return;
     send_legs();
 }
 
@@ -279,9 +361,13 @@ bool Exchange::binds_server_time() const {
 
 void Exchange::send_legs() {
     advancing_ = true;  // a send that fails at once must not answer before both legs have been looked at
-    primary_.send(kind_ == Plan::Kind::read && page_side_ ? *page_side_ : routing::primary_of(phase_));
-    // Where the primary is surely not asked, the shadow must not be either: it would have what nobody else has.
-    if (mirrored_ && mirroring_ == Mirroring::exact && primary_.is_pending_outcome()) send_to_shadow();
+    if (subrequest_ && subrequest_->sent) [[unlikely]] {
+        adopt(*subrequest_->sent);
+    } else {
+        primary_.send(kind_ == Plan::Kind::read && page_side_ ? *page_side_ : routing::primary_of(phase_));
+        // Where the primary is surely not asked, the shadow must not be either: it would have what nobody else has.
+        if (mirrored_ && mirroring_ == Mirroring::exact && primary_.is_pending_outcome()) send_to_shadow();
+    }
     advancing_ = false;
     advance();
 }
@@ -297,7 +383,7 @@ void Exchange::find_token() {
 routing::Phase Exchange::preparing_phase(const Plan& plan) const {
     if (plan.parts.empty()) return shard_.router()->default_phase();
     Phases phases;
-    for (const auto& part : plan.parts) phases.push_back(part.routes->without_tenant().phase);
+    for (const auto& part : plan.parts) phases.push_back(routing::meet(part.routes->phases()));
     return routing::meet(phases);
 }
 
@@ -309,9 +395,9 @@ bool Exchange::refuse_lost_condition() {
     };
     // Whoever came from a ScyllaDB finds what it was used to.
     if (!is_scylla(routing::primary_of(phase_)) || is_scylla(routing::Side::source)) return false;
-    client_->reply_error(stream_, cql::ErrorCode::invalid,
-                         "INSERT JSON with IF NOT EXISTS: ScyllaDB would write the row even if it exists; name the "
-                         "columns and values instead of JSON. It was not executed");
+    reply_error(cql::ErrorCode::invalid,
+                "INSERT JSON with IF NOT EXISTS: ScyllaDB would write the row even if it exists; name the "
+                "columns and values instead of JSON. It was not executed");
     note_answered();
     finish();
     return true;
@@ -446,6 +532,9 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
     if (kind_ == Plan::Kind::read && looks_for_trace(frame)) return;
     if (asked_both_) return trace_ended(frame, error);
     if (has_strange_piece_ && primary_.outcome == Outcome::ok) report_strange_pieces();
+    if (has_observations_ && primary_.outcome == Outcome::ok) [[unlikely]] {
+        for (const auto& piece : pieces_) shard_.observe(piece.plan->observations);
+    }
     if (opcode_ == cql::Opcode::prepare && frame) {
         answer_prepared(*frame);
     } else if (!mirrored_) {
@@ -454,7 +543,7 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
         } else {
             answer_failure(*error, primary_.outcome == Outcome::unknown ? Applied::unknown : Applied::no);
         }
-        if (shard_.read_share() != 0) [[unlikely]]
+        if (shard_.read_share() != 0 && !subrequest_) [[unlikely]]
             offer_read(frame);
     } else if (frame) {
         if (primary_.outcome == Outcome::ok && mirroring_ == Mirroring::resync)
@@ -493,17 +582,6 @@ void Exchange::shadow_ended(const cql::FrameView* frame, const Error* error) {
         shard_.report_shadow_failure(frame, error, shadow_.side);
     }
     advance();
-}
-
-bool Exchange::changed_nothing(const cql::FrameView& frame) {
-    const auto rows = cql::decode_rows(frame);
-    if (!rows || rows.value().metadata.columns.empty() || rows.value().metadata.columns[0].name != "[applied]")
-        return false;
-    bool applied = rows.value().row_count() == 0;
-    rows.value().for_each([&](std::span<const cql::CellView> row) {
-        applied |= !row[0].has_value() || row[0].bytes().size() != 1 || row[0].bytes()[0] != 0;
-    });
-    return !applied;
 }
 
 void Exchange::send_to_shadow() {
@@ -609,11 +687,14 @@ void Exchange::advance() {
 
 void Exchange::on_request_deadline() {
     if (forward_deadline()) return;
+    if (is_split_)
+        return answer_failure(Error(Errc::timeout, "a request over both clusters did not complete in time"),
+                              Applied::unknown);
     if (intents_under_way_ > 0) {
         if (answered_) return;
         // Nothing was sent anywhere; what the journal still writes for it ends first.
-        client_->reply_error(stream_, cql::ErrorCode::overloaded,
-                             "the journal's disk did not take the intent to write in time; it was not executed");
+        reply_error(cql::ErrorCode::overloaded,
+                    "the journal's disk did not take the intent to write in time; it was not executed");
         note_answered();
         return;
     }
@@ -623,8 +704,8 @@ void Exchange::on_request_deadline() {
         if (waiting_at_) waiting_at_->forget(*this);
         waiting_at_ = nullptr;
         waiting_for_schema_ = false;
-        client_->reply_error(stream_, cql::ErrorCode::overloaded,
-                             "the request waited too long for a change of phase or schema; it was not executed");
+        reply_error(cql::ErrorCode::overloaded,
+                    "the request waited too long for a change of phase or schema; it was not executed");
         note_answered();
         finish();
         return;
@@ -707,6 +788,8 @@ void Exchange::finish() {
     if (is_awaited_) [[unlikely]]
         shard_.awaited_ended(*this);
     unprepared_.reset();
+    if (subrequest_) [[unlikely]]
+        std::exchange(subrequest_, nullptr)->finished.set(Unit{});
     active_ = false;
     ++serial_;
     shard_.give_back(*this);

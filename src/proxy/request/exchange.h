@@ -20,6 +20,7 @@
 #include "proxy/plan/prepared.h"
 #include "proxy/request/merge_rule.h"
 #include "proxy/request/owed_entries.h"
+#include "proxy/request/subrequest.h"
 #include "proxy/scope_gate.h"
 #include "proxy/shadow_reads/read_comparison.h"
 #include "sync/pending/owed_write.h"
@@ -33,8 +34,8 @@ class ProxyShard;
 ///     begin ─→ [held by a fence] ─→ primary leg ──────────────┐
 ///                               └─→ shadow leg, [journal] ────┴─→ answer ─→ what is left to settle ─→ finish
 ///
-/// It carries out the merge rule (next_step() in merge_rule.h). Of a write of unknown fate that may come late its rows are
-/// resynced once more when nothing can.
+/// It carries out the merge rule (next_step() in merge_rule.h). Of a write of unknown fate that may come late its rows
+/// are resynced once more when nothing can.
 ///
 /// Exchanges belong to their ProxyShard, which reuses them with their buffers.
 class Exchange {
@@ -59,6 +60,8 @@ class Exchange {
     /// Takes a copy of a QUERY, EXECUTE, BATCH or PREPARE frame and starts. A frame that makes no sense, or an id that
     /// nobody prepared, is answered at once.
     void begin(ClientPtr client, const cql::FrameView& frame);
+    /// Starts a part of a split request. Its response goes to `part`.
+    void begin(ClientPtr client, SubrequestPtr part);
     /// Routes and sends; called again when a fence or a schema load that it waited for is over.
     void start();
     /// The same after a wait for a leader.
@@ -149,6 +152,19 @@ class Exchange {
     bool add_prepared(BytesView id, const cql::ValuesView& values);
     void add_text(std::string_view text, const cql::ValuesView& values);
     void plan_pieces();
+    /// Whether the rows of the request go to different clusters: see proxy/split.
+    bool needs_split(const Phases& phases) const;
+    static Task<void> run_split(Exchange* self);
+    void start_subrequest();
+    /// Sends the request under phase_.
+    void dispatch();
+    /// Takes the outcome of Subrequest::sent in place of a leg.
+    void adopt(const LegResult& sent);
+    /// These reply to the client, or to the split request.
+    void reply(const cql::FrameView& frame, routing::Side side);
+    void reply_error(cql::ErrorCode code, std::string_view message, cql::ErrorDetail detail = {});
+    void reply_unprepared(BytesView id);
+    void reply_to_split(Bytes frame);
     /// What would differ on two clusters (now(), uuid()) becomes values, in our copy of the frame.
     /// False: the request has been answered.
     bool evaluate_volatiles();
@@ -223,10 +239,9 @@ class Exchange {
     /// Behind what is there. `row`: its clustering columns, or none.
     void encode_order(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
                       std::optional<cql::Consistency> first_read) const;
-    /// Whether it surely made rows that are their key alone: their statements are owed as well (KeyOnlyInsert).
-    bool made_key_only_rows() const;
-    /// Those statements one behind the other in the shard's scratch.
-    void encode_key_only_rows(OwedOrders& rows) const;
+    /// Appends to the shard's scratch what an applied conditional write did and a resync cannot read: see
+    /// KeyOnlyInsert and CollectionEffect.
+    void encode_effects(OwedOrders& effects) const;
     void note_key_only_ends() const;
     /// Of so many rows the partitions are owed.
     bool owes_single_rows() const;
@@ -248,7 +263,6 @@ class Exchange {
     void intents_ended();
     /// The operator wants the client to hear that the shadow has not got it.
     bool is_strict() const;
-    static bool changed_nothing(const cql::FrameView& frame);
 
     /// The client has its answer, or gets it from the caller now.
     void note_answered();
@@ -288,10 +302,12 @@ class Exchange {
     bool answered_ = false;
     bool advancing_ = false;
     bool needs_keyspace_ = false;
-    bool has_strange_piece_ = false;    ///< that our parser does not understand
-    bool repeats_names_ = false;        ///< some statement of it names a marker twice
-    bool binds_json_ = false;           ///< some statement of it binds JSON that may hold a timestamp
-    bool has_json_condition_ = false;   ///< some statement of it is an INSERT JSON with a condition
+    bool has_strange_piece_ = false;   ///< that our parser does not understand
+    bool repeats_names_ = false;       ///< some statement of it names a marker twice
+    bool binds_json_ = false;          ///< some statement of it binds JSON that may hold a timestamp
+    bool has_json_condition_ = false;  ///< some statement of it is an INSERT JSON with a condition
+    bool has_observations_ = false;
+    bool is_split_ = false;             ///< run_split() owns the request
     bool asked_both_ = false;           ///< a read that the first cluster had nothing for
     bool refreshed_ = false;            ///< the schema was loaded anew for an unknown table
     bool shadow_refused_text_ = false;  ///< invalid there: sending it again would be refused again
@@ -301,6 +317,7 @@ class Exchange {
     bool needs_lease_ = false;  ///< only the leader of the fleet may serve it
     bool is_awaited_ = false;   ///< ProxyShard::hold() wants to hear of its end
     ScopeGate* waiting_at_ = nullptr;
+    SubrequestPtr subrequest_;  ///< null for a request of the client
     boost::container::small_vector<std::pair<ScopeGate*, ScopeGate::Turn>, 2> entered_;
     Leg primary_{*this, true};
     boost::container::small_vector<Piece, 1> pieces_;

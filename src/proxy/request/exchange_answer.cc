@@ -32,8 +32,32 @@ bool has_detail(cql::ErrorCode code) {
 
 }  // namespace
 
+void Exchange::reply(const cql::FrameView& frame, routing::Side side) {
+    if (subrequest_) [[unlikely]]
+        return reply_to_split(copy_of(frame.whole));
+    client_->reply(stream_, frame, side);
+}
+
+void Exchange::reply_error(cql::ErrorCode code, std::string_view message, cql::ErrorDetail detail) {
+    if (subrequest_) return reply_to_split(error_frame(version_, code, message, std::move(detail)));
+    client_->reply_error(stream_, code, message, std::move(detail));
+}
+
+void Exchange::reply_unprepared(BytesView id) {
+    if (subrequest_)
+        return reply_error(cql::ErrorCode::unprepared, "the statement must be prepared again", cql::Unprepared{id});
+    client_->reply_unprepared(stream_, id);
+}
+
+void Exchange::reply_to_split(Bytes frame) {
+    subrequest_->primary = {primary_.side, primary_.outcome, primary_.ended_there};
+    subrequest_->response.set(std::move(frame));
+}
+
 void Exchange::note_answered() {
     answered_ = true;
+    if (subrequest_) [[unlikely]]
+        return;
     auto operation = Operation::other;
     if (opcode_ != cql::Opcode::prepare && kind_ == Plan::Kind::read) operation = Operation::read;
     if (kind_ == Plan::Kind::write) operation = Operation::write;
@@ -47,7 +71,7 @@ void Exchange::answer_with(const cql::FrameView& frame) {
     if (needs_lease_ && lost_lease()) [[unlikely]]
         return answer_failure(Error(Errc::timeout, "another proxy may lead the fleet by now"), Applied::unknown);
     note_answered();
-    if (frame.header.opcode == cql::Opcode::error) ++shard_.counters().errors;
+    if (frame.header.opcode == cql::Opcode::error && !subrequest_) ++shard_.counters().errors;
     if (cql::is_unprepared(frame)) {
         // A node that keeps forgetting it. The client knows it by our id alone, and prepares it again by that.
         for (const auto& piece : pieces_) {
@@ -61,11 +85,11 @@ void Exchange::answer_with(const cql::FrameView& frame) {
         const auto names = shard_.shown_names(primary_.side);
         const auto renamed = names && names->differ() ? names->for_client(frame) : std::nullopt;
         if (renamed) {
-            client_->reply(stream_, cql::view_frame(*renamed, cql::Direction::response).value(), primary_.side);
+            reply(cql::view_frame(*renamed, cql::Direction::response).value(), primary_.side);
             return;
         }
     }
-    client_->reply(stream_, frame, primary_.side);
+    reply(frame, primary_.side);
 }
 
 bool Exchange::answer_new_columns(const cql::FrameView& frame) {
@@ -82,12 +106,12 @@ bool Exchange::answer_new_columns(const cql::FrameView& frame) {
     edit.replace_new_metadata_id(rows.value().metadata, there.columns);
     Bytes ours;
     edit.append_to(ours);
-    client_->reply(stream_, cql::view_frame(ours, cql::Direction::response).value(), primary_.side);
+    reply(cql::view_frame(ours, cql::Direction::response).value(), primary_.side);
     return true;
 }
 
 void Exchange::answer_unprepared(const PreparedText& text) {
-    client_->reply_unprepared(stream_, text.id);
+    reply_unprepared(text.id);
 }
 
 void Exchange::answer_kept() {
@@ -99,7 +123,7 @@ void Exchange::answer_kept() {
 void Exchange::answer_failure(const Error& error, Applied applied) {
     if (answered_) return;
     note_answered();
-    ++shard_.counters().errors;
+    if (!subrequest_) ++shard_.counters().errors;
     const auto consistency = parameters_.consistency;
     const bool conditional = is_conditional();
     const auto serial = parameters_.serial_consistency.value_or(cql::Consistency::serial);
@@ -108,23 +132,22 @@ void Exchange::answer_failure(const Error& error, Applied applied) {
         if (code == cql::ErrorCode::unprepared && unprepared_) {
             answer_unprepared(*unprepared_->text);
         } else {
-            client_->reply_error(stream_, has_detail(code) ? cql::ErrorCode::server_error : code, error.what);
+            reply_error(has_detail(code) ? cql::ErrorCode::server_error : code, error.what);
         }
     } else if ((applied == Applied::no || kind_ == Plan::Kind::read) && error.code == Errc::overloaded) {
-        client_->reply_error(stream_, cql::ErrorCode::overloaded, error.what);
+        reply_error(cql::ErrorCode::overloaded, error.what);
     } else if (applied == Applied::no) {
-        client_->reply_error(stream_, cql::ErrorCode::unavailable, error.what,
-                             cql::Unavailable{conditional ? serial : consistency, 1, 0});
+        reply_error(cql::ErrorCode::unavailable, error.what,
+                    cql::Unavailable{conditional ? serial : consistency, 1, 0});
     } else if (kind_ == Plan::Kind::read) {
-        client_->reply_error(stream_, cql::ErrorCode::read_timeout, error.what, cql::ReadTimeout{consistency, 0, 1, 0});
+        reply_error(cql::ErrorCode::read_timeout, error.what, cql::ReadTimeout{consistency, 0, 1, 0});
     } else if (conditional) {
         // Nobody knows whether the condition held: "CAS" makes drivers say so instead of trying again.
         const auto contentions = version_ == cql::ProtocolVersion::v5 ? std::optional<std::uint16_t>(0) : std::nullopt;
-        client_->reply_error(stream_, cql::ErrorCode::write_timeout, error.what,
-                             cql::WriteTimeout{serial, 0, 1, "CAS", contentions});
+        reply_error(cql::ErrorCode::write_timeout, error.what, cql::WriteTimeout{serial, 0, 1, "CAS", contentions});
     } else {
-        client_->reply_error(stream_, cql::ErrorCode::write_timeout, error.what,
-                             cql::WriteTimeout{consistency, 0, 1, write_type(), std::nullopt});
+        reply_error(cql::ErrorCode::write_timeout, error.what,
+                    cql::WriteTimeout{consistency, 0, 1, write_type(), std::nullopt});
     }
 }
 

@@ -40,8 +40,8 @@ void Exchange::intents_ended() {
     if (!error.what.empty()) owed_.settle_intents(*shard_.context().journal);
     if (refused && !answered_) {
         shard_.log().error("a write was refused, for its intent could not be journalled", {kv("error", error.what)});
-        client_->reply_error(stream_, cql::ErrorCode::overloaded,
-                             "the journal's disk does not take the intent to write; it was not executed");
+        reply_error(cql::ErrorCode::overloaded,
+                    "the journal's disk does not take the intent to write; it was not executed");
         note_answered();
     }
     if (answered_) {

@@ -3,9 +3,11 @@
 
 #include "base/inject.h"
 #include "cql/language/rewrite.h"
+#include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/exchange.h"
+#include "sync/io/row_stream.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/ring_slice.h"
 
@@ -47,7 +49,7 @@ void Exchange::owe(Owed what) {
         owed_.owe_intents();
         OwedOrders rows;
         shard_.scratch().clear();
-        if (made_key_only_rows()) encode_key_only_rows(rows);
+        encode_effects(rows);
         if (rows.empty()) {
             owed_.end();
         } else {
@@ -63,7 +65,7 @@ void Exchange::owe(Owed what) {
     if (what == Owed::rows && touches_rows()) {
         OwedOrders orders;
         encode_orders(orders);
-        if (made_key_only_rows()) encode_key_only_rows(orders);
+        encode_effects(orders);
         append_all(orders, scopes);
     } else {
         owed_.expect(scopes.size());
@@ -82,24 +84,19 @@ void Exchange::append_all(const OwedOrders& orders, const Scopes& scopes) {
 }
 
 /// What belongs to several scopes is owed by each that is shadowed: every fence must see it, and a repeat does no harm.
-/// A request that names no tenant may also be about rows whose authority is the shadow's cluster. Their scope keeps no
-/// debts, or has the primary made equal to that cluster. So the default scope owes such a write: its debts are never
-/// forgotten, and are merged into what is there (ReplayScope::merges).
+/// A resync skips the rows of other scopes. Only a statement without a known table can have no such scope.
 Scopes Exchange::owing_scopes() const {
     Scopes scopes;  // the one that every path returns: it is built in place
     if (scopes_.size() == 1) {
         scopes = scopes_;
         return scopes;
     }
-    bool some_moved = false;
     for (const auto scope : scopes_) {
         const auto phase = phase_of(*pieces_.front().plan->router, scope);
-        const bool moved = routing::primary_of(phase) != routing::primary_of(phase_);
-        some_moved |= moved;
-        if (routing::is_shadowed(phase) && !moved) scopes.push_back(scope);
+        if (routing::is_shadowed(phase) && routing::primary_of(phase) == routing::primary_of(phase_))
+            scopes.push_back(scope);
     }
-    const bool is_default = std::ranges::find(scopes, routing::kDefaultScope) != scopes.end();
-    if ((some_moved || scopes.empty()) && !is_default) scopes.push_back(routing::kDefaultScope);
+    if (scopes.empty()) scopes.push_back(routing::kDefaultScope);
     return scopes;
 }
 
@@ -141,11 +138,13 @@ bool Exchange::is_of_one_partition() const {
 }
 
 bool Exchange::may_be_made_sure() const {
-    return primary_.outcome == Outcome::unknown && !primary_.ended_there && mirroring_ == Mirroring::exact &&
-           !has_strange_piece_ && touches_rows();
+    const bool may_arrive =
+        (primary_.outcome == Outcome::unknown && !primary_.ended_there) || (subrequest_ && subrequest_->is_committed);
+    return may_arrive && mirroring_ == Mirroring::exact && !has_strange_piece_ && touches_rows();
 }
 
 bool Exchange::may_come_late() const {
+    if (subrequest_ && subrequest_->is_committed && primary_.outcome != Outcome::ok && !may_be_made_sure()) return true;
     if (primary_.outcome != Outcome::unknown) return shadow_.outcome == Outcome::unknown && adds_to_lists();
     if (may_be_made_sure()) return owed_.are_ranges();
     // Of these the resync knows the end, unless the node that was asked has yet to begin: a serial read is the last
@@ -246,21 +245,22 @@ void Exchange::encode_orders(OwedOrders& orders) const {
     }
 }
 
-bool Exchange::made_key_only_rows() const {
+void Exchange::encode_effects(OwedOrders& effects) const {
     // Of unknown fate, the row that is there may be an older one, which lives longer.
-    if (primary_.outcome != Outcome::ok || !is_conditional()) return false;
-    return std::ranges::any_of(pieces_, [](const Piece& piece) {
-        return std::ranges::any_of(piece.plan->parts, [](const PlanPart& part) { return part.key_only != nullptr; });
-    });
-}
-
-void Exchange::encode_key_only_rows(OwedOrders& rows) const {
+    if (primary_.outcome != Outcome::ok || !is_conditional()) return;
     auto& all = shard_.scratch();
     for (const auto& piece : pieces_) {
         for (const auto& part : piece.plan->parts) {
             const auto at = all.size();
-            if (part.key_only && append_key_only_row(part, piece.values, shard_.next_timestamp(), all))
-                rows.push_back({at, all.size() - at});
+            if (part.key_only) {
+                append_key_only_row(part, piece.values, shard_.next_timestamp(), all);
+            } else if (part.collection_effect &&
+                       sync::element_times(shard_.session(primary_.side)) == sync::ElementTimes::hidden) {
+                // The timestamp is from before the Paxos round, so that every later write wins.
+                const auto elapsed = std::chrono::duration_cast<Micros>(Shard::here().now() - primary_.sent_at());
+                append_collection_effect(part, piece.values, shard_.next_timestamp() - elapsed.count(), all);
+            }
+            if (all.size() > at) effects.push_back({at, all.size() - at});
         }
     }
 }

@@ -104,8 +104,7 @@ TEST(Router, SendsEachTenantItsOwnWay) {
     EXPECT_EQ(orders.of_tenant(uuid_bytes(kAcme)).phase, Phase::shadow_sync);
     EXPECT_EQ(orders.of_tenant(uuid_bytes(kAcme)).scope, ScopeId(1));
     EXPECT_EQ(orders.of_tenant(uuid_bytes(kZeta)).phase, Phase::source_only);
-    EXPECT_EQ(orders.without_tenant().phase,
-              Phase::shadow_sync);  // writes must reach both, reads find all rows on the source
+    EXPECT_THAT(orders.phases(), testing::UnorderedElementsAre(Phase::source_only, Phase::shadow_sync));
     EXPECT_EQ(router->epoch(), Epoch(3));
 }
 
@@ -113,8 +112,8 @@ TEST(Router, TablesWithoutTheTenantColumnBelongToNoNamedTenant) {
     const auto router = Router::build(input({migration(1, Phase::target_primary, {kAcme})}));
     const auto& settings = router->table("shop", "settings");
     EXPECT_FALSE(settings.depends_on_tenant());
-    EXPECT_EQ(settings.without_tenant().phase, Phase::source_only);
-    EXPECT_EQ(settings.without_tenant().scope, kDefaultScope);
+    EXPECT_EQ(settings.others().phase, Phase::source_only);
+    EXPECT_EQ(settings.others().scope, kDefaultScope);
 }
 
 TEST(Router, AViewIsWhereItsTableIs) {
@@ -131,7 +130,7 @@ TEST(Router, AViewIsWhereItsTableIs) {
         in.schema = with_views;
         const auto router = Router::build(std::move(in));
         const auto& routes = router->table("shop", name);
-        return routes.depends_on_tenant() ? routes.of_tenant(uuid_bytes(tenant)).phase : routes.without_tenant().phase;
+        return routes.depends_on_tenant() ? routes.of_tenant(uuid_bytes(tenant)).phase : routes.others().phase;
     };
     const auto tables = input({migration(1, Phase::target_only, {}, {"shop.orders"})});
     EXPECT_EQ(route(tables, "orders_by_v", kAcme), Phase::target_only);
@@ -140,32 +139,42 @@ TEST(Router, AViewIsWhereItsTableIs) {
     const auto tenants = input({migration(1, Phase::target_only, {kAcme}), migration(2, Phase::shadow_async, {kZeta})});
     EXPECT_EQ(route(tenants, "orders_by_v", kAcme), Phase::target_only);
     EXPECT_EQ(route(tenants, "orders_by_v", kZeta), Phase::shadow_async);
-    EXPECT_EQ(route(tenants, "totals", kAcme), Phase::shadow_sync) << "it holds the rows of all";
+    auto in = tenants;
+    in.schema = with_views;
+    EXPECT_FALSE(share_primary(Router::build(in)->table("shop", "totals").phases())) << "it holds the rows of all";
 }
 
 TEST(Router, AMigrationOfEverythingCoversThemToo) {
     const auto router = Router::build(input({migration(1, Phase::target_primary, {}, {"shop.*"}, {"*.migrations"})}));
-    EXPECT_EQ(router->table("shop", "settings").without_tenant().phase, Phase::target_primary);
+    EXPECT_EQ(router->table("shop", "settings").others().phase, Phase::target_primary);
     EXPECT_EQ(router->table("shop", "orders").of_tenant(uuid_bytes(kZeta)).phase, Phase::target_primary);
-    EXPECT_EQ(router->table("shop", "migrations").without_tenant().phase, Phase::source_only);
-    EXPECT_EQ(router->table("elsewhere", "x").without_tenant().phase, Phase::source_only);
+    EXPECT_EQ(router->table("shop", "migrations").others().phase, Phase::source_only);
+    EXPECT_EQ(router->table("elsewhere", "x").others().phase, Phase::source_only);
 }
 
 TEST(Router, SystemTablesGoToOneClusterOnly) {
     const auto router = Router::build(input({migration(1, Phase::shadow_sync, {})}, Phase::shadow_sync));
-    EXPECT_EQ(router->table("system", "local").without_tenant().phase, Phase::source_only);
-    EXPECT_EQ(router->table("system_schema", "tables").without_tenant().phase, Phase::source_only);
+    EXPECT_EQ(router->table("system", "local").others().phase, Phase::source_only);
+    EXPECT_EQ(router->table("system_schema", "tables").others().phase, Phase::source_only);
     const auto moved = Router::build(input({}, Phase::target_primary));
-    EXPECT_EQ(moved->table("system", "local").without_tenant().phase, Phase::target_only);
+    EXPECT_EQ(moved->table("system", "local").others().phase, Phase::target_only);
 }
 
-TEST(Router, WithoutATenantTheSourceAnswersUntilNobodyNeedsIt) {
-    const auto phase = [](Phase one, Phase two, Phase rest) {
-        return Router::build(input({migration(1, one, {kAcme}), migration(2, two, {kZeta})}, rest))
-            ->table("shop", "orders")
-            .without_tenant()
-            .phase;
-    };
+TEST(Router, ASharedPartitionMovesWithItsTableUnlessTheScopeSplitsIt) {
+    auto shared = std::make_shared<cql::Schema>();
+    auto leases = table("shop", "leases");
+    leases.columns.front().kind = ColumnKind::clustering;
+    shared->add_table(leases);
+    auto in = input({migration(1, Phase::target_primary, {kAcme})});
+    in.schema = shared;
+    const auto phase = [&] { return Router::build(in)->table("shop", "leases").of_tenant(uuid_bytes(kAcme)).phase; };
+    EXPECT_EQ(phase(), Phase::source_only);
+    in.migrations.front().scope.splits_partitions = true;
+    EXPECT_EQ(phase(), Phase::target_primary);
+}
+
+TEST(Router, PhasesMeetWhereEveryClusterInUseIsReached) {
+    const auto phase = [](Phase one, Phase two, Phase rest) { return meet({one, two, rest}); };
     EXPECT_EQ(phase(Phase::source_only, Phase::source_only, Phase::source_only), Phase::source_only);
     EXPECT_EQ(phase(Phase::shadow_async, Phase::source_only, Phase::source_only), Phase::shadow_async);
     EXPECT_EQ(phase(Phase::target_only, Phase::source_only, Phase::source_only), Phase::shadow_sync);
@@ -189,7 +198,7 @@ TEST(Router, ATenantThatIsNoValueOfTheColumnIsNamed) {
     ASSERT_EQ(warnings.size(), 1u);
     EXPECT_THAT(warnings[0],
                 testing::HasSubstr("migration m1: tenant 'acme' is no value of shop.orders.system_domain_id (uuid)"));
-    EXPECT_EQ(router->table("shop", "orders").without_tenant().phase, Phase::source_only);
+    EXPECT_EQ(router->table("shop", "orders").others().phase, Phase::source_only);
 }
 
 }  // namespace

@@ -9,7 +9,6 @@
 namespace penumbra::schema {
 namespace {
 
-
 TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     auto directory = (std::filesystem::temp_directory_path() / "penumbra-ledger-XXXXXX").native();
     ASSERT_NE(::mkdtemp(directory.data()), nullptr);

@@ -13,6 +13,7 @@
 #include "cluster/session.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "sync/evidence/evidence.h"
 #include "sync/io/all_replicas.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/transit.h"
@@ -69,20 +70,20 @@ struct Portion {
 enum class RaisePrimary : std::uint8_t { no, yes };
 
 struct WorkOptions {
-    std::size_t parallelism = 0;        ///< portions at once, at most; 0: what is best, see Parallelism
-    Nanos allowed_p99 = Millis(30);     ///< of answers to applications: above it a job slows down
+    std::size_t parallelism = 0;     ///< portions at once, at most; 0: what is best, see Parallelism
+    Nanos allowed_p99 = Millis(30);  ///< of answers to applications: above it a job slows down
     AnswerTimes answers;
     std::size_t writes_in_flight = 64;  ///< of each portion
     std::uint64_t rows_per_second = 0;  ///< over all portions; 0: no bound
-    std::int32_t page_size = 500;  ///< rows at most: see PageSize
-    std::size_t splits = 4;  ///< portions per ring range
+    std::int32_t page_size = 500;       ///< rows at most: see PageSize
+    std::size_t splits = 4;             ///< portions per ring range
     Nanos request_timeout = Seconds(10);
-    std::size_t attempts = 8;                        ///< of a request that may be repeated, with growing pauses
+    std::size_t attempts = 8;  ///< of a request that may be repeated, with growing pauses
     /// Of a job: told why it waits. With it an outage of a cluster is waited out; without, requests fail by `attempts`.
     WaitNote* note = nullptr;
     std::shared_ptr<const JobPace> live = nullptr;  ///< of a job: wins over `parallelism` and `rows_per_second`
-    /// Applications wait for what is asked under a hold: after so long a request is not tried again. An outage is waited
-    /// out without the hold, see Equalizer::hold().
+    /// Applications wait for what is asked under a hold: after so long a request is not tried again. An outage is
+    /// waited out without the hold, see Equalizer::hold().
     Nanos hold_patience = Seconds(2);
     bool under_hold = false;
     std::vector<Portion> done;                       ///< not to be done again
@@ -103,7 +104,7 @@ struct WorkOptions {
     std::optional<std::int64_t> source_known_until = std::nullopt;
     /// Of a resync: WriteTimes::key_only_expires of a row. May be empty.
     std::function<std::int64_t(const TableShape&, const RowKey&)> key_only_expires;
-    ListTimes list_times;               ///< of elements whose times the primary does not show
+    ListTimes list_times;  ///< of elements whose times the primary does not show
     /// Asked under the hold for what `list_times` does not know. May be empty.
     std::function<ListTimes()> further_list_times;
     /// What is owed was written before it was appended, and what it has to win over is older still: a time that loses
@@ -117,6 +118,10 @@ struct WorkOptions {
     cql::Consistency read_consistency = cql::Consistency::local_quorum;
     AllReplicas* all_replicas = nullptr;  ///< with it reads of the primary are at ALL where they can be
     cql::Consistency write_consistency = cql::Consistency::local_quorum;
+    Evidence evidence;
+    /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.
+    std::optional<std::int64_t> newer_since;
+    bool discards_newer = false;
 };
 
 }  // namespace penumbra::sync

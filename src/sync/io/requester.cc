@@ -27,8 +27,8 @@ bool is_server_error(const Error& error, std::initializer_list<cql::ErrorCode> c
 /// Nobody there who could do it. That ends, and says nothing about the request.
 bool is_outage(const Error& error) {
     return error.code == Errc::unavailable || error.code == Errc::closed || error.code == Errc::overloaded ||
-           is_server_error(error, {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded,
-                                   cql::ErrorCode::is_bootstrapping});
+           is_server_error(error,
+                           {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded, cql::ErrorCode::is_bootstrapping});
 }
 
 std::size_t size_of(const Write& write) {
@@ -114,6 +114,7 @@ Task<bool> Requester::answers() {
 
 Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Cell> values,
                                            cluster::QueryOptions options, TooMuch too_much) {
+    options.now_in_seconds = as_of_;
     auto pause = kFirstPause;
     WaitNote::Wait wait(options_.note);
     std::size_t own_failures = 0;
@@ -144,7 +145,8 @@ Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Ce
         own_failures += outage ? 0 : 1;
         if (options_.note != nullptr ? own_failures >= lives : n >= lives) co_return rows;
         ++report_.retries;
-        if (n > 2 || is_late(error)) wait.say(fmt::format("the {} does not answer: {}", routing::to_string(side_), error.what));
+        if (n > 2 || is_late(error))
+            wait.say(fmt::format("the {} does not answer: {}", routing::to_string(side_), error.what));
         co_await sleep(pause, &stop_);
         pause = std::min(pause * 2, longest_pause());
     }
@@ -310,7 +312,8 @@ Task<std::vector<Requester::Fate>> Requester::write_all_once(std::shared_ptr<con
         const auto rest = std::span(*writes).subspan(begin);
         const auto count = WriteBatch::count(rest, now);
         // One may be alone because it cannot be in a batch.
-        if (count > 1) tasks.push_back(write_together_into(this, rest.first(count), std::span(fates).subspan(begin, count)));
+        if (count > 1)
+            tasks.push_back(write_together_into(this, rest.first(count), std::span(fates).subspan(begin, count)));
         begin += count;
     }
     co_await when_all(std::move(tasks));
@@ -347,8 +350,8 @@ Task<Status> Requester::write_all(std::shared_ptr<const std::vector<KeyedWrite>>
     lanes->together = together;
     std::vector<Task<Status>> tasks;
     // Batches count by the writes in them, so that the cluster has as many at once as without.
-    const auto at_once = together == Together::yes ? options_.writes_in_flight / WriteBatch::kMostPartitions
-                                                   : options_.writes_in_flight;
+    const auto at_once =
+        together == Together::yes ? options_.writes_in_flight / WriteBatch::kMostPartitions : options_.writes_in_flight;
     const auto count = std::min(std::max<std::size_t>(at_once, 1), lanes->writes->size());
     for (std::size_t i = 0; i < count; ++i) tasks.push_back(lane(this, lanes));
     auto results = co_await when_all(std::move(tasks));

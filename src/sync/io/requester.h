@@ -69,6 +69,8 @@ class Requester {
 
     /// Reads that name no consistency are at ALL first. Null: at that of the options.
     void ask(AllReplicas* all) { all_ = all; }
+    /// See QueryOptions::now_in_seconds.
+    void read_as_of(std::int32_t seconds) { as_of_ = seconds; }
 
     cluster::Session& session() { return session_; }
     /// How many rows of that table went into the last page: where another page of it begins.
@@ -101,6 +103,7 @@ class Requester {
     StopSignal& stop_;
     Report& report_;
     AllReplicas* all_ = nullptr;
+    std::optional<std::int32_t> as_of_;
     Permits bytes_{kMostBytes};   ///< of writes under way
     std::uint64_t answered_ = 0;  ///< requests, of the whole run
     std::map<std::string, std::int32_t> page_rows_;

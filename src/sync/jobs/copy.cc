@@ -8,6 +8,8 @@
 #include "cql/types/token.h"
 #include "sync/jobs/job_run.h"
 #include "sync/jobs/job_shards.h"
+#include "sync/reconcile/compare.h"
+#include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/row_markers.h"
 #include "sync/rows/row_writes.h"
 #include "sync/rows/schema_check.h"
@@ -15,15 +17,21 @@
 namespace penumbra::sync {
 
 struct Copy::State {
-    State(Pair p, WorkOptions o) : pair(std::move(p)), options(std::move(o)) { options.note = &note; }
+    State(Pair p, WorkOptions o) : pair(std::move(p)), options(std::move(o)) {
+        options.note = &note;
+        // The next copy must read rejected rows again, so checkpoints end at the first rejection.
+        options.finished = [this, finished = std::move(options.finished)](const Portion& portion) {
+            if (finished && !has_rejected) finished(portion);
+        };
+    }
     Pair pair;
     WorkOptions options;
     WaitNote note;
     ProgressMeter meter;
+    std::atomic<bool> has_rejected{false};
     const Clock& clock = Shard::here().clock();
 
-    static Task<Status> portion(PortionWork* on, ProgressMeter* meter, Plan::Item item,
-                                std::vector<Work::Unread>* unread);
+    Task<Status> portion(PortionWork* on, Plan::Item item, std::vector<Work::Unread>* unread);
     /// Until there is no table that was not looked at.
     Task<Status> all_tables(Work* work, JobShards* shards, Permits* at_work);
     /// Rows with lists or counters go into `wholes`, which are not written here.
@@ -58,8 +66,8 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
     CO_TRY(std::move(settled));
     Permits at_work(1);
     JobShards shards(work, at_work, Seconds(5), Fix::repair,
-                     [meter = &state.meter](PortionWork* on, Plan::Item item, std::vector<Work::Unread>* unread) {
-                         return State::portion(on, meter, std::move(item), unread);
+                     [&state](PortionWork* on, Plan::Item item, std::vector<Work::Unread>* unread) {
+                         return state.portion(on, std::move(item), unread);
                      });
     state.meter.start(state.clock.now());
     co_await shards.start();
@@ -103,43 +111,62 @@ Result<Plan> Copy::State::plan(Work& work, std::set<std::string>& known) const {
     return plan;
 }
 
-Task<Status> Copy::State::portion(PortionWork* on, ProgressMeter* meter, Plan::Item item,
-                                  std::vector<Work::Unread>* unread) {
+Task<Status> Copy::State::portion(PortionWork* on, Plan::Item item, std::vector<Work::Unread>* unread) {
     auto* work = &on->work;
     auto tokens = item.portion.range;
-    auto& table = meter->table(item.shape->cql_name());
-    auto stream =
-        RowStream::over_range(item.shape, work->from, work->from_times, item.portion.range, work->options.page_size);
+    auto& table = meter.table(item.shape->cql_name());
+    Bytes partition;
     if (!item.portion.tenant.empty()) {
         auto of_tenant = item.shape->partition_of_tenant(item.portion.tenant);
-        CO_TRY(auto partition, std::move(of_tenant));
+        CO_TRY(partition, std::move(of_tenant));
         tokens = TokenRange::of(cql::murmur3_token(partition));
-        stream = RowStream::over_partition(item.shape, work->from, work->from_times, std::move(partition),
-                                           work->options.page_size);
     }
+    const auto open = [&](Requester& cluster, ElementTimes times) {
+        return partition.empty()
+                   ? RowStream::over_range(item.shape, cluster, times, tokens, work->options.page_size)
+                   : RowStream::over_partition(item.shape, cluster, times, partition, work->options.page_size);
+    };
+    auto stream = open(work->from, work->from_times);
+    bool may_have_restored = false;
     for (;;) {
+        const auto read_at = work->wall_micros();
         // Nothing within waits for more than a cluster: orders to resync wait for it.
         auto passage = work->carries(*item.shape, tokens);
         auto filled = co_await stream.fill();
         CO_TRY(const bool more, std::move(filled));
-        if (!more) {
-            for (const auto& hole : stream.holes()) unread->push_back({work->pair.primary, hole});
-            co_return ok();
-        }
+        if (!more) break;
         auto rows = stream.take_all();
         const auto count =
             static_cast<std::uint64_t>(std::ranges::count_if(rows, [](const auto& row) { return !row.key.is_static; }));
+        std::vector<RowRef> refs;
+        refs.reserve(rows.size());
+        for (auto& row : rows) refs.push_back({&row.key, &row.image});
+        auto dated = co_await find_element_expiries(work, item.shape, std::move(refs));
+        CO_TRY(const auto expiry_source, std::move(dated));
         auto wholes = std::make_shared<std::vector<RowItem>>();
         auto written = co_await write_page(work, item.shape, std::move(rows), wholes);
         CO_TRY(std::move(written));
         passage = {};
+        may_have_restored |= work->outlived_tombstones(*item.shape, read_at);
         // These are read anew, under a hold.
-        auto brought = co_await on->equalizer.bring_wholes(item.shape, std::move(*wholes));
+        auto brought = co_await on->equalizer.bring_wholes(item.shape, std::move(*wholes), expiry_source);
         CO_TRY(std::move(brought));
         work->report.rows += count;
-        meter->rows(table, count);
+        meter.rows(table, count);
         co_await on->pace.take(count, &work->stop);
     }
+    if (work->report.refused > 0) has_rejected = true;
+    for (const auto& hole : stream.holes()) unread->push_back({work->pair.primary, hole});
+    if (!may_have_restored || !unread->empty()) co_return ok();
+    // A Work of its own keeps these rows out of the copy's counts.
+    Work again(work->pair, work->options, work->stop);
+    Equalizer equalizer(again, Seconds(5), Fix::repair);
+    auto primary = open(again.from, again.from_times);
+    auto shadow = open(again.to, again.to_times);
+    const DiffLimits limits;
+    auto compared = co_await compare_streams(&again, &equalizer, item.shape, std::move(primary), std::move(shadow),
+                                             limits, &on->pace, nullptr, unread);
+    co_return compared;
 }
 
 Task<Status> Copy::State::write_page(Work* work, ShapePtr shape, std::vector<RowItem> rows,
@@ -175,7 +202,9 @@ Task<Status> Copy::State::write_page(Work* work, ShapePtr shape, std::vector<Row
                     ++report.collections_without_times;
                 }
             }
-            auto plan = plan_writes(*shape, row.key, cells, Marker::as_before, times);
+            auto row_times = times;
+            row_times.key_only_expires = last_list_expiry(row.image);
+            auto plan = plan_writes(*shape, row.key, cells, Marker::as_before, row_times);
             report.cells += plan.cells;
             report.expired += plan.expired;
             for (auto& write : plan.writes) add(std::move(write), &write == &plan.writes.back());

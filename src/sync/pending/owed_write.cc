@@ -17,6 +17,8 @@ namespace penumbra::sync {
 //   9 statement that adds to lists: as 8
 //  10 statement for both clusters: as 8
 //  11 resync of a row that may end: as 7, with i64 seconds since 1970 at its end; its columns may be none
+//  12 logged batch over both clusters: the frame for the source as a run, u32 count, count * (u8 for the source,
+//     probes as columns, frame as a run), then as 10 with its kind
 // Columns are those of a clustering key: u16 count, count * value.
 // A string or byte run is a u32 length and its bytes. The frame is last and without a length: what is long is copied
 // once.
@@ -35,6 +37,7 @@ enum class Kind : std::uint8_t {
     adds_to_lists_of_rows = 9,
     statement_for_both = 10,
     ending_row_resync = 11,
+    logged_batch = 12,
 };
 
 void write_run(Writer& out, BytesView bytes) {
@@ -53,10 +56,6 @@ Result<std::string> read_text(Reader& in) {
     TRY(const auto bytes, read_run(in));
     return std::string(text_of(bytes));
 }
-Bytes copy_of(BytesView bytes) {
-    return {bytes.begin(), bytes.end()};
-}
-
 void write_columns(Writer& out, std::span<const BytesView> columns) {
     out.u16(static_cast<std::uint16_t>(columns.size()));
     for (const auto column : columns) write_run(out, column);
@@ -119,6 +118,25 @@ Result<Owed> decode_statement(Reader& in, Kind kind) {
     owed.frame = copy_of(in.rest());
     if (owed.frame.empty()) return fail(Errc::malformed, "an owed statement without its frame");
     return Owed(std::move(owed));
+}
+
+Result<Owed> decode_logged_batch(Reader& in) {
+    TRY(const auto source_frame, read_run(in));
+    TRY(const auto count, in.u32());
+    std::vector<GuardedWrite> list_writes;
+    while (list_writes.size() < count) {
+        TRY(const auto is_for_source, in.u8());
+        TRY(auto probes, read_columns(in));
+        TRY(const auto frame, read_run(in));
+        list_writes.push_back({is_for_source != 0, std::move(probes), copy_of(frame)});
+    }
+    TRY(const auto inner, in.u8());
+    if (source_frame.empty() || static_cast<Kind>(inner) != Kind::statement_for_both)
+        return fail(Errc::malformed, "a logged batch lacks a frame");
+    TRY(auto owed, decode_statement(in, Kind::statement_for_both));
+    std::get<OwedStatement>(owed).source_frame = copy_of(source_frame);
+    std::get<OwedStatement>(owed).list_writes = std::move(list_writes);
+    return owed;
 }
 
 Result<Owed> decode_resync(Reader& in, Kind kind) {
@@ -238,6 +256,20 @@ void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPrep
     out.insert(out.end(), frame.begin(), frame.end());
 }
 
+void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_frame, BytesView target_frame,
+                       const std::vector<GuardedWrite>& list_writes, Bytes& out) {
+    Writer writer(out);
+    writer.u8(static_cast<std::uint8_t>(Kind::logged_batch));
+    write_run(writer, source_frame);
+    writer.u32(static_cast<std::uint32_t>(list_writes.size()));
+    for (const auto& write : list_writes) {
+        writer.u8(write.is_for_source ? 1 : 0);
+        write_columns(writer, views_of(write.probes));
+        write_run(writer, BytesView(write.frame));
+    }
+    encode_owed_statement({}, {}, tables, target_frame, out, AddsToLists::no, ForBoth::yes);
+}
+
 OwedStatementWriter::OwedStatementWriter(Bytes& out, std::string_view keyspace, AddsToLists adds_to_lists,
                                          ForBoth for_both)
     : out_(out) {
@@ -306,6 +338,8 @@ Result<Owed> decode_owed(BytesView payload) {
         case Kind::resync:
         case Kind::read_first_resync:
             return decode_resync(in, static_cast<Kind>(kind));
+        case Kind::logged_batch:
+            return decode_logged_batch(in);
         case Kind::range_resync:
             return decode_range_resync(in);
         case Kind::row_resync:

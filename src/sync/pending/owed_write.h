@@ -43,6 +43,13 @@ struct OwedResync {
     auto operator<=>(const OwedResync&) const = default;
 };
 
+/// A statement of a logged batch that adds list elements. Sending it twice would double them.
+struct GuardedWrite {
+    bool is_for_source = false;
+    std::vector<Bytes> probes;  ///< SELECT frames: a row in any result means that the cluster has the statement
+    Bytes frame;
+};
+
 /// A write that the shadow should have been sent: the request frame (QUERY, EXECUTE or BATCH, timestamp included) with
 /// our own prepared ids, and what is needed to translate those. Sending it again is harmless: same values, same
 /// timestamp.
@@ -53,6 +60,9 @@ struct OwedStatement {
     std::vector<OwedPrepared> prepared;
     std::vector<OwedResync> rows;  ///< what it touches: resynced should the shadow refuse the text
     Bytes frame;
+    /// Set for a logged batch with rows of both primaries. The source gets this first, and the target gets `frame`.
+    Bytes source_frame = {};
+    std::vector<GuardedWrite> list_writes = {};  ///< add the list elements that those two frames omit
 };
 
 using Owed = std::variant<OwedStatement, OwedResync>;
@@ -101,6 +111,8 @@ class OwedStatementWriter {
 void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPreparedView>& prepared,
                            const std::vector<OwedResync>& rows, BytesView frame, Bytes& out,
                            AddsToLists adds_to_lists = AddsToLists::no, ForBoth for_both = ForBoth::no);
+void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_frame, BytesView target_frame,
+                       const std::vector<GuardedWrite>& list_writes, Bytes& out);
 Result<Owed> decode_owed(BytesView payload);
 
 }  // namespace penumbra::sync

@@ -7,6 +7,7 @@
 
 #include "cql/types/token.h"
 #include "cql/types/value.h"
+#include "sync/evidence/shadow_values.h"
 
 namespace penumbra::sync {
 
@@ -80,11 +81,13 @@ void Equalizer::report(const TableShape& shape, Suspect& suspect, const std::vec
         ++report.differences;
         ++suspect.reported;
         if (difference.is_conflict()) ++report.conflicts;
+        if (is_newer(suspect, difference)) ++report.newer_on_shadow;
         if (report.samples.size() >= Report::kMaxSamples) continue;
         Difference sample;
         sample.table = shape.cql_name();
         sample.key = shape.key_text(suspect.key);
         sample.kind = difference.kind;
+        sample.is_newer_on_shadow = is_newer(suspect, difference);
         std::string primary, shadow;
         if (difference.is_row()) {
             (difference.kind == DifferenceKind::missing ? primary : shadow) =
@@ -216,7 +219,6 @@ bool Equalizer::is_suspect(const TableShape& shape, const RowItem* primary, cons
 
 Task<Status> Equalizer::examine(ShapePtr shape, std::vector<RowKey> keys) {
     if (shape->table().is_counter) {
-        if (fix_ == Fix::merge) co_return ok();  // two counters cannot be merged: verify names those that differ
         auto examined = co_await examine_counters(std::move(shape), std::move(keys));
         co_return examined;
     }
@@ -244,11 +246,6 @@ Task<Status> Equalizer::examine(ShapePtr shape, std::vector<RowKey> keys) {
     }
 
     if (fix_ == Fix::markers) co_return ok();  // what moves is looked at next time
-    if (fix_ == Fix::merge) {
-        // Cells at their own times need nobody to stand still.
-        auto merged = co_await repair_gently(shape, pending);
-        co_return merged;
-    }
     if (fix_ == Fix::repair && !confirmed->empty()) {
         // What a gentle repair made equal is done; the rest needs a hold, together with what never stood still.
         auto looked = co_await look(shape, confirmed);
@@ -278,6 +275,7 @@ Task<Result<bool>> Equalizer::follow(ShapePtr shape, RowKey key) {
     const auto& suspect = row->front();
     {
         const auto passage = carries(*shape, row);
+        const auto read_at = work_.wall_micros();
         auto read = co_await read_both(shape, row);
         CO_TRY(std::move(read));
         const auto differences = differences_of(*shape, suspect);
@@ -289,6 +287,7 @@ Task<Result<bool>> Equalizer::follow(ShapePtr shape, RowKey key) {
         if (std::ranges::any_of(differences, [](const auto& one) { return !one.is_whole(); })) {
             auto written = co_await repair_gently(shape, row);
             CO_TRY(std::move(written));
+            if (work_.outlived_tombstones(*shape, read_at)) co_return false;
             auto read_again = co_await read_shadow(shape, row);
             CO_TRY(std::move(read_again));
         }
@@ -360,8 +359,8 @@ Task<Status> Equalizer::await_ends(ShapePtr shape, Suspects moving) {
         co_await sleep(kLook, &work_.stop);
         auto read = co_await read_both(shape, ending);
         CO_TRY(std::move(read));
-        work_.report.moving += std::erase_if(
-            *ending, [&](const Suspect& suspect) { return differences_of(*shape, suspect).empty(); });
+        work_.report.moving +=
+            std::erase_if(*ending, [&](const Suspect& suspect) { return differences_of(*shape, suspect).empty(); });
     }
     std::ranges::move(*ending, std::back_inserter(*moving));
     co_return ok();
@@ -417,13 +416,12 @@ Task<Status> Equalizer::settle_still(ShapePtr shape, Suspects still, Suspects co
             moving->push_back(std::move(suspect));
         }
     }
-    if (fix_ != Fix::merge) {
-        auto ended = co_await end_markers(shape, differing);
-        CO_TRY(std::move(ended));
-    }
+    auto ended = co_await end_markers(shape, differing);
+    CO_TRY(std::move(ended));
     if (fix_ == Fix::markers) co_return ok();
     leave_to_end(differing, moving);
     for (auto& suspect : *differing) report(*shape, suspect, differences_of(*shape, suspect));
+    keep_newer(*shape, *differing);
     if (fix_ != Fix::report) {
         auto repaired = co_await repair_gently(shape, differing);
         CO_TRY(std::move(repaired));
@@ -439,12 +437,74 @@ WriteTimes Equalizer::times(const TableShape& shape, const RowKey& key) const {
     return {work_.wall_seconds(), work_.pair.unknown_timestamp, {}, expires ? expires(shape, key) : 0};
 }
 
+bool Equalizer::is_newer(const Suspect& suspect, const CellDifference& difference) const {
+    const auto& since = work_.options.newer_since;
+    return since && suspect.shadow && is_newer_on_shadow(difference, *suspect.shadow, *since);
+}
+
+void Equalizer::keep_newer(const TableShape& shape, std::vector<Suspect>& suspects) const {
+    if (!work_.options.newer_since || work_.options.discards_newer) return;
+    std::erase_if(suspects, [&](const Suspect& suspect) {
+        return std::ranges::any_of(differences_of(shape, suspect),
+                                   [&](const auto& one) { return is_newer(suspect, one); });
+    });
+}
+
+Task<Status> Equalizer::save_for_undo(ShapePtr shape, Suspects suspects) {
+    auto* undo = work_.options.evidence.undo;
+    if (!undo) co_return ok();
+    std::vector<UndoEntry> entries;
+    for (auto& suspect : *suspects) {
+        if (!suspect.shadow) continue;
+        auto made = undo_entries(*shape, suspect.key, *suspect.shadow, differences_of(*shape, suspect),
+                                 routing::other(work_.pair.primary));
+        CO_TRY(auto of_row, std::move(made));
+        for (auto& entry : of_row) {
+            if (suspect.saved.insert(entry.before_using + entry.after_using).second)
+                entries.push_back(std::move(entry));
+        }
+    }
+    if (entries.empty()) co_return ok();
+    work_.report.saved_for_undo += entries.size();
+    // A resync stands for acknowledged writes, often because the disk is full. It must not depend on that disk.
+    const auto need = work_.options.note ? UndoLog::Need::required : UndoLog::Need::optional;
+    auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), need);
+    if (saved || need == UndoLog::Need::required) co_return saved;
+    thread_local LogLimit limit{Seconds(60)};
+    std::uint64_t dropped = 0;
+    if (limit.pass(Shard::here().now(), dropped))
+        Log("sync").warn("a resync continues without saving old values", {kv("error", saved.error())});
+    co_return ok();
+}
+
+Task<Status> Equalizer::find_expiries(ShapePtr shape, Suspects suspects) {
+    const auto writes_elements = [&](const CellDifference& one) {
+        return one.kind == DifferenceKind::missing || (one.primary && one.primary->is_element) ||
+               (one.primary_whole && work_.options.under_hold);
+    };
+    std::vector<RowRef> rows;
+    for (auto& suspect : *suspects) {
+        if (suspect.primary &&
+            (!suspect.doubts.empty() || std::ranges::any_of(differences_of(*shape, suspect), writes_elements)))
+            rows.push_back({&suspect.key, &*suspect.primary});
+    }
+    auto found = co_await find_element_expiries(&work_, shape, std::move(rows));
+    CO_TRY(std::move(found));
+    co_return ok();
+}
+
 Task<Status> Equalizer::repair_gently(ShapePtr shape, Suspects suspects) {
+    auto saved = co_await save_for_undo(shape, suspects);
+    CO_TRY(std::move(saved));
+    auto dated = co_await find_expiries(shape, suspects);
+    CO_TRY(std::move(dated));
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& suspect : *suspects) {
         const auto& key = suspect.key;
         const auto add = [&](Write write) { writes->push_back({shape, key, std::move(write)}); };
-        const auto own_times = times(*shape, key);
+        auto own_times = times(*shape, key);
+        if (suspect.primary && own_times.key_only_expires == 0)
+            own_times.key_only_expires = last_list_expiry(*suspect.primary);
         std::vector<const CellImage*> write, remove;
         for (const auto& difference : differences_of(*shape, suspect)) {
             if (difference.is_whole() || shape->table().is_counter) continue;  // only under a hold
@@ -455,7 +515,6 @@ Task<Status> Equalizer::repair_gently(ShapePtr shape, Suspects suspects) {
                         add(std::move(one));
                     break;
                 case DifferenceKind::extra:
-                    if (fix_ == Fix::merge) break;
                     if (key.is_static) {
                         remove = all_cells(*suspect.shadow);
                     } else {
@@ -469,7 +528,7 @@ Task<Status> Equalizer::repair_gently(ShapePtr shape, Suspects suspects) {
                     write.push_back(difference.primary);
                     break;
                 case DifferenceKind::unexpected:
-                    if (fix_ != Fix::merge) remove.push_back(difference.shadow);
+                    remove.push_back(difference.shadow);
                     break;
                 case DifferenceKind::value:
                 case DifferenceKind::write_time:
@@ -517,6 +576,7 @@ Task<Status> Equalizer::repair_held(Equalizer* self, ShapePtr shape, Suspects su
         CO_TRY(std::move(read_again));
     }
 
+    self->keep_newer(*shape, *suspects);
     auto gently = co_await self->repair_gently(shape, suspects);
     CO_TRY(std::move(gently));
     auto read_second = co_await self->read_shadow(shape, suspects);

@@ -2,8 +2,10 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
+#include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/row_markers.h"
 #include "sync/reconcile/work.h"
 #include "sync/rows/row_diff.h"
@@ -14,7 +16,6 @@ namespace penumbra::sync {
 enum class Fix : std::uint8_t {
     report,
     repair,
-    merge,    ///< see Resync::only_merge()
     markers,  ///< nothing but RowMarkers, and nothing is reported
 };
 
@@ -46,7 +47,8 @@ class Equalizer {
     /// lacks what the shadow has, or the shadow has something newer.
     Task<Result<bool>> follow(ShapePtr shape, RowKey key);
     /// For a copy: brings lists and counters of these rows of the primary to the shadow where it does not have them.
-    Task<Status> bring_wholes(ShapePtr shape, std::vector<RowItem> rows);
+    /// With ExpirySource::rule it also rewrites equal lists that expire: an earlier copy may have left out their TTL.
+    Task<Status> bring_wholes(ShapePtr shape, std::vector<RowItem> rows, ExpirySource expiries = ExpirySource::none);
 
   private:
     struct Suspect {
@@ -56,6 +58,7 @@ class Equalizer {
         /// Of a row that is its key alone on one cluster, and may be about to end there as well.
         enum class End : std::uint8_t { unknown, awaited, did_not_come } end = End::unknown;
         std::map<std::size_t, std::int64_t> doubts = {};  ///< by list: ListChanger::doubt() when a hold was given up
+        std::set<std::string> saved = {};                 ///< the statements that the undo log has for this row
     };
     using Suspects = std::shared_ptr<std::vector<Suspect>>;
 
@@ -120,6 +123,12 @@ class Equalizer {
     /// the primary is read for the last time: what it got meanwhile is seen then.
     bool is_undecided(const TableShape& shape, const Suspect& suspect) const;
 
+    bool is_newer(const Suspect& suspect, const CellDifference& difference) const;
+    /// Removes the rows that a repair must leave, since they have a newer value on the shadow.
+    void keep_newer(const TableShape& shape, std::vector<Suspect>& suspects) const;
+    Task<Status> save_for_undo(ShapePtr shape, Suspects suspects);
+    /// Calls find_element_expiries() for the rows whose collections are about to be written.
+    Task<Status> find_expiries(ShapePtr shape, Suspects suspects);
     /// Writes at the primary's times and deletes at the shadow's: safe while clients write.
     Task<Status> repair_gently(ShapePtr shape, Suspects suspects);
     /// The rest, while nobody writes to their partitions: times above what stands, lists, counters.

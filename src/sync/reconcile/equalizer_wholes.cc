@@ -26,6 +26,16 @@ const WholeImage* whole_of(const RowImage& row, std::size_t column) {
     return found == row.wholes.end() ? nullptr : &*found;
 }
 
+/// Returns false if `earlier` lacks the expiries of one of the lists.
+bool take_expiries(const RowImage& earlier, RowImage& row) {
+    for (auto& list : row.wholes) {
+        const auto* known = whole_of(earlier, list.column);
+        if (!known || known->value != list.value || known->expiries.empty()) return false;
+    }
+    for (auto& list : row.wholes) list.expiries = whole_of(earlier, list.column)->expiries;
+    return true;
+}
+
 /// Whether the statement may have happened although it failed.
 bool fate_unknown(const Error& error) {
     return classify(error) == Failure::passing;
@@ -178,7 +188,7 @@ Task<Status> Equalizer::force_counters(ShapePtr shape, const Suspect* suspect) {
 
 // ---- copying them
 
-Task<Status> Equalizer::bring_wholes(ShapePtr shape, std::vector<RowItem> rows) {
+Task<Status> Equalizer::bring_wholes(ShapePtr shape, std::vector<RowItem> rows, ExpirySource expiries) {
     for (std::size_t begin = 0; begin < rows.size(); begin += kNeighboursPerHold) {
         auto batch = std::make_shared<std::vector<Suspect>>();
         for (std::size_t i = begin; i < std::min(rows.size(), begin + kNeighboursPerHold); ++i) {
@@ -190,8 +200,14 @@ Task<Status> Equalizer::bring_wholes(ShapePtr shape, std::vector<RowItem> rows) 
             // owes a resync of its row, as every write to a list does. A counter update owes nothing.
             auto read = co_await read_together(this, shape, batch, &work_.to, work_.to_times, &Suspect::shadow);
             CO_TRY(std::move(read));
+            for (auto& suspect : *batch) {
+                if (expiries != ExpirySource::rule || last_list_expiry(*suspect.primary) == 0) continue;
+                for (const auto& list : image_or_nothing(suspect.shadow).wholes)
+                    suspect.doubts[list.column] = work_.pair.unknown_timestamp;
+            }
             std::erase_if(*batch, [&](const Suspect& suspect) {
-                return std::ranges::all_of(suspect.primary->wholes,
+                return suspect.doubts.empty() &&
+                       std::ranges::all_of(suspect.primary->wholes,
                                            [&](const WholeImage& whole) { return has_equal(*shape, suspect, whole); });
             });
         }
@@ -203,10 +219,21 @@ Task<Status> Equalizer::bring_wholes(ShapePtr shape, std::vector<RowItem> rows) 
 }
 
 Task<Status> Equalizer::bring_held(Equalizer* self, ShapePtr shape, Suspects suspects) {
+    std::vector<std::optional<RowImage>> scanned;
+    for (const auto& suspect : *suspects) scanned.push_back(suspect.primary);
     const auto passage = self->carries(*shape, suspects);
     auto read = co_await self->read_neighbouring(shape, suspects);
     CO_TRY(std::move(read));
     if (!shape->table().is_counter) {
+        // The scan found the expiries outside the hold. Only lists that have changed since need another search.
+        std::vector<RowRef> changed;
+        for (std::size_t i = 0; i < scanned.size(); ++i) {
+            auto& suspect = (*suspects)[i];
+            if (suspect.primary && !take_expiries(image_or_nothing(scanned[i]), *suspect.primary))
+                changed.push_back({&suspect.key, &*suspect.primary});
+        }
+        auto dated = co_await find_element_expiries(&self->work_, shape, std::move(changed));
+        CO_TRY(std::move(dated));
         auto brought = co_await self->bring_new_lists(shape, suspects);
         CO_TRY(std::move(brought));
     }

@@ -73,6 +73,7 @@ std::vector<ListChanger::Times> ListChanger::times_of(const std::vector<BytesVie
             const auto elsewhere = further_ ? further_->otherwise() : std::nullopt;
             times.push_back({std::max(here, elsewhere).value_or(work_.pair.unknown_timestamp), 0});
         }
+        if (first + i < primary_->expiries.size()) times.back().expires = primary_->expiries[first + i];
     }
     return times;
 }

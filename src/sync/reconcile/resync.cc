@@ -55,7 +55,7 @@ bool Schemas::lack(const std::string& keyspace, const std::string& table) const 
 struct Resync::State {
     Pair pair;
     WorkOptions options;
-    Fix fix = Fix::repair;
+
     static constexpr Seconds kTolerance{5};
 
     static Task<Status> finish_conditional(Work* work, ShapePtr shape, OwedResync order, cql::Consistency serial);
@@ -68,12 +68,8 @@ struct Resync::State {
 };
 
 Resync::Resync(Pair pair, WorkOptions options)
-    : state_(std::make_unique<State>(State{std::move(pair), std::move(options), Fix::repair})) {}
+    : state_(std::make_unique<State>(State{std::move(pair), std::move(options)})) {}
 Resync::~Resync() = default;
-
-void Resync::only_merge() {
-    state_->fix = Fix::merge;
-}
 
 Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& keyspace, const std::string& table) const {
     const auto& pair = state_->pair;
@@ -105,8 +101,9 @@ Task<Status> Resync::State::finish_conditional(Work* work, ShapePtr shape, OwedR
         if (!one.empty()) {
             one.resize(1);
             auto of_row = shape->key_values(order.partition_key, one);
-            auto again = co_await work->from.read(
-                shape->select_key(" AND " + cql::quote_identifier(column.name) + " = ?"), std::move(of_row), {}, 0, serial);
+            auto again =
+                co_await work->from.read(shape->select_key(" AND " + cql::quote_identifier(column.name) + " = ?"),
+                                         std::move(of_row), {}, 0, serial);
             read = std::move(again);
         }
     }
@@ -141,8 +138,7 @@ Task<Status> Resync::State::portion(Work* work, Equalizer* equalizer, Pace* pace
                                              pace, nullptr, &unread);
     CO_TRY(std::move(compared));
     // Whoever ordered it must not take for equal what was not read.
-    if (!unread.empty())
-        co_return fail(std::move(unread.front().hole.why).in("reading " + item.shape->cql_name()));
+    if (!unread.empty()) co_return fail(std::move(unread.front().hole.why).in("reading " + item.shape->cql_name()));
     co_return ok();
 }
 
@@ -189,8 +185,9 @@ Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop) {
 }
 
 Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& stop) {
+    if (shape->is_foreign(order.partition_key, order.clustering)) co_return Report();
     Work work(state_->pair, state_->options, stop);
-    Equalizer equalizer(work, State::kTolerance, state_->fix);
+    Equalizer equalizer(work, State::kTolerance, Fix::repair);
     Pace pace(work.options.rows_per_second);
     // A key of other columns is of a table that was there under this name before: whatever differs is found.
     if (!order.partition_key.empty() && order.clustering.size() == shape->clustering().size()) {

@@ -32,10 +32,6 @@ class Resync {
     ~Resync();
     Resync(const Resync&) = delete;
 
-    /// The shadow gets the primary's cells at their times, and keeps all that is newer or that the primary has not: for
-    /// rows whose authority it may be.
-    void only_merge();
-
     /// The table as a resync needs it: with all columns that the primary has. Errc::not_found: a cluster lacks the
     /// table; Errc::conflict: they have it otherwise, or the shadow lacks a column. Either may be a schema change that
     /// has not come to both yet.

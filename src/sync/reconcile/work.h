@@ -37,6 +37,12 @@ class Work {
     std::int64_t wall_seconds() const { return wall_micros() / 1'000'000; }
     Deadline soon() const { return Deadline::in(Shard::here().clock(), options.request_timeout); }
 
+    /// True if a deletion since `read_at` may have lost its tombstone on the shadow. A write of what was read then may
+    /// have restored the row. Servers count whole seconds.
+    bool outlived_tombstones(const TableShape& shape, std::int64_t read_at) const {
+        return Micros(wall_micros() - read_at) + Seconds(1) >= shape.gc_grace();
+    }
+
     /// Until both clusters have told their schema: after a restart one may be away.
     Task<Status> know_schemas();
     /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.

@@ -309,6 +309,14 @@ Task<Outcome> Replayer::State::run(const Job* job) {
         co_return outcome;
     }
     if (const auto* statement = std::get_if<OwedStatement>(&job->work)) {
+        if (!statement->source_frame.empty()) {
+            const auto outcome = co_await send_batch(job, statement);
+            co_return outcome;
+        }
+        if (outlives_tombstones(*statement, job->appended_at, options.request_timeout)) {
+            const auto outcome = co_await replace_by_resync(job, statement);
+            co_return outcome;
+        }
         if (statement->for_both) {
             const auto outcome = co_await send_to_both(job, statement);
             co_return outcome;
@@ -338,6 +346,66 @@ Task<Outcome> Replayer::State::run(const Job* job) {
     co_return outcome;
 }
 
+bool Replayer::State::outlives_tombstones(const OwedStatement& statement, std::int64_t appended_at,
+                                          Nanos margin) const {
+    const auto age = Micros(Shard::here().clock().wall_micros() - appended_at) + margin;
+    for (const auto& schema : {owed.schema(), other.schema()}) {
+        for (const auto& row : statement.rows) {
+            const auto* table = schema ? schema->table(row.keyspace, row.table) : nullptr;
+            if (table && age >= Seconds(table->gc_grace_seconds)) return true;
+        }
+    }
+    return false;
+}
+
+Task<Outcome> Replayer::State::replace_by_resync(const Job* job, const OwedStatement* statement) {
+    // After a forced switch the primary lacks this write, so a resync would delete it. An entry from before a restart
+    // is different: the journal offers entries again that were replayed before an ordinary switch.
+    const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
+    if (scope && scope->primary == static_cast<routing::Side>(options.stream) && job->appended_at > started_at) {
+        put_aside(job->entries.front(),
+                  "the write is older than gc_grace_seconds, so a replay could restore deleted data");
+        co_return Outcome::set_aside;
+    }
+    const auto outcome = co_await resync_rows(job, statement);
+    co_return outcome;
+}
+
+Task<Status> Replayer::State::send_guarded(const GuardedWrite* write, std::int64_t appended_at) {
+    auto* to = write->is_for_source ? &other : &owed;
+    for (const auto& probe : write->probes) {
+        std::optional<Endpoint> node;
+        auto asking = to->send_to(&node, probe, {}, Deadline::in(Shard::here().clock(), options.request_timeout));
+        auto replied = co_await std::move(asking);
+        CO_TRY(const auto reply, std::move(replied));
+        auto viewed = cql::view_frame(reply, cql::Direction::response);
+        CO_TRY(const auto frame, std::move(viewed));
+        auto decoded = cql::Rows::from(frame);
+        CO_TRY(const auto rows, std::move(decoded));
+        if (!rows.empty()) co_return ok();
+    }
+    const OwedStatement statement{.frame = write->frame};
+    auto sent = co_await send(to, &statement, appended_at);
+    co_return sent;
+}
+
+Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* batch) {
+    if (outlives_tombstones(*batch, job->appended_at, Nanos(0))) {
+        put_aside(job->entries.front(),
+                  "the logged batch is older than gc_grace_seconds, so a replay could restore deleted data");
+        co_return Outcome::set_aside;
+    }
+    const OwedStatement for_source{.frame = batch->source_frame};
+    auto sent = co_await send(&other, &for_source, job->appended_at);
+    if (sent) sent = co_await send(&owed, batch, job->appended_at);
+    for (const auto& write : batch->list_writes) {
+        if (sent) sent = co_await send_guarded(&write, job->appended_at);
+    }
+    if (!sent) co_return judge(*job, sent.error());
+    journal.discard(job->entries.front());
+    co_return Outcome::settled;
+}
+
 Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
     ListTimes list_times;
     for (const auto& owed_one : job->lists) {
@@ -346,7 +414,9 @@ Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
         if (!emptied) co_return judge(*job, emptied.error());
         list_times.merge(emptied.value().times);
         list_times.otherwise(owed_one.appended_at);
-        if (!emptied.value().complete) continue;
+        if (!emptied.value().complete ||
+            outlives_tombstones(owed_one.statement, owed_one.appended_at, options.request_timeout))
+            continue;
         auto sent = co_await send(&owed, &emptied.value().statement, owed_one.appended_at);
         // What the cluster refuses is resynced like the rest.
         if (!sent &&

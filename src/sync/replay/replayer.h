@@ -13,6 +13,7 @@
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
+#include "sync/evidence/evidence.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/transit.h"
 #include "sync/pending/owed_write.h"
@@ -31,9 +32,8 @@ struct ReplayScope {
     routing::Side primary = routing::Side::source;  ///< of its phase now
     /// When the target became the primary, while the source is still kept in step: see RowMarkers.
     std::optional<std::int64_t> source_known_until = std::nullopt;
-    /// Other scopes have rows of its tables whose authority is the other cluster, and a request that named no tenant
-    /// may have written those: nothing is taken away from them.
-    bool merges = false;
+    /// False for the default scope while its rows are on one cluster.
+    bool is_shadowed = true;
     std::string name = {};  ///< of the migration, for the log
 };
 
@@ -68,6 +68,7 @@ struct ReplayOptions {
     RangeOrders* range_orders = nullptr;
     /// What has to be looked at once more: owed when its time has come. May be null.
     LateWrites* late = nullptr;
+    Evidence evidence;
     /// Whether that cluster is to get a schema change of the table: its rows then wait however long. May be empty.
     std::function<bool(routing::Side to, const std::string& keyspace, const std::string& table)> owes_schema;
     /// Nothing: the scope is gone, its entries are forgotten.

@@ -199,6 +199,16 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     }
     const auto to = options.stream == 1 ? routing::Side::target : routing::Side::source;
     if (INJECT("sync.drop_resync")) co_return Outcome::settled;
+    if (!scope->is_shadowed) {
+        for (const auto id : job->entries)
+            put_aside(
+                id, "the write belongs to no shadowed migration, so no cluster is known to be the primary of its rows");
+        co_return Outcome::set_aside;
+    }
+    // A batch over several scopes is pending for each of them, and each resyncs only its own rows.
+    const auto known = other.schema();
+    const auto* table = known ? known->table(order->keyspace, order->table) : nullptr;
+    if (table && !scope->scope.moves(*table, scope->tenant_column)) co_return Outcome::settled;
     if (scope->primary == to) {
         // Of a phase that is over: a switch waits until all such orders are carried out, but a crash offers those of a
         // segment that was not deleted once more. By now this cluster has writes that the other one has not, and
@@ -208,11 +218,6 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         co_return turned;
     }
     const bool counts = is_counter(*order);
-    if (counts && scope->merges) {
-        for (const auto id : job->entries)
-            put_aside(id, "it named no tenant, some of the table's tenants have moved, and counters cannot be merged");
-        co_return Outcome::set_aside;
-    }
     if (counts) {
         const auto now = co_await quiet(job, order, &scope.value());
         if (now != Outcome::settled) co_return now;
@@ -227,6 +232,9 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
               options.stream == 1 ? routing::Side::source : routing::Side::target,
               scope->unknown_timestamp};
     WorkOptions work;
+    work.evidence = options.evidence;
+    // A pending write explains what differs in its own partition. A range may also hold values of other origin.
+    if (!order->partition_key.empty()) work.evidence.undo = nullptr;
     work.attempts = 3;
     work.parallelism = 2;
     work.list_times = std::move(list_times);
@@ -255,8 +263,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         // As in what_goes_before(), a statement that is refused must not wait for younger ones.
         const bool is_order = std::holds_alternative<OwedResync>(job->work);
         const auto until = is_order ? seen.newest : journal::EntryId(job->entries.front().value() - 1);
-        const bool found = (is_order && !seen.all) ||
-                           lookup.statements(job->scope, partition, until, OwedLookup::Which::unconfirmed);
+        const bool found =
+            (is_order && !seen.all) || lookup.statements(job->scope, partition, until, OwedLookup::Which::unconfirmed);
         has_undecided |= found;
         return found;
     };
@@ -264,8 +272,6 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (order->first_read && !counts) work.all_replicas = &replicas;
     work.request_timeout = options.request_timeout;
     Resync one(std::move(pair), std::move(work));
-    const bool merges = scope->merges && !counts;
-    if (merges) one.only_merge();
     // What was written may be in a column that was added a moment ago.
     auto seen = co_await schemas_as_of(job->seen_at);
     if (!seen) co_return judge(*job, seen.error());
@@ -315,8 +321,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     }
     if ((has_undecided || ends_now) && report.repaired < report.differences) co_return Outcome::waits;
     // What differs after a repair under a hold was written again meanwhile, or is a time that cannot be lowered.
-    if (!merges && report.repaired < report.differences)
-        co_return judge(*job, Error(Errc::conflict, "differences left"));
+    if (report.repaired < report.differences) co_return judge(*job, Error(Errc::conflict, "differences left"));
     if (!replicas.answered()) {
         tell_of_missing_replica(*order);
         if (options.late != nullptr)

@@ -64,6 +64,7 @@ struct Replayer::State {
     LiveTraffic& traffic;
     Transit& transit;
     ReplayOptions options;
+    const std::int64_t started_at = Clock::system().wall_micros();
     Log log{"sync"};
     LogLimit pause_limit{Seconds(30)}, schema_limit{Seconds(30)}, refusal_limit{Seconds(30)};
     Gate gate;
@@ -80,12 +81,12 @@ struct Replayer::State {
         std::optional<SteadyTime> schema_unlike_since;  ///< its table was not the same on both clusters
         /// Of an order: no younger statement can have been on the primary before what it is for.
         std::optional<journal::EntryId> statements_until;
-        std::optional<SteadyTime> overdue_since;        ///< see expiry_of()
-        bool stuck = false;                ///< not taken: others go first
-        SteadyTime not_before{};           ///< others of its scope were taken meanwhile: it alone waits,
-        Nanos pause{0};                    ///< each time longer
-        std::size_t replicas_failed = 0;   ///< times, others being taken in between
-        std::uint64_t settled_before = 0;  ///< of all, when they last did
+        std::optional<SteadyTime> overdue_since;  ///< see expiry_of()
+        bool stuck = false;                       ///< not taken: others go first
+        SteadyTime not_before{};                  ///< others of its scope were taken meanwhile: it alone waits,
+        Nanos pause{0};                           ///< each time longer
+        std::size_t replicas_failed = 0;          ///< times, others being taken in between
+        std::uint64_t settled_before = 0;         ///< of all, when they last did
     };
     std::unordered_map<journal::EntryId, Tries> tries;
     std::size_t stuck = 0;  // how many of these are
@@ -174,6 +175,12 @@ struct Replayer::State {
     Task<Status> send(cluster::Session* to, const OwedStatement* statement, std::int64_t appended_at);
     /// One whose fate on the primary is not known either.
     Task<Outcome> send_to_both(const Job* job, const OwedStatement* statement);
+    Task<Status> send_guarded(const GuardedWrite* write, std::int64_t appended_at);
+    /// Sends both parts of a logged batch: see OwedStatement::source_frame.
+    Task<Outcome> send_batch(const Job* job, const OwedStatement* batch);
+    /// Whether a later deletion of the statement's rows may have lost its tombstone within `margin` from now.
+    bool outlives_tombstones(const OwedStatement& statement, std::int64_t appended_at, Nanos margin) const;
+    Task<Outcome> replace_by_resync(const Job* job, const OwedStatement* statement);
     /// Without what they add, which is then read back.
     Task<Outcome> send_to_lists(const Job* job);
     /// A statement that the cluster answered with an error: what it refuses for good it gets by reading.

@@ -37,6 +37,8 @@ void Report::add(Report other) {
     statements += other.statements;
     differences += other.differences;
     conflicts += other.conflicts;
+    newer_on_shadow += other.newer_on_shadow;
+    saved_for_undo += other.saved_for_undo;
     repaired += other.repaired;
     moving += other.moving;
     collections_without_times += other.collections_without_times;

@@ -34,15 +34,18 @@ struct Difference {
     DifferenceKind kind = DifferenceKind::value;
     std::string source;  ///< value and times as text
     std::string target;
+    bool is_newer_on_shadow = false;
 };
 
 /// What a copy, verify or resync did and found.
 struct Report {
     std::uint64_t rows = 0;  ///< of the primary, in scope
     std::uint64_t cells = 0;
-    std::uint64_t statements = 0;   ///< written
-    std::uint64_t differences = 0;  ///< confirmed by a second look
-    std::uint64_t conflicts = 0;    ///< of these: the shadow's cell was the newer one
+    std::uint64_t statements = 0;       ///< written
+    std::uint64_t differences = 0;      ///< confirmed by a second look
+    std::uint64_t conflicts = 0;        ///< of these: the shadow's cell was the newer one
+    std::uint64_t newer_on_shadow = 0;  ///< of the differences: see is_newer_on_shadow()
+    std::uint64_t saved_for_undo = 0;
     std::uint64_t repaired = 0;
     std::uint64_t moving = 0;  ///< looked different once, and not when looked at again
     std::uint64_t collections_without_times =
@@ -52,7 +55,8 @@ struct Report {
     std::uint64_t expired = 0;  ///< not written: what was left of their TTL had run out
     std::uint64_t refused =
         0;  ///< statements that a server does not take for what they hold: those rows lack something
-    std::uint64_t unread = 0;  ///< partitions, rows or portions that a cluster could not give: neither copied nor compared
+    std::uint64_t unread =
+        0;  ///< partitions, rows or portions that a cluster could not give: neither copied nor compared
     std::uint64_t unknown_fate = 0;   ///< counter updates that may or may not have happened: verify again
     std::uint64_t markers_ended = 0;  ///< rows of the target that were their key alone, and had ended on the source
     std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
@@ -71,7 +75,7 @@ struct Progress {
     double rows_per_second = 0;
     std::optional<double> seconds_left;
     std::optional<std::uint64_t> rows_expected;  ///< with those that were done, as far as can be told by now
-    std::string waits;  ///< why it waits or goes slowly; empty: it does not
+    std::string waits;                           ///< why it waits or goes slowly; empty: it does not
 };
 
 /// Counts on the shard of the run, read from any thread.

@@ -14,6 +14,11 @@ bool ends_soon(std::int64_t expires, DiffLimits limits) {
     return expires != 0 && expires - limits.now_seconds <= limits.tolerance_seconds;
 }
 
+/// An expiry that was inferred is missing from the next read, so it must not hide a difference.
+bool ends_soon(const CellImage& cell, DiffLimits limits) {
+    return cell.written && ends_soon(cell.expires, limits);
+}
+
 bool same_expiry(std::int64_t a, std::int64_t b, DiffLimits limits) {
     if ((a == 0) != (b == 0)) return false;
     return std::abs(a - b) <= limits.tolerance_seconds || is_capped_for(a, b, limits.tolerance_seconds);
@@ -22,8 +27,7 @@ bool same_expiry(std::int64_t a, std::int64_t b, DiffLimits limits) {
 /// Whether everything that keeps the row alive is about to end (or, its key alone, nothing visible does).
 bool row_ends_soon(const RowImage& row, DiffLimits limits) {
     if (row.cells.empty() && row.wholes.empty()) return false;
-    const bool cells_end =
-        std::ranges::all_of(row.cells, [&](const auto& cell) { return ends_soon(cell.expires, limits); });
+    const bool cells_end = std::ranges::all_of(row.cells, [&](const auto& cell) { return ends_soon(cell, limits); });
     const bool wholes_end = std::ranges::all_of(row.wholes, [&](const auto& whole) {
         return !whole.times.empty() &&
                std::ranges::all_of(whole.times, [&](const auto& times) { return ends_soon(times.expires, limits); });
@@ -128,10 +132,10 @@ std::vector<CellDifference> compare_rows(const TableShape& shape, const RowImage
             order = order_of(shape, *p, *s);
         }
         if (order < 0) {
-            if (!ends_soon(p->expires, limits)) out.push_back({DifferenceKind::absent, &*p, nullptr});
+            if (!ends_soon(*p, limits)) out.push_back({DifferenceKind::absent, &*p, nullptr});
             ++p;
         } else if (order > 0) {
-            if (!ends_soon(s->expires, limits)) out.push_back({DifferenceKind::unexpected, nullptr, &*s});
+            if (!ends_soon(*s, limits)) out.push_back({DifferenceKind::unexpected, nullptr, &*s});
             ++s;
         } else {
             if (const auto kind = compare_cells(shape, *p, *s, limits)) out.push_back({*kind, &*p, &*s});

@@ -32,7 +32,8 @@ struct WholeImage {
         std::int64_t expires = 0;
         bool operator==(const Times&) const = default;
     };
-    std::vector<Times> times;  ///< one per element of a list, where the cluster shows them
+    std::vector<Times> times;                 ///< one per element of a list, where the cluster shows them
+    std::vector<std::int64_t> expiries = {};  ///< one per element, in place of `times`: see find_element_expiries()
     bool operator==(const WholeImage&) const = default;
 };
 

@@ -15,9 +15,7 @@ std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const 
     for (const auto* table : schema.tables()) {
         // Views follow from their base tables on each cluster, and what a server keeps for itself is of no use
         // elsewhere.
-        if (table->is_view || schema.is_servers_own(*table) || !scope.covers_table(table->keyspace, table->name))
-            continue;
-        if (!scope.all_tenants() && (tenant_column.empty() || table->column(tenant_column) == nullptr)) continue;
+        if (table->is_view || schema.is_servers_own(*table) || !scope.moves(*table, tenant_column)) continue;
         tables.push_back(table);
     }
     return tables;

@@ -48,10 +48,6 @@ Result<std::vector<std::optional<std::int64_t>>> decode_times(cql::CellView cell
 /// What a row gets room for at once: of hundreds of columns most are null.
 constexpr std::size_t kUsualCells = 8;
 
-Bytes copy_of(BytesView bytes) {
-    return {bytes.begin(), bytes.end()};
-}
-
 }  // namespace
 
 std::optional<std::int64_t> RowImage::newest() const {
@@ -98,10 +94,20 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
             shape->left_out_ += (shape->left_out_.empty() ? "" : ", ") + sync::quoted(column);
         }
     }
+    shape->gc_grace_ = std::chrono::seconds(std::min(table.gc_grace_seconds, other.gc_grace_seconds));
     shape->put_texts_together();
-    if (scope.all_tenants()) return ShapePtr(shape);
 
     const auto* tenant = table.column(tenant_column);
+    for (const auto& migration : scope.except) {
+        if (!migration.moves(table, tenant_column)) continue;
+        for (const auto& text : migration.tenants) {
+            // Routing also ignores a tenant that is no value of this column.
+            if (auto value = cql::from_text(*tenant->type, text)) shape->tenants_.insert(std::move(value).value());
+        }
+    }
+    shape->excludes_tenants_ = !shape->tenants_.empty();
+    if (scope.all_tenants() && !shape->excludes_tenants_) return ShapePtr(shape);
+
     if (tenant == nullptr)
         return fail(Errc::invalid_argument, fmt::format("{} has no tenant column {}", table.cql_name(), tenant_column));
     shape->tenant_name_ = tenant->name;
@@ -120,7 +126,7 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
         case cql::ColumnKind::partition_key:
             shape->tenant_in_ = TenantIn::partition_key;
             shape->tenant_at_ = position(shape->partition_key_);
-            shape->tenants_are_partitions_ = shape->partition_key_.size() == 1;
+            shape->tenants_are_partitions_ = shape->partition_key_.size() == 1 && !shape->excludes_tenants_;
             break;
         case cql::ColumnKind::clustering:
             shape->tenant_in_ = TenantIn::clustering;
@@ -244,7 +250,13 @@ std::vector<cql::Cell> TableShape::key_values(BytesView partition, const std::ve
 bool TableShape::in_scope(const cql::Row& row) const {
     if (tenant_in_ == TenantIn::nothing) return true;
     const auto cell = tenant_in_ == TenantIn::columns ? row[tenant_name_] : row[tenant_at_];
-    return cell.has_value() && tenants_.contains(copy_of(cell.bytes()));
+    return (cell.has_value() && tenants_.contains(copy_of(cell.bytes()))) != excludes_tenants_;
+}
+
+bool TableShape::is_foreign(BytesView partition, const std::vector<Bytes>& clustering) const {
+    if (partition.empty() || tenant_in_ == TenantIn::nothing || tenant_in_ == TenantIn::columns) return false;
+    const auto key = key_values(partition, clustering);
+    return tenant_at_ < key.size() && key[tenant_at_] && tenants_.contains(*key[tenant_at_]) == excludes_tenants_;
 }
 
 Status TableShape::decode_column(const cql::Row& row, std::size_t& at, std::size_t column, ElementTimes times,

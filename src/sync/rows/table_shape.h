@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <set>
 #include <span>
@@ -30,6 +31,8 @@ class TableShape {
 
     const std::string& cql_name() const { return name_; }
     const cql::Table& table() const { return table_; }
+    /// The shorter gc_grace_seconds of the two clusters.
+    std::chrono::seconds gc_grace() const { return gc_grace_; }
     const std::vector<cql::ColumnDef>& partition_key() const { return partition_key_; }
     const std::vector<cql::ColumnDef>& clustering() const { return clustering_; }
     /// Names of columns that only `table` has, or has otherwise; empty: none.
@@ -42,6 +45,8 @@ class TableShape {
     /// Whether the tenant column is the whole partition key, so that each tenant of the scope is one partition.
     bool tenants_are_partitions() const { return tenants_are_partitions_; }
     Result<Bytes> partition_of_tenant(std::string_view tenant) const;
+    /// True if the key names a tenant outside the scope. `clustering` may be empty.
+    bool is_foreign(BytesView partition, const std::vector<Bytes>& clustering) const;
 
     std::string select_range(const TokenRange& range, ElementTimes times, std::string_view suffix) const;
     std::string select_partition(ElementTimes times) const;
@@ -104,6 +109,7 @@ class TableShape {
     cql::Table table_;
     std::string name_;
     std::string left_out_;
+    std::chrono::seconds gc_grace_{};
     std::vector<cql::ColumnDef> partition_key_, clustering_, columns_;
     bool has_statics_ = false;
     std::string where_row_, where_partition_, key_names_;
@@ -113,6 +119,7 @@ class TableShape {
     std::size_t tenant_at_ = 0;  ///< among the key columns
     std::string tenant_name_;
     std::set<Bytes> tenants_;
+    bool excludes_tenants_ = false;  ///< the scope has all tenants but those
     bool tenants_are_partitions_ = false;
 };
 using ShapePtr = std::shared_ptr<const TableShape>;

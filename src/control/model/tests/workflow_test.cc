@@ -90,17 +90,19 @@ TEST(Move, WhatEachOneMeans) {
 
 TEST(Gates, OfEveryMove) {
     using enum MoveGate;
-    EXPECT_THAT(gates_of({so, sa}), ElementsAre(clusters_reachable, schemas_agree, clocks_agree));
+    EXPECT_THAT(gates_of({so, sa}), ElementsAre(clusters_reachable, schemas_agree, clocks_agree, tombstones_kept));
     EXPECT_THAT(gates_of({sa, ss}), ElementsAre(clusters_reachable, schemas_agree, copied, no_job_running,
                                                 nothing_set_aside, journal_drained));
-    EXPECT_THAT(gates_of({ss, tp}), ElementsAre(clusters_reachable, schemas_agree, clocks_agree, copied, verified,
-                                                no_job_running, nothing_set_aside, journal_drained));
-    EXPECT_THAT(gates_of({tp, to}), ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside,
-                                                journal_drained, lifetimes_over));
-    EXPECT_THAT(gates_of({tp, ss}),
-                ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside, journal_drained));
-    EXPECT_THAT(gates_of({tp, so}),
-                ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside, journal_drained));
+    EXPECT_THAT(gates_of({ss, tp}),
+                ElementsAre(clusters_reachable, schemas_agree, clocks_agree, copied, verified, no_job_running,
+                            nothing_set_aside, journal_drained, tombstones_kept, ttls_known, other_clients));
+    EXPECT_THAT(gates_of({tp, to}),
+                ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside, journal_drained,
+                            lifetimes_over, reads_mergeable, other_clients, source_compared));
+    EXPECT_THAT(gates_of({tp, ss}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
+                                                journal_drained, ttls_known));
+    EXPECT_THAT(gates_of({tp, so}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
+                                                journal_drained, ttls_known));
     for (const auto& move : {Move{sa, so}, Move{ss, so}, Move{ss, sa}}) EXPECT_THAT(gates_of(move), IsEmpty());
 }
 
@@ -113,6 +115,9 @@ Facts good() {
     facts.copy = {CopyState::done, 1200, 1'763'830'920'000'000};
     facts.verify = {VerifyState::clean, 1200, 0, 1'763'830'930'000'000, 1'763'830'940'000'000};
     facts.owed_allowed = 10;
+    using enum MoveGate;
+    for (const auto gate : {tombstones_kept, ttls_known, other_clients, reads_mergeable, source_compared})
+        facts.decided.push_back({gate, true, "checked"});
     return facts;
 }
 

@@ -1,4 +1,5 @@
-// Requests that name no tenant, on a table whose tenants stand in different phases.
+// Writes to a table whose tenants stand in different phases.
+#include <map>
 #include <set>
 
 #include <gtest/gtest.h>
@@ -38,47 +39,92 @@ std::set<std::uint32_t> owing(World& world, Side side) {
     return scopes;
 }
 
-/// Every mix of phases: a write that the shadow lacks is owed by scopes whose debts are kept, and by all of these that
-/// have rows there.
-TEST(MixedPhases, AWriteWithoutATenantIsOwedWhereItIsKept) {
-    World world;
+constexpr auto kThreeTenants = "DELETE FROM app.rows WHERE tenant IN ('acme', 'zeta', 'rest') AND id = 1";
+constexpr auto kLoggedBatch =
+    "BEGIN BATCH DELETE FROM app.rows WHERE tenant = 'acme'; DELETE FROM app.rows WHERE tenant = 'rest'; APPLY BATCH";
+
+void refuse_all(LyingServer& server, cql::ErrorCode code) {
+    server.on_request = [code](const auto& asked) { asked.server->error(asked, code); };
+}
+
+std::ptrdiff_t writes_of(const LyingServer& server, std::string_view tenant) {
+    return std::ranges::count_if(
+        server.applied, [&](const auto& one) { return text_of(one.frame).find(tenant) != std::string_view::npos; });
+}
+
+TEST(MixedPhases, AWriteOverSeveralTenantsReachesTheClustersOfEach) {
+    World world(Seconds(5), Seconds(5));
     auto client = world.client();
     std::uint64_t epoch = 100;
-    const std::string plain = "DELETE FROM app.rows WHERE tenant IN ('acme', 'zeta') AND id = 1";
-    const std::string conditional =
-        R"(INSERT INTO app.rows JSON '{"tenant": "acme", "id": 1, "v": "x"}' IF NOT EXISTS)";
     for (const auto acme : routing::kPhases) {
         for (const auto zeta : routing::kPhases) {
             for (const auto rest : routing::kPhases) {
-                const Mix mix{acme, zeta, rest};
                 SCOPED_TRACE(fmt::format("acme {}, zeta {}, the rest {}", routing::to_string(acme),
                                          routing::to_string(zeta), routing::to_string(rest)));
-                world.loop.run_void([&] { return world.proxy->publish(router(mix, world.schema(), ++epoch)); });
-                const auto phase = routing::meet({acme, zeta, rest});
-                const auto primary = routing::primary_of(phase);
-                const auto shadow = routing::other(primary);
-                std::set<std::uint32_t> expected;
-                for (const auto& [scope, its] :
-                     {std::pair(kAcme, acme), std::pair(kZeta, zeta), std::pair(routing::kDefaultScope, rest)}) {
-                    if (!routing::is_shadowed(phase)) continue;
-                    if (routing::primary_of(its) != primary) expected.insert(routing::kDefaultScope.value());
-                    if (routing::primary_of(its) == primary && routing::is_shadowed(its))
-                        expected.insert(scope.value());
-                }
-                world.server(shadow).on_request = [](const auto& asked) {
-                    asked.server->error(asked, cql::ErrorCode::overloaded);
-                };
-                world.server(primary).on_request = [](const auto& asked) { asked.server->obey(asked); };
-                for (const auto& text : {plain, conditional}) {
-                    SCOPED_TRACE(text);
-                    EXPECT_TRUE(Client::is_result(client->run(text)));
-                    world.settle();
-                    EXPECT_EQ(owing(world, shadow), expected);
-                    EXPECT_TRUE(owing(world, primary).empty());
+                world.loop.run_void([&] {
+                    return world.proxy->publish(router({acme, zeta, rest}, world.schema(), ++epoch));
+                });
+                world.source->applied.clear();
+                world.target->applied.clear();
+                const std::map<std::string_view, Phase> phases{{"acme", acme}, {"zeta", zeta}, {"rest", rest}};
+                EXPECT_TRUE(Client::is_result(client->run(kThreeTenants)));
+                for (const auto& [tenant, phase] : phases)
+                    EXPECT_EQ(writes_of(world.server(routing::primary_of(phase)), tenant), 1) << tenant;
+                world.settle();
+                for (const auto& [tenant, phase] : phases) {
+                    EXPECT_EQ(writes_of(*world.target, tenant), phase == Phase::source_only ? 0 : 1) << tenant;
+                    EXPECT_TRUE(phase == Phase::target_only || writes_of(*world.source, tenant) == 1) << tenant;
                 }
             }
         }
     }
+}
+
+TEST(MixedPhases, AMissedWriteIsPendingForItsOwnTenantsOnly) {
+    World world(Seconds(5));
+    world.loop.run_void([&] {
+        return world.proxy->publish(
+            router({Phase::shadow_sync, Phase::shadow_async, Phase::source_only}, world.schema(), 100));
+    });
+    refuse_all(*world.target, cql::ErrorCode::overloaded);
+    const auto pending_after = [&](const std::string& text) {
+        EXPECT_TRUE(Client::is_result(world.client()->run(text)));
+        world.settle();
+        return owing(world, Side::target);
+    };
+    EXPECT_EQ(pending_after(kThreeTenants), (std::set{kAcme.value(), kZeta.value()}));
+    EXPECT_EQ(pending_after(R"(INSERT INTO app.rows JSON '{"tenant": "acme", "id": 1}' IF NOT EXISTS)"),
+              std::set{kAcme.value()});
+    EXPECT_TRUE(pending_after(R"(INSERT INTO app.rows JSON '{"tenant": "rest", "id": 1}')").empty());
+}
+
+TEST(MixedPhases, ALoggedBatchStaysInTheJournalUntilBothPrimariesHaveIt) {
+    World world(Seconds(5));
+    world.set_phase(Phase::target_only);
+    auto client = world.client();
+    EXPECT_TRUE(Client::is_result(client->run(kLoggedBatch)));
+    world.settle();
+    EXPECT_EQ(world.journal->owed_total().entries, 0U);
+
+    refuse_all(*world.target, cql::ErrorCode::overloaded);
+    EXPECT_FALSE(Client::is_result(client->run(kLoggedBatch)));
+    world.settle();
+    const auto pending = world.owed(Side::target);
+    ASSERT_EQ(pending.size(), 1U);
+    const auto& batch = std::get<sync::OwedStatement>(pending.front());
+    EXPECT_NE(text_of(batch.frame).find("'acme'"), std::string_view::npos);
+    EXPECT_EQ(text_of(batch.frame).find("'rest'"), std::string_view::npos);
+    EXPECT_NE(text_of(batch.source_frame).find("'rest'"), std::string_view::npos);
+}
+
+TEST(MixedPhases, ABatchThatTheSourceRefusesHasNoEffect) {
+    World world(Seconds(5));
+    world.set_phase(Phase::target_only);
+    refuse_all(*world.source, cql::ErrorCode::unauthorized);
+    EXPECT_FALSE(Client::is_result(world.client()->run(kLoggedBatch)));
+    world.settle();
+    EXPECT_TRUE(world.target->asked.empty());
+    EXPECT_EQ(world.journal->owed_total().entries, 0U);
 }
 
 }  // namespace

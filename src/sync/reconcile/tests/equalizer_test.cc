@@ -196,25 +196,6 @@ TEST_F(EqualizerTest, WhatWasMadeEqualBetweenTheReadsAndTheLookIsNoDifference) {
     EXPECT_TRUE(carried_out);
 }
 
-TEST_F(EqualizerTest, AMergeTakesNothingAwayFromTheShadow) {
-    const auto written = [this](std::optional<Seen> primary, std::optional<Seen> shadow) {
-        std::vector<std::string> statements;
-        from.answer = [primary](const auto&) -> Result<cql::Rows> { return rows_of(primary); };
-        to.answer = [shadow, &statements](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
-            if (asked.text.starts_with("SELECT")) return rows_of(shadow);
-            statements.push_back(asked.text.substr(0, asked.text.find(' ')));
-            return cql::Rows();
-        };
-        examine(Fix::merge);
-        return statements.size();
-    };
-    EXPECT_GT(written(Seen{1, 10}, kNone), 0U);
-    EXPECT_GT(written(Seen{2, 11}, Seen{1, 10}), 0U);
-    EXPECT_EQ(written(Seen{1, 10}, Seen{2, 11}), 0U) << "the shadow's is newer";
-    EXPECT_EQ(written(kNone, Seen{1, 10}), 0U) << "the row may be the shadow's own";
-    EXPECT_TRUE(std::ranges::all_of(from.asked, [](const auto& asked) { return asked.text.starts_with("SELECT"); }));
-}
-
 TEST_F(EqualizerTest, WhatHasToWinGoesNoHigherThanItsRow) {
     // The shadow has a deletion of v that the primary never saw. A client's write that is held has a time from before.
     constexpr std::int64_t kDeleted = 15;

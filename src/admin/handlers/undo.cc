@@ -1,0 +1,73 @@
+#include "admin/handlers/undo.h"
+
+#include <charconv>
+
+#include <boost/json.hpp>
+
+#include "admin/documents/json.h"
+
+namespace penumbra::admin {
+
+namespace {
+
+Result<std::int64_t> parse_undo_cursor(const http::Query& query) {
+    std::int64_t after = 0;
+    for (const auto& [name, text] : query) {
+        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), after);
+        if (name != "after" || error != std::errc() || end != text.data() + text.size() || after < 0)
+            return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an entry");
+    }
+    return after;
+}
+
+/// The ids of the entries; none for "all".
+Result<std::vector<std::uint64_t>> parse_undo_selection(std::string_view text) {
+    TRY(auto body, Body::parse(text));
+    TRY(auto ids, body.numbers("entries"));
+    TRY(const bool all, body.boolean("all"));
+    TRY(body.finish());
+    if (all != ids.empty()) return fail(Errc::invalid_argument, R"(give either "entries" or "all": true)");
+    return ids;
+}
+
+boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_seconds) {
+    boost::json::object out{{"entry", entry.id},
+                            {"saved_at", control::to_iso(entry.saved_at)},
+                            {"cluster", as_json(routing::to_string(entry.cluster))},
+                            {"table", entry.keyspace + "." + entry.table},
+                            {"value", entry.before_using + entry.after_using},
+                            {"timestamp", nullptr},
+                            {"expires_at", nullptr},
+                            {"cql", entry.statement(entry.timestamp.value_or(entry.saved_at), now_seconds)}};
+    if (entry.timestamp) out["timestamp"] = *entry.timestamp;
+    if (entry.expires != 0) out["expires_at"] = control::to_iso(entry.expires * 1'000'000);
+    return out;
+}
+
+}  // namespace
+
+Task<Result<http::Response>> handle_undo(control::RepairUndo* undo, http::Request request) {
+    const auto& migration = request.path[2];
+    boost::json::object out;
+    if (request.method == "GET") {
+        auto parsed = parse_undo_cursor(request.query);
+        CO_TRY(const auto after, std::move(parsed));
+        auto listed = co_await undo->list(migration, after);
+        CO_TRY(const auto entries, std::move(listed));
+        auto& values = out["entries"].emplace_array();
+        for (const auto& entry : entries)
+            values.push_back(undo_json(entry, Shard::here().clock().wall_micros() / 1'000'000));
+        co_return http::json_response(out);
+    }
+    auto parsed = parse_undo_selection(request.body);
+    CO_TRY(auto ids, std::move(parsed));
+    using Action = control::RepairUndo::Action;
+    const auto action = request.path.back() == "restore" ? Action::restore : Action::drop;
+    auto applied = co_await undo->apply(action, migration, std::move(ids), request.by);
+    CO_TRY(const auto outcome, std::move(applied));
+    out["done"] = outcome.done;
+    out["has_more"] = outcome.has_more;
+    co_return http::json_response(out);
+}
+
+}  // namespace penumbra::admin

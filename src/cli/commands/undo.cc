@@ -1,0 +1,76 @@
+#include "cli/commands/undo.h"
+
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+std::string undo_path(const Command& command) {
+    return fmt::format("/v1/migrations/{}/undo", path_segment(command.name));
+}
+
+Exit change_undo_log(const Command& command, const Ask& ask, std::ostream& out) {
+    const bool restores = command.verb == Verb::undo_restore;
+    Request request{Method::post, undo_path(command) + (restores ? "/restore" : "/drop"), {{"all", command.all}}};
+    if (!command.all) request.body["entries"] = boost::json::array(command.entries.begin(), command.entries.end());
+    std::uint64_t done = 0;
+    for (bool more = true; more;) {
+        const auto reply = ask(request);
+        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        done += count(std::get<Reply>(reply).document, "done");
+        more = truth(std::get<Reply>(reply).document, "has_more");
+    }
+    if (command.format == Format::json) {
+        out << boost::json::object{{"done", done}} << '\n';
+    } else {
+        out << counted(done, "value") << (restores ? " restored\n" : " dropped\n");
+    }
+    return Exit::done;
+}
+
+std::string undo_line(const boost::json::value& entry, Verb verb) {
+    constexpr std::size_t kValueWidth = 200;
+    if (verb == Verb::undo_list)
+        return fmt::format("{:>6}  {}  {}  {}\n", count(entry, "entry"), text(entry, "saved_at"),
+                           text(entry, "cluster"), cut(text(entry, "value"), kValueWidth));
+    // The statement is data for cqlsh, so its control characters stay.
+    const auto* cql = find(entry, "cql");
+    return cql && cql->is_string() && !cql->get_string().empty() ? std::string(cql->get_string()) + ";\n" : "";
+}
+
+}  // namespace
+
+Exit run_undo(const Command& command, const Ask& ask, std::ostream& out) {
+    if (command.verb == Verb::undo_restore || command.verb == Verb::undo_drop)
+        return change_undo_log(command, ask, out);
+    boost::json::array all;
+    std::uint64_t after = 0;
+    for (bool more = true; more;) {
+        const auto reply = ask({Method::get, fmt::format("{}?after={}", undo_path(command), after)});
+        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        const auto before = after;
+        for (const auto& entry : list(std::get<Reply>(reply).document, "entries")) {
+            after = count(entry, "entry");
+            if (command.format == Format::json) {
+                all.push_back(entry);
+            } else {
+                out << undo_line(entry, command.verb);
+            }
+        }
+        more = after > before;
+    }
+    if (command.format == Format::json) {
+        out << boost::json::object{{"entries", std::move(all)}} << '\n';
+    } else if (after == 0 && command.verb == Verb::undo_list) {
+        out << "The undo log has no values of this migration.\n";
+    }
+    return Exit::done;
+}
+
+}  // namespace penumbra::cli

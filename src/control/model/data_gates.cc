@@ -1,0 +1,147 @@
+#include "control/model/data_gates.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace penumbra::control {
+
+namespace {
+
+std::string first_items(const std::vector<std::string>& items) {
+    constexpr std::size_t kShown = 20;
+    const auto shown = std::span(items).first(std::min(items.size(), kShown));
+    return fmt::format("{}{}", fmt::join(shown, "; "),
+                       items.size() > kShown ? fmt::format(" (and {} more)", items.size() - kShown) : "");
+}
+
+bool is_about(const sync::Observation& observation, const Tables& tables) {
+    return std::ranges::any_of(tables, [&](const auto* table) {
+        return table->keyspace == observation.keyspace && table->name == observation.table;
+    });
+}
+
+bool is_compared_since_switch(const Migration& migration) {
+    return migration.verify.state == VerifyState::clean && migration.last_switch &&
+           migration.verify.started_at >= migration.last_switch->at;
+}
+
+}  // namespace
+
+std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema& target) {
+    std::vector<std::string> found;
+    for (const auto* table : source) {
+        const auto* twin = target.table(table->keyspace, table->name);
+        if (!twin || Seconds(std::min(table->gc_grace_seconds, twin->gc_grace_seconds)) >= kShortGcGrace) continue;
+        found.push_back(fmt::format("{} (source {}, target {})", table->cql_name(), table->gc_grace_seconds,
+                                    twin->gc_grace_seconds));
+    }
+    return found;
+}
+
+GateResult tombstones_gate(const Tables& source, const cql::Schema& target) {
+    const auto tables = short_gc_grace(source, target);
+    if (tables.empty()) return {MoveGate::tombstones_kept, true, "gc_grace_seconds is at least an hour"};
+    const bool target_purges_first = std::ranges::any_of(source, [&](const auto* table) {
+        const auto* twin = target.table(table->keyspace, table->name);
+        return twin && Seconds(twin->gc_grace_seconds) < std::min(kShortGcGrace, Seconds(table->gc_grace_seconds));
+    });
+    return {MoveGate::tombstones_kept, !target_purges_first,
+            fmt::format("gc_grace_seconds is short in {}. {}", first_items(tables),
+                        target_purges_first
+                            ? "Raise it on the target to the source's value with ALTER TABLE"
+                            : "Pending writes older than that are resynced, which is slower and requires the primary")};
+}
+
+GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::Side new_primary,
+                     const sync::Evidence& evidence) {
+    std::vector<std::string> doubtful;
+    for (const auto& [one, at] : evidence.observations->all()) {
+        if (one.kind != sync::Observation::unknown_ttl_on(new_primary) || !is_about(one, tables)) continue;
+        const auto rule = evidence.ttl_rules->find(one.keyspace, one.table);
+        const bool needs_copy = one.scope == migration.id && (!rule || rule->kind != sync::TtlRule::Kind::none);
+        if (needs_copy || (one.scope == routing::kDefaultScope && !rule))
+            doubtful.push_back(one.keyspace + "." + one.table);
+    }
+    if (doubtful.empty()) return {MoveGate::ttls_known, true, "no TTL of a collection is in doubt"};
+    return {MoveGate::ttls_known, false,
+            fmt::format("collection elements of {} may have a TTL that the {} hides. Set collection-ttl to TABLE=none "
+                        "if they do not expire. "
+                        "Otherwise set TABLE=row or TABLE=DURATION, and run `penumbra copy {}` again",
+                        first_items(doubtful), routing::to_string(routing::other(new_primary)), migration.name)};
+}
+
+GateResult reads_gate(const Tables& tables, const Migration& migration, const sync::Observations::Seen& seen,
+                      UnmergeableReads choice, WallMicros now) {
+    std::vector<std::string> shapes;
+    for (const auto& [one, at] : seen) {
+        if (one.kind == sync::Observation::Kind::unmergeable_read && Micros(now - at) < kReadShapeRetention &&
+            is_about(one, tables))
+            shapes.push_back(fmt::format("`{}` on {}.{}", one.shape, one.keyspace, one.table));
+    }
+    if (shapes.empty() || migration.scope.all_tenants())
+        return {MoveGate::reads_mergeable, true, "every read that was seen can be answered"};
+    auto detail =
+        fmt::format("these reads span tenants on both clusters and will {}: {}",
+                    choice == UnmergeableReads::source ? "return stale rows" : "be refused", first_items(shapes));
+    if (choice == UnmergeableReads::gate)
+        detail += ". Set unmergeable-reads to refuse to accept that, or to source for stale rows";
+    return {MoveGate::reads_mergeable, choice != UnmergeableReads::gate, detail};
+}
+
+bool is_expected(const cluster::ClientName& client, const std::vector<std::string>& patterns) {
+    return std::ranges::any_of(patterns, [&](const auto& pattern) { return client.matches(pattern); });
+}
+
+std::vector<std::string> unexpected_clients(const ClientsOfClusters& clients,
+                                            const std::vector<std::string>& expected) {
+    std::vector<std::string> found;
+    for (const auto side : routing::kSides) {
+        const auto& cluster = clients[static_cast<std::size_t>(side)];
+        if (!cluster.problem.empty())
+            found.push_back(fmt::format("unknown on the {} ({})", routing::to_string(side), cluster.problem));
+        for (const auto& [client, count] : cluster.connections) {
+            if (!is_expected(client, expected))
+                found.push_back(fmt::format("{}@{} ({}) on the {}", client.user, client.address, client.driver,
+                                            routing::to_string(side)));
+        }
+    }
+    return found;
+}
+
+GateResult clients_gate(const std::vector<std::string>& unexpected) {
+    if (unexpected.empty()) return {MoveGate::other_clients, true, "no unexpected client is connected to a cluster"};
+    return {MoveGate::other_clients, true,
+            fmt::format(
+                "clients that bypass Penumbra: {}. Point writers at Penumbra, and list the others in expected-clients",
+                first_items(unexpected))};
+}
+
+bool is_freshly_compared(const Migration& migration, WallMicros now) {
+    const auto finished = migration.verify.finished_at.value_or(0);
+    // A short verify is cheap to repeat.
+    const Micros took(finished - migration.verify.started_at.value_or(0));
+    return is_compared_since_switch(migration) && took >= Seconds(10) && Micros(now - finished) <= took;
+}
+
+GateResult compared_gate(const Migration& migration, bool source_is_up) {
+    const auto result = [](bool passed, std::string detail) {
+        return GateResult{MoveGate::source_compared, passed, std::move(detail)};
+    };
+    if (is_compared_since_switch(migration))
+        return result(true, "the source had no rows of its own at " + to_iso(migration.verify.finished_at.value_or(0)));
+    if (!source_is_up)
+        return result(false,
+                      "the source is down and was not compared after the switch. It may have rows that bypassed "
+                      "Penumbra; --force gives them up");
+    if (migration.verify.state == VerifyState::running)
+        return result(false, "the comparison is running; repeat the command when it has ended");
+    if (migration.verify.state == VerifyState::differences)
+        return result(
+            false,
+            fmt::format("the clusters differ, so a writer may bypass Penumbra. `penumbra verify {}` lists the rows",
+                        migration.name));
+    return result(true, "both clusters are compared before the change");
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <array>
+#include <string>
+#include <vector>
+
+#include "cluster/clients.h"
+#include "control/model/workflow.h"
+#include "sync/evidence/evidence.h"
+
+/// The gates that judge the data and the applications of a migration. Pure.
+namespace penumbra::control {
+
+using Tables = std::vector<const cql::Table*>;
+
+/// Tables with a gc_grace_seconds below this are named by `check` and the gate.
+inline constexpr Seconds kShortGcGrace{3600};
+/// A read that no application has sent for so long is forgotten.
+inline constexpr std::chrono::days kReadShapeRetention{7};
+
+/// Describes each table whose gc_grace_seconds is short on either cluster.
+std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema& target);
+GateResult tombstones_gate(const Tables& source, const cql::Schema& target);
+
+GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::Side new_primary,
+                     const sync::Evidence& evidence);
+
+/// The setting `unmergeable-reads`.
+enum class UnmergeableReads : std::uint8_t { gate, refuse, source };
+GateResult reads_gate(const Tables& tables, const Migration& migration, const sync::Observations::Seen& seen,
+                      UnmergeableReads choice, WallMicros now);
+
+/// By Side.
+using ClientsOfClusters = std::array<cluster::OtherClients, 2>;
+bool is_expected(const cluster::ClientName& client, const std::vector<std::string>& patterns);
+/// Describes each client that is not expected, and each cluster that cannot list its clients.
+std::vector<std::string> unexpected_clients(const ClientsOfClusters& clients, const std::vector<std::string>& expected);
+GateResult clients_gate(const std::vector<std::string>& unexpected);
+
+/// Whether a clean verify started after the switch and is still current. It is current for as long as it took: a
+/// repeat would then prove no more.
+bool is_freshly_compared(const Migration& migration, WallMicros now);
+GateResult compared_gate(const Migration& migration, bool source_is_up);
+
+}  // namespace penumbra::control

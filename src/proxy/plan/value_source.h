@@ -1,0 +1,80 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <boost/container/small_vector.hpp>
+
+#include "cql/language/statement.h"
+#include "cql/protocol/requests.h"
+#include "cql/schema/schema.h"
+#include "proxy/plan/repeated_names.h"
+
+namespace penumbra::proxy {
+
+/// Where the value of a column stands in a request: in a bind marker, or in the text. Used by one shard.
+struct ValueSource {
+    bool is_marker = false;
+    bool is_json = false;           ///< the marker is bound to JSON
+    std::uint32_t marker = 0;       ///< among `markers` values: one for each occurrence
+    std::uint32_t markers = 0;      ///< of the whole text
+    std::uint32_t shared_slot = 0;  ///< among fewer values: one for each name (RepeatedNames)
+    std::string marker_name;        ///< for requests that name their values
+    mutable Bytes literal;          ///< serialized for the column's type; with `is_json` the value decoded last
+    const cql::DataType* json_type = nullptr;  ///< lives in the schema of the plan's router, as `json_column` does
+    std::string_view json_column;              ///< the member of INSERT JSON; empty for fromJson()
+
+    /// Nothing when it is not bound, null or unset. Valid until the next call.
+    std::optional<BytesView> in(const cql::ValuesView& values) const {
+        if (!is_marker) return BytesView(literal);
+        if (values.named() || is_json) return decode(values);
+        const auto cell = positional(values);
+        if (!cell.has_value()) return std::nullopt;
+        return cell.bytes();
+    }
+
+  private:
+    cql::CellView positional(const cql::ValuesView& values) const {
+        return values.cell(values.size() == markers ? marker : shared_slot);
+    }
+    std::optional<BytesView> decode(const cql::ValuesView& values) const;
+};
+
+/// The values of `column IN (a, b)` or `column IN ?`.
+struct ValueList {
+    std::vector<ValueSource> sources;
+    cql::TypePtr bound_type;  ///< set for `IN ?`, whose one source is a list
+
+    /// Appends the values. False if one of them is missing.
+    bool append_to(const cql::ValuesView& values, boost::container::small_vector_base<BytesView>& out) const;
+};
+
+/// Finds the sources of values in one text. The children of a batch share the numbering of its markers.
+class ValueFinder {
+  public:
+    ValueFinder(const cql::Statement& whole, const RepeatedNames* repeated_names)
+        : whole_(whole), repeated_names_(repeated_names) {}
+
+    /// `name` is what servers call a `?` in this place.
+    ValueSource marker(const cql::Term& term, std::string_view name) const;
+    /// Nothing if only a server can evaluate the term.
+    std::optional<ValueSource> term(const cql::Term& term, const cql::DataType& type, std::string_view name) const;
+    /// The one value that the statement gives the column.
+    std::optional<ValueSource> column(const cql::Statement& statement, const cql::ColumnDef& column) const;
+    /// All of them, or none.
+    std::vector<ValueSource> columns(const cql::Statement& statement,
+                                     const std::vector<const cql::ColumnDef*>& columns) const;
+    std::optional<ValueList> in_list(const cql::Statement& statement, const cql::ColumnDef& column) const;
+
+  private:
+    std::optional<ValueSource> json(const cql::Term& term, const cql::DataType& type, std::string_view member) const;
+
+    const cql::Statement& whole_;
+    const RepeatedNames* repeated_names_;
+};
+
+/// The right side of `column IN ...`; null if the statement has none.
+const cql::Term* in_term(const cql::Statement& statement, std::string_view column);
+
+}  // namespace penumbra::proxy

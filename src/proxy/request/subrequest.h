@@ -1,0 +1,39 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "proxy/request/merge_rule.h"
+#include "runtime/async.h"
+
+namespace penumbra::proxy {
+
+/// The outcome of a request on one cluster.
+struct LegResult {
+    routing::Side side = routing::Side::source;
+    LegOutcome outcome = LegOutcome::unused;
+    bool ended_there = false;  ///< the outcome is unknown, but the cluster has stopped working on it
+};
+
+/// One part of a split request, which an Exchange runs with the client's login. The split request holds the gates and
+/// the lease until all its parts have finished.
+struct Subrequest {
+    Bytes frame;
+    Routed route;
+    /// Set if a cluster has received this write as part of the whole request. It is not sent there again.
+    std::optional<LegResult> sent = {};
+    /// The shadow gets the rows by a resync, and not by this statement.
+    bool by_resync = false;
+    /// The batch log applies this write even if its primary refuses it now.
+    bool is_committed = false;
+    std::string keyspace = {};
+    std::optional<std::int64_t> timestamp = {};
+
+    OneShot<Bytes> response = {};
+    LegResult primary = {};  ///< valid with the response
+    OneShot<Unit> finished = {};
+};
+using SubrequestPtr = std::shared_ptr<Subrequest>;
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,307 @@
+#include "proxy/split/merged_read.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cql/types/scalars.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/client/paging.h"
+#include "proxy/plan/mergeable.h"
+#include "proxy/proxy_shard.h"
+#include "proxy/split/merge_cursor.h"
+#include "proxy/split/merge_query.h"
+
+namespace penumbra::proxy {
+
+using routing::Side;
+
+namespace {
+
+constexpr std::uint64_t kMinFetchRows = 64;
+constexpr std::uint64_t kMaxFetchRows = 5000;
+constexpr std::string_view kInvalidPagingState = "Invalid value for the paging state";
+constexpr Nanos kReplayPollInterval = Millis(5);
+
+const PlanPart& read_part(const SplitRequest& request) {
+    return request.pieces.front().plan->parts.front();
+}
+
+std::vector<routing::Route> read_routes(const SplitRequest& request) {
+    const auto& part = read_part(request);
+    const auto tenants = named_tenants(part, request.pieces.front().values);
+    if (!tenants || tenants->empty()) return part.routes->all();
+    std::vector<routing::Route> routes;
+    for (const auto tenant : *tenants) routes.push_back(part.routes->of_tenant(tenant));
+    return routes;
+}
+
+std::string read_refusal(const SplitRequest& request, std::string_view why) {
+    const auto& part = read_part(request);
+    return fmt::format(
+        "answer this read of {}.{}, whose tenants are on different clusters: {}. Restrict {} to one tenant, or set "
+        "unmergeable-reads to source to accept stale rows",
+        part.keyspace, part.table, why, request.shard.router()->tenant_column());
+}
+
+/// Waits until `side` has every acknowledged write of the read's scopes. Returns false if it does not get them in time.
+Task<bool> catches_up(SplitRequest* request, Side side) {
+    const auto& clock = Shard::here().clock();
+    const auto started = clock.wall_micros();
+    const auto by = Deadline::in(clock, request->shard.options().shadow_timeout).or_sooner(request->by);
+    const auto routes = read_routes(*request);
+    for (const auto& route : routes) {
+        if (routing::primary_of(route.phase) == side) continue;
+        if (!routing::waits_for_shadow(route.phase)) co_return false;
+        for (;;) {
+            const auto pending =
+                request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
+            if (pending.entries == 0 || pending.oldest_appended_at > started) break;
+            if (by.passed(clock.now())) co_return false;
+            co_await sleep(kReplayPollInterval);
+        }
+    }
+    co_return true;
+}
+
+Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side, std::string why_not_merged) {
+    if (!request->shard.context().allows_stale_reads) {
+        const bool in_step = co_await catches_up(request, side);
+        if (!in_step) {
+            auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
+            co_return refusal;
+        }
+    }
+    const auto sent = request->send(side, copy_of(request->frame.whole));
+    auto response = co_await sent->response;
+    co_return SplitResponse{std::move(response), side};
+}
+
+/// Produces one page of a merged read. Rows of both clusters are consumed in order, including the rows that are
+/// dropped. Both clusters therefore stay at one position, and a switch between two pages loses or repeats no row.
+class PageMerger {
+  public:
+    PageMerger(SplitRequest& request, MergeQuery query, MergeCursor cursor)
+        : request_(request),
+          query_(std::move(query)),
+          cursor_(std::move(cursor)),
+          memory_(request.shard.memory()),
+          rows_(read_part(request).keyspace, read_part(request).table) {
+        const auto epoch = request.pieces.front().plan->router->epoch().value();
+        const bool same_epoch = std::exchange(cursor_.epoch, epoch) == epoch;
+        const auto routes = read_routes(request);
+        for (const auto side : routing::kSides) {
+            auto& position = cursor_.sides[static_cast<std::size_t>(side)];
+            position.is_exhausted &= same_epoch;
+            if (std::ranges::any_of(routes,
+                                    [side](const auto& route) { return routing::primary_of(route.phase) == side; }))
+                inputs_.push_back({side, &position});
+        }
+        if (!counts() && request.parameters.page_size > 0)
+            page_size_ = static_cast<std::uint64_t>(*request.parameters.page_size);
+        fetch_rows_ =
+            std::clamp(std::min(page_size_.value_or(kMaxFetchRows), query_.limit()), kMinFetchRows, kMaxFetchRows);
+    }
+
+    Task<SplitResponse> run() {
+        const auto& options = request_.shard.options();
+        while (cursor_.rows < query_.limit()) {
+            for (auto& input : inputs_) skip_consumed(input);
+            if (std::ranges::all_of(inputs_, [](const Input& input) { return input.position->is_exhausted; })) break;
+            const bool needs_rows = std::ranges::any_of(inputs_, &Input::needs_page);
+            const auto left = request_.by.left(Shard::here().now());
+            const bool is_large = bytes_ > options.max_frame_bytes;
+            if (page_size_ && (returned_ == page_size_ || is_large ||
+                               (needs_rows && has_consumed_ && left < options.request_timeout / 2)))
+                co_return respond(cursor_.encode());
+            if (is_large)
+                co_return request_.refusal(read_refusal(request_, "the result exceeds max-frame and requires paging"));
+            if (left <= Nanos(0))
+                co_return failure(cql::ErrorCode::read_timeout, "the read over both clusters timed out",
+                                  cql::ReadTimeout{request_.parameters.consistency, 0, 1, 0});
+            if (!needs_rows) {
+                consume();
+                continue;
+            }
+            auto error = co_await fetch();
+            if (error) co_return std::move(*error);
+        }
+        co_return respond({});
+    }
+
+  private:
+    struct Input {
+        Side side;
+        MergeCursor::Side* position;
+        std::optional<cql::Rows> page = {};
+        std::vector<MergeQuery::Key> keys = {};
+        std::size_t next = 0;
+
+        bool needs_page() const { return !page && !position->is_exhausted; }
+    };
+
+    bool counts() const { return !query_.count_name().empty(); }
+
+    SplitResponse failure(cql::ErrorCode code, std::string_view message, cql::ErrorDetail detail = {}) const {
+        return {error_frame(request_.frame.version(), code, message, std::move(detail))};
+    }
+
+    /// Afterwards the input has a row after the cursor, or no page.
+    void skip_consumed(Input& input) const {
+        if (!input.page) return;
+        while (input.next < input.keys.size() && !cursor_.last_key.empty() &&
+               std::is_lteq(query_.compare(input.keys[input.next], cursor_.last_key)))
+            ++input.next;
+        if (input.next < input.keys.size()) return;
+        if (const auto& more = input.page->paging_state()) {
+            input.position->page = *more;
+        } else {
+            input.position->is_exhausted = true;
+        }
+        input.page.reset();
+    }
+
+    Task<std::optional<SplitResponse>> fetch() {
+        std::vector<std::pair<Input*, SubrequestPtr>> running;
+        for (auto& input : inputs_) {
+            if (!input.needs_page()) continue;
+            auto parameters = request_.common_parameters();
+            parameters.values = query_.text().values;
+            parameters.page_size = static_cast<std::int32_t>(fetch_rows_);
+            if (!input.position->page.empty()) parameters.paging_state = input.position->page;
+            Bytes frame;
+            cql::encode_query(frame, {.version = request_.frame.version()}, query_.text().text, parameters);
+            running.emplace_back(&input, request_.send(input.side, std::move(frame)));
+        }
+        // A further page is needed when many rows are dropped.
+        if (has_consumed_) fetch_rows_ = std::min(fetch_rows_ * 2, kMaxFetchRows);
+        for (const auto& one : running) {
+            auto response = co_await one.second->response;
+            if (one.second->primary.outcome != LegOutcome::ok) co_return SplitResponse{std::move(response)};
+            if (const auto loaded = load(*one.first, response); !loaded)
+                co_return request_.refusal(read_refusal(request_, loaded.error().what));
+        }
+        auto bytes = bytes_;
+        for (const auto& input : inputs_) bytes += input.page ? input.page->byte_count() : 0;
+        memory_.clear();
+        if (!memory_.try_add(2 * bytes))
+            co_return failure(cql::ErrorCode::overloaded,
+                              "the proxy has no memory to merge this read; use a smaller page size");
+        co_return std::nullopt;
+    }
+
+    void describe(const std::vector<cql::Column>& columns) {
+        columns_ = columns;
+        if (counts()) rows_.add_column(query_.count_name(), cql::scalar(cql::TypeKind::bigint));
+        for (auto column = query_.hidden_columns(); column < columns.size(); ++column)
+            rows_.add_column(columns[column].name,
+                             cql::as_cassandra_sends(columns[column].type, request_.frame.version()));
+    }
+
+    Status load(Input& input, const Bytes& response) {
+        TRY(const auto frame, cql::view_frame(response, cql::Direction::response));
+        TRY(input.page, cql::Rows::from(frame));
+        const auto& columns = input.page->columns();
+        if (columns_.empty()) describe(columns);
+        const auto same = [&](const cql::Column& a, const cql::Column& b) {
+            return query_.hidden_columns() > 0 || a.name == b.name;
+        };
+        if (rows_.column_count() == 0 || columns.size() < query_.hidden_columns() ||
+            !std::ranges::equal(columns, columns_, same))
+            return fail(Errc::conflict, "the clusters return different columns (see `penumbra schema diff`)");
+        input.next = 0;
+        input.keys.clear();
+        for (const auto row : *input.page) {
+            auto key = query_.key_of(row);
+            if (!input.keys.empty() && std::is_gteq(query_.compare(input.keys.back(), key)))
+                return fail(Errc::unsupported, fmt::format("the {} does not return its rows in key order",
+                                                           routing::to_string(input.side)));
+            input.keys.push_back(std::move(key));
+        }
+        return ok();
+    }
+
+    /// Consumes the smallest key, and returns its row to the client if the row's primary has it.
+    void consume() {
+        const MergeQuery::Key* smallest = nullptr;
+        for (const auto& input : inputs_) {
+            if (input.page && (!smallest || std::is_lt(query_.compare(input.keys[input.next], *smallest))))
+                smallest = &input.keys[input.next];
+        }
+        cursor_.last_key = *smallest;
+        has_consumed_ = true;
+        // The target comes first: a row on the source may lack the tenant that it has on the target.
+        for (auto input = inputs_.rbegin(); input != inputs_.rend(); ++input) {
+            if (!input->page || std::is_neq(query_.compare(input->keys[input->next], *smallest))) continue;
+            const auto row = (*input->page)[input->next];
+            if (routing::primary_of(read_part(request_).routes->of_tenant(query_.tenant_of(row).bytes()).phase) !=
+                input->side)
+                continue;
+            ++returned_;
+            ++cursor_.rows;
+            for (auto column = query_.hidden_columns(); column < columns_.size(); ++column) {
+                rows_.add(row[column]);
+                bytes_ += sizeof(std::int32_t) + row[column].bytes().size();
+            }
+            return;
+        }
+    }
+
+    SplitResponse respond(const Bytes& paging_state) {
+        const auto version = request_.frame.version();
+        if (counts()) rows_.add(cql::encode_bigint(static_cast<std::int64_t>(returned_)));
+        if (columns_.empty()) return failure(cql::ErrorCode::protocol_error, kInvalidPagingState);
+        auto view = rows_.view();
+        if (!paging_state.empty()) view.metadata.paging_state = paging_state;
+        SplitResponse response;
+        cql::encode_rows(response.frame, {.version = version}, view);
+        return response;
+    }
+
+    SplitRequest& request_;
+    const MergeQuery query_;
+    MergeCursor cursor_;
+    MemoryHold memory_;
+    cql::RowsBuilder rows_;
+    std::vector<Input> inputs_;  ///< the clusters that are the primary of some row
+    std::vector<cql::Column> columns_;
+    std::optional<std::uint64_t> page_size_;
+    std::uint64_t fetch_rows_ = 0;
+    std::uint64_t returned_ = 0;
+    std::size_t bytes_ = 0;
+    bool has_consumed_ = false;
+};
+
+Result<MergeQuery> plan_merge(const SplitRequest& request) {
+    const auto& piece = request.pieces.front();
+    const auto& router = *piece.plan->router;
+    const auto* table =
+        router.schema() ? router.schema()->table(read_part(request).keyspace, read_part(request).table) : nullptr;
+    if (!table) return fail(Errc::not_found, "the table is unknown");
+    const auto select = parse_piece(piece);
+    const auto obstacle = merge_obstacle(select, *table, *router.schema(), router.tenant_column());
+    if (!obstacle.empty()) return fail(Errc::unsupported, fmt::format("{} cannot be merged", obstacle));
+    return MergeQuery::make(select, piece.values, *table, router.tenant_column());
+}
+
+}  // namespace
+
+Task<SplitResponse> merged_read(SplitRequest* request) {
+    const auto state = request->parameters.paging_state.value_or(cql::CellView()).bytes();
+    auto query = plan_merge(*request);
+    if (!is_merged_paging_state(state) && (!query || !state.empty())) {
+        const auto tagged = untag_paging_state(state);
+        auto why = query ? "its first page is from before a switch, so the read must start again" : query.error().what;
+        auto response = co_await read_one_cluster(request, tagged ? tagged->side : Side::source, std::move(why));
+        co_return response;
+    }
+    auto cursor = state.empty() ? Result<MergeCursor>(MergeCursor()) : MergeCursor::decode(state);
+    if (!query || !cursor || (!state.empty() && !query.value().is_key(cursor.value().last_key)))
+        co_return SplitResponse{
+            error_frame(request->frame.version(), cql::ErrorCode::protocol_error, kInvalidPagingState)};
+    PageMerger merger(*request, std::move(query).value(), std::move(cursor).value());
+    auto response = co_await merger.run();
+    co_return response;
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,52 @@
+#include "proxy/split/split_request.h"
+
+#include <fmt/format.h>
+
+#include "cql/language/parser.h"
+#include "proxy/proxy_shard.h"
+
+namespace penumbra::proxy {
+
+SubrequestPtr SplitRequest::start(Subrequest part) {
+    auto started = std::make_shared<Subrequest>(std::move(part));
+    started->keyspace = keyspace;
+    started->timestamp = timestamp;
+    if (!unfinished.empty() && unfinished.back().is_set()) unfinished.pop_back();
+    unfinished.push_back(started->finished);
+    // The request was admitted as a whole. A part cannot be refused after another part was applied.
+    shard.take_exchange(started->frame.size(), Stream::Refusal::never)->begin(client, started);
+    return started;
+}
+
+SubrequestPtr SplitRequest::send(routing::Side side, Bytes request) {
+    const auto phase = side == routing::Side::source ? routing::Phase::source_only : routing::Phase::target_only;
+    return start({std::move(request), {phase, {}}});
+}
+
+cql::Parameters SplitRequest::common_parameters() const {
+    return {.consistency = parameters.consistency,
+            .serial_consistency = parameters.serial_consistency,
+            .now_in_seconds = parameters.now_in_seconds};
+}
+
+SplitResponse SplitRequest::refusal(std::string_view what) const {
+    return {error_frame(frame.version(), cql::ErrorCode::invalid, fmt::format("Penumbra cannot {}", what))};
+}
+
+Task<SplitResponse> SplitRequest::refuse(std::string what) {
+    for (const auto& piece : pieces) {
+        if (piece.prepared) continue;
+        Bytes prepare;
+        cql::encode_prepare(prepare, {.version = frame.version()}, piece.text);
+        const auto sent = send(shard.default_primary(), std::move(prepare));
+        auto response = co_await sent->response;
+        if (sent->primary.outcome != LegOutcome::ok) co_return SplitResponse{std::move(response)};
+    }
+    co_return refusal(what);
+}
+
+cql::Statement parse_piece(const Exchange::Piece& piece) {
+    return piece.prepared ? *piece.prepared->text->statement : cql::parse(piece.text);
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "proxy/request/exchange.h"
+
+namespace penumbra::proxy {
+
+struct SplitResponse {
+    Bytes frame;
+    std::optional<routing::Side> paged_by = {};  ///< the cluster whose own paging state the frame may carry
+};
+
+/// A client's request whose rows go to different clusters. Its Exchange holds the gates of all its scopes, so their
+/// phases do not change. The views point into that Exchange.
+struct SplitRequest {
+    ProxyShard& shard;
+    ClientPtr client;
+    cql::FrameView frame;
+    std::span<const Exchange::Piece> pieces;
+    cql::ParametersView parameters;
+    std::string keyspace;
+    cql::BatchType batch_type;  ///< valid for a BATCH frame
+    std::int64_t timestamp;
+    Deadline by;
+    std::vector<OneShot<Unit>> unfinished = {};
+
+    SubrequestPtr start(Subrequest part);
+    /// Sends a frame to one cluster only.
+    SubrequestPtr send(routing::Side side, Bytes request);
+    /// The client's consistency levels, without values or paging.
+    cql::Parameters common_parameters() const;
+    /// An Invalid error. `what` continues "Penumbra cannot".
+    SplitResponse refusal(std::string_view what) const;
+    /// The server's own error if it cannot prepare a statement of the request, or else refusal().
+    Task<SplitResponse> refuse(std::string what);
+};
+
+/// The result points into the text of the piece.
+cql::Statement parse_piece(const Exchange::Piece& piece);
+
+}  // namespace penumbra::proxy

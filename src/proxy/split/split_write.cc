@@ -1,0 +1,149 @@
+#include "proxy/split/split_write.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "proxy/proxy_shard.h"
+#include "proxy/split/write_parts.h"
+
+namespace penumbra::proxy {
+
+using routing::Side;
+
+namespace {
+
+Result<Bytes> batch_record(const SplitRequest& request, const WriteParts& parts) {
+    if (!parts.is_repeatable())
+        return fail(Errc::unsupported,
+                    "a logged batch cannot be atomic if it calls a user function, has a time without a zone, computes "
+                    "a list, or changes a list by index or by value. Use an UNLOGGED batch");
+    std::vector<sync::OwedResync> tables;
+    for (const auto& piece : request.pieces) {
+        for (const auto& part : piece.plan->parts) tables.push_back({part.keyspace, part.table});
+    }
+    std::vector<sync::GuardedWrite> list_writes;
+    const auto for_source = parts.frame_for(Side::source, list_writes);
+    const auto for_target = parts.frame_for(Side::target, list_writes);
+    Bytes record;
+    sync::encode_owed_batch(tables, for_source, for_target, list_writes, record);
+    return record;
+}
+
+/// The entry belongs to the default scope, which no change of phase forgets.
+Task<Result<journal::EntryId>> log_batch(SplitRequest* request, const WriteParts* parts) {
+    auto encoded = batch_record(*request, *parts);
+    CO_TRY(const auto record, std::move(encoded));
+    const OneShot<Result<journal::EntryId>> durable;
+    request->shard.context().journal->append(
+        static_cast<std::uint8_t>(Side::target), routing::kDefaultScope.value(), record,
+        [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); });
+    auto entry = co_await durable;
+    co_return entry;
+}
+
+Task<SplitResponse> refuse_write(SplitRequest* request, Error why) {
+    const auto named =
+        std::ranges::find_if(request->pieces, [](const auto& piece) { return !piece.plan->parts.empty(); });
+    const auto& table = named->plan->parts.front();
+    auto what =
+        fmt::format("execute this write to {}.{}, whose rows are on different clusters: {}. It was not executed",
+                    table.keyspace, table.table, why.what);
+    if (why.code != Errc::unsupported && why.code != Errc::invalid_argument && why.code != Errc::server)
+        co_return SplitResponse{
+            error_frame(request->frame.version(), cql::ErrorCode::overloaded, "Penumbra cannot " + what)};
+    auto response = co_await request->refuse(std::move(what));
+    co_return response;
+}
+
+/// A part of the write is applied, so the error must not tell the driver that nothing happened.
+Bytes partial_failure(const SplitRequest& request, const WriteParts& parts, Bytes cause) {
+    const std::string_view type = request.pieces.front().plan->is_counter ? "COUNTER"
+                                  : parts.is_logged()                     ? "BATCH"
+                                                                          : "UNLOGGED_BATCH";
+    return error_frame(
+        request.frame.version(), cql::ErrorCode::write_timeout,
+        "a part of this write over both clusters was not confirmed: " + cluster::error_text(std::move(cause)),
+        cql::WriteTimeout{request.parameters.consistency, 0, 1, type, std::nullopt});
+}
+
+bool has_condition(const SplitRequest& request) {
+    return std::ranges::any_of(request.pieces, [](const auto& piece) { return piece.plan->is_conditional; });
+}
+
+/// Returns the first error response.
+Task<std::optional<Bytes>> send_parts(SplitRequest* request, const WriteParts* parts, LegResult whole,
+                                      bool is_committed) {
+    std::vector<SubrequestPtr> running;
+    for (const auto& part : parts->parts()) {
+        const bool is_shadowed = routing::is_shadowed(part.route.phase);
+        if (!is_shadowed && routing::primary_of(part.route.phase) == whole.side) continue;
+        // Without a batch log, a replay of this part could apply it without the rest of its logged batch.
+        const bool must_not_replay = parts->is_logged() && !is_committed && whole.outcome != LegOutcome::ok;
+        running.push_back(request->start({.frame = parts->frame_of(part),
+                                          .route = part.route,
+                                          .sent = is_shadowed ? std::optional(whole) : std::nullopt,
+                                          .by_resync = part.by_resync || must_not_replay || has_condition(*request),
+                                          .is_committed = is_committed}));
+    }
+    std::optional<Bytes> failure;
+    for (const auto& part : running) {
+        auto response = co_await part->response;
+        if (!failure && !cluster::is_result(response)) failure = std::move(response);
+    }
+    co_return failure;
+}
+
+Status check_two_primaries(const SplitRequest& request) {
+    if (has_condition(request))
+        return fail(Errc::unsupported,
+                    "a condition requires all its rows on one cluster. Move the other tenants of the partition");
+    const auto& target = request.shard.context().cluster(Side::target);
+    if (!target.is_connected() && request.shard.pool(Side::target).nodes_up() == 0)
+        return fail(Errc::unavailable, "the target is down");
+    return ok();
+}
+
+}  // namespace
+
+Task<SplitResponse> split_write(SplitRequest* request) {
+    WriteParts parts(*request);
+    auto ready = co_await parts.divide();
+    const bool has_two_primaries = parts.is_primary(Side::source) && parts.is_primary(Side::target);
+    if (ready && has_two_primaries) ready = check_two_primaries(*request);
+
+    const bool requires_log = has_two_primaries && parts.is_logged();
+    std::optional<journal::EntryId> logged;
+    if (ready && (requires_log || request->shard.options().durability == Durability::intent)) {
+        auto entry = co_await log_batch(request, &parts);
+        if (entry) {
+            logged = entry.value();
+        } else if (requires_log) {
+            ready = fail(std::move(entry).error());
+        }
+    }
+    if (!ready) {
+        auto refusal = co_await refuse_write(request, ready.error());
+        co_return refusal;
+    }
+
+    const auto whole =
+        request->send(parts.is_primary(Side::source) ? Side::source : Side::target, copy_of(request->frame.whole));
+    auto response = co_await whole->response;
+    const auto outcome = whole->primary.outcome;
+    bool is_final = outcome != LegOutcome::unknown;
+    if (!is_final ||
+        (outcome == LegOutcome::ok && !changed_nothing(cql::view_frame(response, cql::Direction::response).value()))) {
+        auto failure = co_await send_parts(request, &parts, whole->primary, logged.has_value());
+        if (failure && is_final) {
+            response = partial_failure(*request, parts, std::move(*failure));
+            is_final = false;
+        }
+    }
+    auto& journal = *request->shard.context().journal;
+    if (logged && is_final) journal.discard(*logged);
+    if (logged && !is_final) journal.release(*logged);
+    co_return SplitResponse{std::move(response)};
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "routing/phase.h"
+#include "routing/scope.h"
+
+namespace penumbra::sync {
+
+/// A fact about a table that the schema does not show and that a gate requires.
+struct Observation {
+    /// The numbers are stored.
+    enum class Kind : std::uint8_t {
+        unmergeable_read = 0,  ///< an application sent a read over tenants that two clusters cannot answer together
+        collection_ttl = 1,    ///< an application wrote a collection with a TTL
+        unknown_ttl_on_source = 2,  ///< elements that may expire were written to the source without a TTL
+        unknown_ttl_on_target = 3,
+    };
+    Kind kind = Kind::unmergeable_read;
+    std::string keyspace;
+    std::string table;
+    std::string shape = {};  ///< of a statement, without its values
+    routing::ScopeId scope = routing::kDefaultScope;
+
+    static constexpr Kind unknown_ttl_on(routing::Side side) {
+        return side == routing::Side::source ? Kind::unknown_ttl_on_source : Kind::unknown_ttl_on_target;
+    }
+    auto operator<=>(const Observation&) const = default;
+};
+
+/// A bounded set of observations. The coordinator stores it. Any thread.
+class Observations {
+  public:
+    /// The value is the last time seen, in microseconds of the wall clock, with a resolution of an hour.
+    using Seen = std::map<Observation, std::int64_t>;
+    static constexpr std::int64_t kResolution = 3'600'000'000;
+    static constexpr std::size_t kMaxPerKind = 1000;
+
+    /// Past the limit a new statement replaces the oldest one, and an unknown TTL is recorded for all scopes.
+    void add(Observation observation, std::int64_t now);
+    bool contains(const Observation& observation) const;
+    void erase_if(const std::function<bool(const Observation&)>& matches);
+    Seen all() const;
+    /// Grows with every change.
+    std::uint64_t version() const;
+
+  private:
+    mutable std::mutex mutex_;
+    Seen seen_;
+    std::uint64_t version_ = 0;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,137 @@
+#include "sync/evidence/shadow_values.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cql/types/scalars.h"
+#include "cql/types/value.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// An expiry of 0 is later than every other.
+std::int64_t later_expiry(std::optional<std::int64_t> a, std::int64_t b) {
+    return a == 0 || b == 0 ? 0 : std::max(a.value_or(b), b);
+}
+
+Result<std::string> cell_assignment(const TableShape& shape, const CellImage& cell) {
+    const auto& type = *shape.column(cell.column).type;
+    const auto& name = shape.quoted(cell.column);
+    if (!cell.is_element) {
+        TRY(const auto value, cql::to_literal(type, cell.value));
+        return fmt::format("{} = {}", name, value);
+    }
+    if (type.kind == cql::TypeKind::udt) {
+        const auto field = static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()));
+        TRY(const auto value, cql::to_literal(*type.elements[field], cell.value));
+        return fmt::format("{}.{} = {}", name, cql::quote_identifier(type.field_names[field]), value);
+    }
+    TRY(const auto element, cql::to_literal(*type.elements[0], cell.element));
+    if (type.kind == cql::TypeKind::set) return fmt::format("{0} = {0} + {{{1}}}", name, element);
+    TRY(const auto value, cql::to_literal(*type.elements[1], cell.value));
+    return fmt::format("{}[{}] = {}", name, element, value);
+}
+
+Result<std::string> whole_assignment(const TableShape& shape, const WholeImage& shadow, const WholeImage* primary) {
+    const auto& name = shape.quoted(shadow.column);
+    if (!shape.table().is_counter) {
+        TRY(const auto list, cql::to_literal(*shape.column(shadow.column).type, shadow.value));
+        return fmt::format("{} = {}", name, list);
+    }
+    TRY(const auto before, cql::decode_bigint(shadow.value));
+    TRY(const auto after, primary ? cql::decode_bigint(primary->value) : Result<std::int64_t>(0));
+    const auto delta =
+        static_cast<std::int64_t>(static_cast<std::uint64_t>(before) - static_cast<std::uint64_t>(after));
+    return fmt::format("{0} = {0} + {1}", name, delta);
+}
+
+/// Collects the entries of one row.
+struct UndoRow {
+    const TableShape& shape;
+    UndoEntry common;
+    std::vector<std::string> literals = {};
+    std::vector<std::string> relations = {};
+    std::vector<UndoEntry> entries = {};
+
+    Status set_key(const RowKey& key) {
+        const auto& partition = shape.partition_key();
+        for (const auto& value : shape.key_values(key.partition, key.clustering)) {
+            const auto at = literals.size();
+            const auto& column = at < partition.size() ? partition[at] : shape.clustering()[at - partition.size()];
+            TRY(auto literal, cql::to_literal(*column.type, cql::view_of(value)));
+            relations.push_back(cql::quote_identifier(column.name) + " = " + literal);
+            literals.push_back(std::move(literal));
+        }
+        return ok();
+    }
+
+    Status add(const Result<std::string>& assignment, std::optional<std::int64_t> timestamp, std::int64_t expires) {
+        if (!assignment) return fail(assignment.error());
+        auto& entry = entries.emplace_back(common);
+        entry.before_using = "UPDATE " + shape.cql_name();
+        entry.after_using = fmt::format(" SET {} WHERE {}", assignment.value(), fmt::join(relations, " AND "));
+        entry.timestamp = timestamp;
+        entry.expires = expires;
+        return ok();
+    }
+
+    Status add(const CellImage& cell) { return add(cell_assignment(shape, cell), cell.written, cell.expires); }
+
+    Status add(const WholeImage& whole, const WholeImage* primary) {
+        std::optional<std::int64_t> written, expires;
+        for (const auto& times : whole.times) {
+            written = std::max(written, std::optional(times.written));
+            expires = later_expiry(expires, times.expires);
+        }
+        return add(whole_assignment(shape, whole, primary), written, expires.value_or(0));
+    }
+
+    Status add(const RowImage& row) {
+        for (const auto& cell : row.cells) {
+            TRY(add(cell));
+        }
+        for (const auto& whole : row.wholes) {
+            TRY(add(whole, nullptr));
+        }
+        if (entries.empty())
+            entries.emplace_back(common).before_using = fmt::format("INSERT INTO {} ({}) VALUES ({})", shape.cql_name(),
+                                                                    shape.key_names(), fmt::join(literals, ", "));
+        return ok();
+    }
+};
+
+}  // namespace
+
+bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since) {
+    if (difference.kind == DifferenceKind::extra) return shadow.newest().value_or(since) >= since;
+    if (difference.kind != DifferenceKind::unexpected)
+        return difference.kind == DifferenceKind::value && difference.is_conflict();
+    if (difference.shadow) return difference.shadow->written.value_or(since) >= since;
+    return RowImage{{}, {*difference.shadow_whole}}.newest().value_or(since) >= since;
+}
+
+Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,
+                                            const std::vector<CellDifference>& differences, routing::Side cluster) {
+    const auto& table = shape.table();
+    UndoRow row{shape,
+                {.cluster = cluster,
+                 .keyspace = table.keyspace,
+                 .table = table.name,
+                 .partition = key.partition,
+                 .is_counter = table.is_counter}};
+    TRY(row.set_key(key));
+    for (const auto& difference : differences) {
+        if (difference.kind == DifferenceKind::extra) {
+            TRY(row.add(shadow));
+        } else if (difference.shadow_whole) {
+            TRY(row.add(*difference.shadow_whole, difference.primary_whole));
+        } else if (difference.shadow && difference.kind != DifferenceKind::write_time) {
+            TRY(row.add(*difference.shadow));
+        }
+    }
+    return std::move(row.entries);
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <vector>
+
+#include "sync/evidence/undo_log.h"
+#include "sync/rows/row_diff.h"
+
+/// What a repair would take from the shadow. Pure.
+namespace penumbra::sync {
+
+/// Whether the shadow's value is newer than the primary's. That points to a lost journal or a writer that bypasses the
+/// proxy. A value that the primary lacks is newer if it was written at or after `since`, or if its time is hidden.
+bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since);
+
+/// The undo entries for all that a repair of these differences deletes or overwrites on the shadow.
+Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,
+                                            const std::vector<CellDifference>& differences, routing::Side cluster);
+
+}  // namespace penumbra::sync

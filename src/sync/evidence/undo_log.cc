@@ -1,0 +1,113 @@
+#include "sync/evidence/undo_log.h"
+
+#include <fmt/format.h>
+
+#include "cql/types/value.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+constexpr std::int64_t kUndoFormat = 1;
+constexpr const char* kUndoSchema = R"sql(
+CREATE TABLE IF NOT EXISTS entries (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, scope INTEGER NOT NULL, saved_at INTEGER NOT NULL, cluster INTEGER NOT NULL,
+    keyspace TEXT NOT NULL, tbl TEXT NOT NULL, partition_key TEXT NOT NULL, before_using TEXT NOT NULL,
+    after_using TEXT NOT NULL, written INTEGER, expires INTEGER NOT NULL, is_counter INTEGER NOT NULL) STRICT;
+CREATE INDEX IF NOT EXISTS entries_by_scope ON entries (scope, id);
+CREATE INDEX IF NOT EXISTS entries_by_age ON entries (saved_at);
+PRAGMA user_version = 1;
+)sql";
+
+Result<std::int64_t> select_number(storage::Database& db, std::string_view sql) {
+    auto query = db.query(sql);
+    TRY(query.step());
+    return query.integer(0);
+}
+
+}  // namespace
+
+std::string UndoEntry::statement(std::int64_t write_time, std::int64_t now_seconds) const {
+    if (is_counter) return before_using + after_using;
+    if (expires != 0 && expires <= now_seconds) return {};
+    return fmt::format("{} USING TIMESTAMP {} AND TTL {}{}", before_using, write_time,
+                       expires == 0 ? 0 : expires - now_seconds, after_using);
+}
+
+Result<std::unique_ptr<UndoLog>> UndoLog::open(const std::filesystem::path& directory, Limits limits) {
+    const auto file = directory / "undo.db";
+    TRY(auto db, storage::Database::open(file));
+    TRY(const auto format, select_number(db, "PRAGMA user_version"));
+    if (format > kUndoFormat)
+        return fail(Errc::unsupported,
+                    fmt::format("{} has format {}, which requires a newer penumbra", file.native(), format));
+    if (format == 0) {
+        TRY(db.execute(kUndoSchema));
+    }
+    return std::unique_ptr<UndoLog>(new UndoLog(std::move(db), limits));
+}
+
+Status UndoLog::expire() {
+    const std::int64_t oldest =
+        Clock::system().wall_micros() - std::chrono::duration_cast<Micros>(limits_.retention).count();
+    return db_.query("DELETE FROM entries WHERE saved_at < ?").bind(oldest).run();
+}
+
+Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need) {
+    TRY(auto transaction, db_.begin());
+    TRY(expire());
+    const auto now = Clock::system().wall_micros();
+    for (const auto& entry : entries) {
+        auto query = db_.query("INSERT INTO entries VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+        query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));
+        query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
+        query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
+        TRY(query.bind(std::int64_t{entry.is_counter}).run());
+    }
+    TRY(const auto used, select_number(db_,
+                                       "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, "
+                                       "pragma_freelist_count, pragma_page_size"));
+    if (static_cast<std::uint64_t>(used) > (need == Need::required ? limits_.bytes : limits_.bytes / 2))
+        return fail(
+            Errc::conflict,
+            "the undo log is full. Raise undo.quota, or free it with `penumbra undo export` and `penumbra undo drop`");
+    return transaction.commit();
+}
+
+Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int64_t after, std::size_t limit) {
+    TRY(expire());
+    auto query = db_.query(
+        "SELECT id, saved_at, cluster, keyspace, tbl, partition_key, before_using, after_using, written, expires, "
+        "is_counter FROM entries WHERE scope = ? AND id > ? ORDER BY id");
+    query.bind(std::int64_t{scope.value()}).bind(after);
+    constexpr std::size_t kMaxPageBytes = 4 << 20;
+    std::vector<UndoEntry> entries;
+    for (std::size_t bytes = 0; entries.size() < limit && bytes < kMaxPageBytes;
+         bytes += entries.back().after_using.size()) {
+        TRY(const bool found, query.step());
+        if (!found) break;
+        TRY(auto partition, cql::from_literal(*cql::scalar(cql::TypeKind::blob), query.text(5)));
+        entries.push_back({query.integer(0), query.integer(1), static_cast<routing::Side>(query.integer(2)),
+                           query.text(3), query.text(4), std::move(partition), query.text(6), query.text(7),
+                           query.optional_integer(8), query.integer(9), query.integer(10) != 0});
+    }
+    return entries;
+}
+
+Task<Status> UndoLog::save(routing::ScopeId scope, std::vector<UndoEntry> entries, Need need) {
+    return worker_.run([this, scope, entries = std::move(entries), need] { return insert(scope, entries, need); });
+}
+
+Task<Result<std::vector<UndoEntry>>> UndoLog::list(routing::ScopeId scope, std::int64_t after, std::size_t limit) {
+    return worker_.run([this, scope, after, limit] { return select(scope, after, limit); });
+}
+
+Task<Result<std::int64_t>> UndoLog::remove(routing::ScopeId scope, std::int64_t first, std::int64_t last) {
+    return worker_.run([this, scope, first, last]() -> Result<std::int64_t> {
+        auto query = db_.query("DELETE FROM entries WHERE scope = ? AND id BETWEEN ? AND ?");
+        TRY(query.bind(std::int64_t{scope.value()}).bind(first).bind(last).run());
+        return db_.changes();
+    });
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "routing/phase.h"
+#include "routing/scope.h"
+#include "runtime/async.h"
+#include "storage/sqlite.h"
+
+namespace penumbra::sync {
+
+/// One value that a repair deleted or overwrote on a shadow, as the statement that writes it again.
+struct UndoEntry {
+    std::int64_t id = 0;
+    std::int64_t saved_at = 0;  ///< microseconds
+    routing::Side cluster = routing::Side::source;
+    std::string keyspace;
+    std::string table;
+    Bytes partition;
+    std::string before_using;  ///< the statement, without its USING clause
+    std::string after_using;
+    std::optional<std::int64_t> timestamp;  ///< nothing if the cluster hid it
+    std::int64_t expires = 0;               ///< seconds since 1970; 0 is never
+    bool is_counter = false;
+
+    /// The statement with the remaining TTL. Empty if the value has expired.
+    std::string statement(std::int64_t write_time, std::int64_t now_seconds) const;
+    bool operator==(const UndoEntry&) const = default;
+};
+
+/// Stores undo entries in `undo.db`, on its own thread. Any shard.
+class UndoLog {
+  public:
+    struct Limits {
+        std::uint64_t bytes = 0;
+        Nanos retention{};
+    };
+    static Result<std::unique_ptr<UndoLog>> open(const std::filesystem::path& directory, Limits limits);
+
+    /// The entries are on disk when this returns. Errc::conflict if the log is full. An `optional` save may use only
+    /// half of the quota.
+    enum class Need : std::uint8_t { required, optional };
+    Task<Status> save(routing::ScopeId scope, std::vector<UndoEntry> entries, Need need);
+    /// Entries with an id above `after`, oldest first.
+    Task<Result<std::vector<UndoEntry>>> list(routing::ScopeId scope, std::int64_t after, std::size_t limit);
+    /// Removes the entries with ids from `first` to `last`, and returns their number.
+    Task<Result<std::int64_t>> remove(routing::ScopeId scope, std::int64_t first, std::int64_t last);
+
+  private:
+    UndoLog(storage::Database db, Limits limits) : db_(std::move(db)), limits_(limits) {}
+    Status expire();
+    Status insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need);
+    Result<std::vector<UndoEntry>> select(routing::ScopeId scope, std::int64_t after, std::size_t limit);
+
+    storage::Database db_;
+    const Limits limits_;
+    Worker worker_{"undo"};
+};
+
+}  // namespace penumbra::sync

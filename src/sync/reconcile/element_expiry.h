@@ -1,0 +1,28 @@
+#pragma once
+
+#include <vector>
+
+#include "sync/reconcile/work.h"
+
+namespace penumbra::sync {
+
+struct RowRef {
+    const RowKey* key;
+    RowImage* image;
+};
+
+enum class ExpirySource : std::uint8_t { server, rule, none };
+
+/// Sets the expiry of collection elements in rows of a primary that hides their TTL. The sources are, in this order:
+///
+/// 1. The server. Protocol v5 lets a read state the current time, so a search finds the second in which each element
+///    disappears. The row's other cells provide the first guess.
+/// 2. The operator's rule for the table.
+/// 3. None. The elements get no TTL, since a wrong guess would delete data. The table is reported to the gate
+///    `ttls_known` if its default TTL, a cell of the row or a statement suggests that they expire.
+Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std::vector<RowRef> rows);
+
+/// The time at which the last list element of the row expires. 0 if it has none, or one without a TTL.
+std::int64_t last_list_expiry(const RowImage& row);
+
+}  // namespace penumbra::sync
