@@ -27,6 +27,7 @@ function settled(verb: string, { done, failed }: RejectedReport): string {
 }
 
 const DROP = "Their cluster never gets them. Verify and repair mends what then differs.";
+const DISCARD = "A writer may have bypassed Penumbra. The repair replaces these values, and saves them in the undo log.";
 const DELETE = "Penumbra forgets this migration. No row is touched.";
 
 /** Resolves with what was done, in words, or null where there is nothing to say. */
@@ -41,6 +42,10 @@ export async function act(verb: string, data: DOMStringMap, { dialog, migration,
       return `${verb} of ${name} began`;
     case "repair":
       await api.start(name, "verify", { repair: true });
+      return `verify of ${name} began, with repair`;
+    case "discard":
+      if (!(await asking(dialog, () => sure(dialog, name, "Discard values that are newer on the shadow", DISCARD)))) return null;
+      await api.start(name, "verify", { repair: true, discard_newer: true });
       return `verify of ${name} began, with repair`;
     case "pause":
     case "resume":

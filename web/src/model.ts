@@ -117,6 +117,10 @@ export function opener(gate: string): string {
     case "schemas_agree": return "`penumbra schema diff` names the differences, `penumbra schema copy` makes what is missing.";
     case "clocks_agree": return "Synchronise the clocks (chrony, NTP).";
     case "lifetimes_over": return "Wait until the last copied row with a lifetime has ended.";
+    case "tombstones_kept": return "Raise gc_grace_seconds on the target.";
+    case "ttls_known": return "Choose a rule for each table in the setting collection-ttl.";
+    case "reads_mergeable": return "Restrict these reads to one tenant, or set unmergeable-reads.";
+    case "source_compared": return "Verify. Point every writer at Penumbra before you repair.";
     case "clusters_reachable":
     case "target_reachable": return "Bring a node back; Penumbra reconnects by itself.";
     default: return "";

@@ -39,6 +39,7 @@ async function ended(run: Run, steps: Steps, begun: Job): Promise<Job> {
 function obstacle({ kind, state, error, result }: Job, repair: boolean): string | null {
   if (state === "running") return `stopped here; the ${kind} goes on`;
   if (state !== "done") return `${kind} ${state}${error === null ? "" : `: ${error}`}`;
+  if (result.rejected > 0) return `the shadow rejected ${result.rejected} of the ${kind}’s writes`;
   const left = result.differences - result.repaired;
   if (kind === "copy" || left === 0) return null;
   const after = repair ? " that it could not repair" : "; with repair, the run mends them and goes on";

@@ -30,7 +30,7 @@ export interface Job {
     waits: string | null; rows_expected: number | null;
   };
   repair: boolean; paused: boolean; pace: Pace;
-  result: { rows: number; differences: number; repaired: number; unread: number; samples?: Difference[] };
+  result: { rows: number; differences: number; repaired: number; unread: number; rejected: number; newer_on_shadow: number; samples?: Difference[] };
   error: string | null;
 }
 
@@ -124,7 +124,7 @@ export const api = {
   edit: (name: string, order: ScopeOrder) => call<Draft>("POST", `${of(name)}/edit`, order),
   remove: (name: string) => call<Migration>("DELETE", of(name)),
   change: (name: string, verb: string, order: object) => call<Change>("POST", `${of(name)}/${verb}`, order),
-  start: (name: string, kind: JobKind, order: Partial<Pace> & { repair?: boolean }) =>
+  start: (name: string, kind: JobKind, order: Partial<Pace> & { repair?: boolean; discard_newer?: boolean }) =>
     call<Job>("POST", `${of(name)}/${kind}`, order),
   job: (id: number) => call<Job>("GET", `jobs/${id}`),
   orderJob: (id: number, verb: "pause" | "resume" | "stop") => call<Job>("POST", `jobs/${id}/${verb}`),

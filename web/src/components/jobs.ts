@@ -42,6 +42,8 @@ function outcome({ kind, state, result, error }: Job): string {
     plural(result.rows, "row"),
     kind === "verify" ? plural(result.differences, "difference") : "",
     result.repaired > 0 ? `${count(result.repaired)} repaired` : "",
+    result.newer_on_shadow > 0 ? `${count(result.newer_on_shadow)} newer on the shadow` : "",
+    result.rejected > 0 ? `${plural(result.rejected, "write")} rejected` : "",
     result.unread > 0 ? plural(result.unread, "place could", "places could") + " not be read" : "",
   ].filter(Boolean).join(", ");
 }
@@ -50,9 +52,11 @@ export function jobSection(job: Job | undefined, isOperator: boolean): Child {
   if (job === undefined) return null;
   const name = job.kind === "copy" ? "Copy" : "Verify";
   if (job.state !== "running") {
-    const isGood = job.state === "done" && (job.kind === "copy" || job.result.differences === job.result.repaired);
+    const isGood = job.state === "done" && (job.kind === "copy" ? !job.result.rejected : job.result.differences === job.result.repaired);
+    const keptNewer = isOperator && job.repair && !isGood && job.result.newer_on_shadow > 0;
     return h("section.card", { "data-key": "job", "data-mood": isGood ? "calm" : "trouble" },
-      h("h2", {}, `Last job: ${job.kind}`), h("p", {}, h("span.dot", { "aria-hidden": "true" }), outcome(job)));
+      h("h2", {}, `Last job: ${job.kind}`), h("p", {}, h("span.dot", { "aria-hidden": "true" }), outcome(job)),
+      keptNewer ? order("Discard the newer values", "discard", job) : null);
   }
   return h("section.card", { "data-key": "job", "data-mood": "busy" },
     h("h2", {}, `${name} ${job.paused ? "is paused" : "runs"}`),
