@@ -377,7 +377,8 @@ class Switches:
 
     def repair(self) -> None:
         """Runs after every verdict, because a repair can hide a loss."""
-        results = [self.fleet.job(self.name(tenant), "verify", repair=True) for tenant in self.moving]
+        results = [self.fleet.job(self.name(tenant), "verify", repair=True, discard_newer=True)
+                   for tenant in self.moving]
         self.figures.values["repaired_after_kill"] = sum(result["repaired"] for result in results)
 
     def is_cut_short(self, key: str) -> bool:

@@ -125,7 +125,7 @@ def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, con
     application = connect(followers[0])
     assert not load.errors, load.errors
     assert not load.wrong_on(application, tenant)
-    repair = followers[0].cli("verify", "acme", "--repair", "-o", "json")
+    repair = followers[0].cli("verify", "acme", "--repair", "--discard-newer", "-o", "json")
     record_property("repaired", repair["result"]["repaired"])
     print(f"differences repaired after the verdict: {repair['result']['repaired']}")
     followers[0].cli("verify", "acme", "-o", "json")

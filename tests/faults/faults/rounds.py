@@ -410,7 +410,7 @@ class Round:
 
     def _repair(self, within: float = 120.0) -> None:
         assert self.process
-        job = self.process.job(self._name, "verify", within=within, repair=True)
+        job = self.process.job(self._name, "verify", within=within, repair=True, discard_newer=True)
         if job["state"] != "done":
             raise AssertionError(f"the repair failed: {json.dumps(job)[:1500]}")
         self._repaired += job["result"]["repaired"]

@@ -150,7 +150,7 @@ VERBS: dict[str, tuple[int, Verb]] = {
     "copy": (1, _job("copy")),
     "detached copy": (1, _post("copy")),
     "verify": (1, _job("verify")),
-    "repair": (2, _job("verify", repair=True)),
+    "repair": (2, _job("verify", repair=True, discard_newer=True)),
     "reverse": (5, _post("reverse")),
     "cancel": (2, _post("cancel")),
     "complete": (1, _post("complete")),

@@ -18,6 +18,7 @@ def proxy_flags(rng: random.Random) -> tuple[str, ...]:
         "--request-timeout": "3s",
         "--late-writes": "3s",
         "--shadow-timeout": rng.choice(("300ms", "1s")),
+        "--unmergeable-reads": "refuse",
         "--shards": rng.choice(("1", "2")),
         "--durability": rng.choice(("acked", "acked", "intent")),
     }

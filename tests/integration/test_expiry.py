@@ -1,0 +1,72 @@
+"""Expired and deleted data does not return."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+from cassandra.protocol import _ProtocolHandler
+from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, move, restart_with, rows
+
+SESSIONS = "CREATE TABLE sessions (tenant text PRIMARY KEY, v int, s set<int>, m map<int, int>, l list<int>)"
+pytestmark = pytest.mark.cassandra_only("it reads the TTL of elements, which only Cassandra 5 shows")
+
+
+def hours_left(session, column: str) -> list[int | None]:
+    session.client_protocol_handler = _ProtocolHandler  # the compiled decoder fails on a null in a list
+    [(ttls,)] = rows(session, f"SELECT ttl({column}) FROM sessions")
+    return [ttl and round(ttl / 3600) for ttl in ttls]
+
+
+def test_each_element_keeps_its_own_ttl(penumbra, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    for n, hours in enumerate((1, 0, 500)):
+        both[0].execute(
+            f"UPDATE sessions USING TTL {hours * 3600} SET v = 1, s = s + {{{n}}}, m[{n}] = 1, l = l + [{n}]"
+            " WHERE tenant = 'acme'"
+        )
+    move(penumbra(*FLAGS), keyspace, "acme", "target_primary")
+    assert [hours_left(both[1], column) for column in "sml"] == [[1, None, 500]] * 3
+
+
+def test_a_hidden_ttl_requires_a_rule(penumbra, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    both[0].execute("INSERT INTO sessions (tenant, v, s, l) VALUES ('acme', 1, {1}, [1]) USING TTL 7200")
+    process = penumbra(*FLAGS, "--probe-ttls=false")
+    move(process, keyspace, "acme", "shadow_sync")
+    assert hours_left(both[1], "s") == [None]
+    switch = ("switch", "acme", "--to", "target_primary")
+    assert f"{keyspace}.sessions" in closed_gates(process, *switch)["ttls_known"]
+
+    restart_with(process, "--collection-ttl", f"{keyspace}.sessions=row")
+    assert "ttls_known" in closed_gates(process, *switch)
+    process.cli("copy", "acme")
+    process.cli("run", "acme", "--until", "target_primary")
+    assert [hours_left(both[1], column) for column in "sl"] == [[2], [2]]
+
+
+def test_a_write_older_than_gc_grace_is_resynced(penumbra, connect, both, keyspace, target) -> None:
+    create_tables(both, "CREATE TABLE items (tenant text, id int, PRIMARY KEY (tenant, id)) WITH gc_grace_seconds = 1")
+    with behind_relay(target) as (relayed, relay):
+        process = penumbra(*FLAGS, target=relayed)
+        move(process, keyspace, "acme", "shadow_sync")
+        app = connect(process)
+        relay.set("cut")
+        for row in (1, 2):
+            app.execute(f"INSERT INTO {keyspace}.items (tenant, id) VALUES ('acme', {row})")
+        # The target has no tombstone for this row, as after a compaction that purged it.
+        both[0].execute("DELETE FROM items WHERE tenant = 'acme' AND id = 1")
+        time.sleep(1)  # gc_grace_seconds
+        relay.set("open")
+        process.settled()
+    assert rows(both[1], "SELECT id FROM items") == [(2,)]
+
+
+def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    both[1].execute("ALTER TABLE sessions WITH gc_grace_seconds = 10")
+    process = penumbra(*FLAGS)
+    create(process, keyspace, "acme")
+    named = f"{keyspace}.sessions (source 864000, target 10)"
+    assert named in closed_gates(process, "switch", "acme", "--to", "shadow_async")["tombstones_kept"]
+    assert named in str(process.http("GET", "/v1/check")[1])
