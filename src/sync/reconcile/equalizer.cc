@@ -22,6 +22,14 @@ std::vector<const CellImage*> all_cells(const RowImage& row) {
     return cells;
 }
 
+/// A verify ignores a cell that is about to expire. A resync must not: the cell may be a lock that was just taken or
+/// released. It ignores only cells that have expired.
+DiffLimits limits_for(Fix fix, const WorkOptions& options, DiffLimits limits) {
+    const bool is_verify = fix != Fix::repair || options.newer_since;
+    if (!is_verify) limits.now_seconds -= limits.tolerance_seconds;
+    return limits;
+}
+
 std::string whole_text(const TableShape& shape, const WholeImage* whole) {
     if (whole == nullptr) return "";
     auto text = cql::to_text(*shape.column(whole->column).type, BytesView(whole->value));
@@ -72,7 +80,7 @@ Task<Status> Equalizer::hold(ShapePtr shape, Suspects suspects, Held held) {
 
 std::vector<CellDifference> Equalizer::differences_of(const TableShape& shape, const Suspect& suspect) const {
     return compare_rows(shape, suspect.primary ? &*suspect.primary : nullptr,
-                        suspect.shadow ? &*suspect.shadow : nullptr, limits());
+                        suspect.shadow ? &*suspect.shadow : nullptr, limits_for(fix_, work_.options, limits()));
 }
 
 void Equalizer::report(const TableShape& shape, Suspect& suspect, const std::vector<CellDifference>& differences) {
@@ -214,7 +222,9 @@ bool Equalizer::is_suspect(const TableShape& shape, const RowItem* primary, cons
     }
     // Counters have to be read at one moment: see above.
     if (shape.table().is_counter) return true;
-    return !compare_rows(shape, primary ? &primary->image : nullptr, shadow ? &shadow->image : nullptr, limits).empty();
+    return !compare_rows(shape, primary ? &primary->image : nullptr, shadow ? &shadow->image : nullptr,
+                         limits_for(fix_, work_.options, limits))
+                .empty();
 }
 
 Task<Status> Equalizer::examine(ShapePtr shape, std::vector<RowKey> keys) {

@@ -207,8 +207,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     }
     // A batch over several scopes is pending for each of them, and each resyncs only its own rows.
     const auto known = other.schema();
-    const auto* table = known ? known->table(order->keyspace, order->table) : nullptr;
-    if (table && !scope->scope.moves(*table, scope->tenant_column)) co_return Outcome::settled;
+    const auto* written = known ? known->table(order->keyspace, order->table) : nullptr;
+    if (written && !scope->scope.moves(*written, scope->tenant_column)) co_return Outcome::settled;
     if (scope->primary == to) {
         // Of a phase that is over: a switch waits until all such orders are carried out, but a crash offers those of a
         // segment that was not deleted once more. By now this cluster has writes that the other one has not, and

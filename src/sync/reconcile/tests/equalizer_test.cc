@@ -29,6 +29,7 @@ ShapePtr shape(const std::vector<std::string>& more = {}) {
 struct Seen {
     int v;
     std::int64_t written;
+    int ttl = 0;
 };
 using Looks = std::deque<std::optional<Seen>>;
 constexpr std::optional<Seen> kNone;
@@ -47,7 +48,7 @@ cql::Rows row_of(const std::vector<std::pair<std::string, std::optional<Seen>>>&
         for (const auto& [name, seen] : cells) {
             rows.add(seen ? cql::CellView(cql::encode_int(seen->v)) : cql::CellView::null());
             rows.add(seen ? cql::CellView(cql::encode_bigint(seen->written)) : cql::CellView::null());
-            rows.add(cql::CellView::null());
+            rows.add(seen && seen->ttl > 0 ? cql::CellView(cql::encode_int(seen->ttl)) : cql::CellView::null());
         }
     }
     return testing::answered(rows);
@@ -194,6 +195,18 @@ TEST_F(EqualizerTest, WhatWasMadeEqualBetweenTheReadsAndTheLookIsNoDifference) {
     };
     EXPECT_EQ(examine(Fix::report).differences, 0U);
     EXPECT_TRUE(carried_out);
+}
+
+TEST_F(EqualizerTest, AResyncDeletesARowThatIsAboutToExpire) {
+    std::optional<Seen> lock = Seen{1, 10, 4};
+    from.answer = [](const auto&) -> Result<cql::Rows> { return rows_of(kNone); };
+    to.answer = [&](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
+        if (asked.text.starts_with("DELETE")) lock.reset();
+        return rows_of(lock);
+    };
+    EXPECT_EQ(examine(Fix::report).differences, 0U);
+    examine(Fix::repair);
+    EXPECT_FALSE(lock);
 }
 
 TEST_F(EqualizerTest, WhatHasToWinGoesNoHigherThanItsRow) {
