@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "cql/language/parser.h"
 #include "cql/types/scalars.h"
 #include "proxy/plan/mergeable.h"
 #include "proxy/split/merge_cursor.h"
