@@ -248,7 +248,7 @@ struct Settings {
         "Reads over tenants on both clusters that cannot be merged, such as sum(). gate refuses them and stops "
         "`complete` if one was seen; refuse only refuses them; source answers with the source's stale rows.",
         "gate",
-        {.choices = {"gate", "refuse", "source"}, .live = true}};
+        {.live = true, .choices = {"gate", "refuse", "source"}}};
     config::Setting<std::vector<std::string>> expected_clients{
         registry,
         "expected-clients",

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "etcd/tests/etcd_server.h"
+#include "proxy/tests/support/peer_context.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::member {
@@ -75,7 +76,7 @@ class FleetTest : public ::testing::Test {
         std::uint64_t epoch = 100;
     };
 
-    FleetTest() : second_context_(*first_context_) {
+    FleetTest() : second_context_(proxy::testing::peer_context(*first_context_)) {
         second_context_.prepared = &prepared_;
         second_proxy_ = std::make_unique<proxy::Proxy>(second_context_, std::vector<Shard*>{&world_.loop.shard()});
         first_.proxy = world_.proxy.get();

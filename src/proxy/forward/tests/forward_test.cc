@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "proxy/tests/support/peer_context.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::proxy::testing {
@@ -23,9 +24,8 @@ class Fleet {
     explicit Fleet(std::map<std::string, std::string> users = {})
         : world(std::chrono::seconds(3), std::chrono::seconds(1), {}, std::move(users),
                 [this](World&, ProxyContext& context) { leading_ = &context; }),
-          context_(*leading_) {
+          context_(peer_context(*leading_)) {
         context_.prepared = &prepared_;
-        context_.served = std::make_shared<Served>();
         context_.on_message = [this](const std::string&) { ++messages; };
         follower = std::make_unique<Proxy>(context_, std::vector<Shard*>{&world.loop.shard()});
         const auto standing = std::make_shared<Standing>();
