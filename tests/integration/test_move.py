@@ -27,16 +27,32 @@ def filled(penumbra, connect, keyspace):
     return process
 
 
+def create(process, keyspace: str) -> dict:
+    return process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*", "-o", "json")
+
+
+def copy_shared_tables(process, created: dict) -> None:
+    tables = [word for one in created["shared_tables"] for word in ("--table", one["table"])]
+    assert tables
+    process.cli("migration", "create", "shared", *tables)
+    process.cli("run", "shared", "--until", "shadow_sync")
+
+
 def compared(source, target, keyspace: str, tenant: uuid.UUID, **options) -> dict:
     return comparer.compare(source.inside, target.inside, [keyspace], tenants=[tenant],
                             tenant_column=schemas.TENANT, **options)
 
 
 def test_every_type_and_shape_survives_copy_and_verify(filled, source, target, keyspace) -> None:
-    filled.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*", "-o", "json")
+    created = create(filled, keyspace)
     filled.cli("switch", "acme", "--to", "shadow_async", "-o", "json")
     copied = filled.cli("copy", "acme", "-o", "json")
     assert copied["state"] == "done" and copied["result"]["rows"] > 0
+    # Nobody asked for the neighbour.
+    alone = comparer.compare(target.inside, target.inside, [keyspace], tenants=[NEIGHBOUR],
+                             tenant_column=schemas.TENANT)
+    assert alone["rows_compared"] == 0
+    copy_shared_tables(filled, created)
     filled.settled()
     found = compared(source, target, keyspace, TENANT)
     assert found["differences"] == 0, found["shown"]
@@ -44,14 +60,10 @@ def test_every_type_and_shape_survives_copy_and_verify(filled, source, target, k
     verified = filled.cli("verify", "acme", "-o", "json")
     assert verified["result"]["differences"] == 0, verified["result"]["samples"]
     assert verified["result"]["rows"] > 3000
-    # Nobody asked for the neighbour.
-    alone = comparer.compare(target.inside, target.inside, [keyspace], tenants=[NEIGHBOUR],
-                             tenant_column=schemas.TENANT)
-    assert alone["rows_compared"] == 0
 
 
 def test_copying_again_changes_nothing(filled, source, target, keyspace) -> None:
-    filled.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*", "-o", "json")
+    copy_shared_tables(filled, create(filled, keyspace))
     filled.cli("switch", "acme", "--to", "shadow_async", "-o", "json")
     for _ in range(2):
         filled.cli("copy", "acme", "-o", "json")
@@ -61,7 +73,7 @@ def test_copying_again_changes_nothing(filled, source, target, keyspace) -> None
 
 
 def test_verify_names_what_differs_and_repairs_it(filled, source, target, keyspace, connect) -> None:
-    filled.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*", "-o", "json")
+    create(filled, keyspace)
     filled.cli("switch", "acme", "--to", "shadow_async", "-o", "json")
     filled.cli("copy", "acme", "-o", "json")
     filled.settled()

@@ -171,7 +171,7 @@ ORDERS = Table("shop", "orders", (_T, ("order_id", "uuid")), (("line", "int"),),
     Column("choices", "frozen<map<text, text>>", _pairs),
     Column("steps", "frozen<list<text>>", lambda rng: rng.choices(_WORDS, k=rng.randint(1, 4))),
 ), share=0.30)
-CATALOGUE = Table("shop", "catalogue", (("sku", "text"),), (_T,), (
+CATALOGUE = Table("shop", "catalogue", (("sku", "text"), _T), (), (
     Column("title", "text", _text),
     Column("price", "decimal", _decimal),
     Column("labels", "set<text>", _words, many="set"),

@@ -43,6 +43,7 @@ std::vector<std::string> words(const std::string& text) {
 routing::Scope scope_from_environment() {
     routing::Scope scope;
     scope.tenants = words(setting("PENUMBRA_TEST_TENANTS"));
+    scope.splits_partitions = true;  // covers the migrations that earlier versions stored
     for (const auto& text : words(setting("PENUMBRA_TEST_TABLES", "*.*")))
         scope.allow.push_back(routing::TablePattern::parse(text).value());
     return scope;
