@@ -45,6 +45,7 @@ def test_rows_of_a_bypassing_writer_are_not_lost(penumbra, connect, both, keyspa
     process.restart()
     assert "'new'" in process.cli("undo", "export", "acme")
     process.cli("undo", "restore", "acme", "--all")
+    assert process.cli("undo", "drop", "acme", "--all", "-o", "json") == {"done": 0}
     process.settled()
     process.cli("complete", "acme")
     app = connect(process)

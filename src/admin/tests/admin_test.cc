@@ -257,7 +257,7 @@ TEST_F(AdminTest, TakesAMigrationAllTheWay) {
     EXPECT_EQ(moved.json.at("wait_ms").as_double(), 1.9);
     EXPECT_EQ(moved.json.at("held_requests").to_number<int>(), 3);
     EXPECT_EQ(moved.json.at("dry_run"), false);
-    EXPECT_EQ(moved.json.at("gates").as_array().size(), 3u);
+    EXPECT_EQ(moved.json.at("gates").as_array().size(), 4u);
 
     auto refused = ask("POST", "/v1/migrations/acme-id/switch", R"({"to": "shadow_sync"})");
     EXPECT_EQ(refused.status, 409u);
@@ -539,6 +539,7 @@ TEST_F(AdminTest, EveryRouteHasAHandler) {
     const std::set<std::string_view> absent{"/v1/schema/diff", "/v1/schema/copy"};
     for (const auto& route : routes()) {
         if (absent.contains(route.path) || route.path == "/v1/events") continue;
+        if (route.path.find("/undo") != std::string_view::npos) continue;  // requires clusters: see test_bypass.py
         std::string target(route.path);
         for (auto at = target.find('{'); at != std::string::npos; at = target.find('{'))
             target.replace(at, target.find('}') + 1 - at, "7");

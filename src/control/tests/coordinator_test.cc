@@ -128,9 +128,9 @@ TEST(Coordinator, TakesATenantAllTheWay) {
         auto log = co_await w.coordinator->audit("acme", 100);
         std::vector<std::string> commands;
         for (const auto& entry : log.value()) commands.push_back(entry.command + " " + entry.outcome);
-        EXPECT_THAT(commands,
-                    ElementsAre("cancel refused", "complete done", "switch done", "reverse done", "switch done",
-                                "verify done", "switch done", "copy done", "switch done", "create done"));
+        EXPECT_THAT(commands, ElementsAre("cancel refused", "complete done", "verify done", "switch done",
+                                          "reverse done", "switch done", "verify done", "switch done", "copy done",
+                                          "switch done", "create done"));
         EXPECT_EQ(log.value()[1].wait, 1900us);
     });
 }
@@ -638,7 +638,8 @@ TEST(Coordinator, PreflightNamesTheRightsThatAreMissing) {
         EXPECT_EQ(rights(looked).verdict, Verdict::problem);
         EXPECT_THAT(rights(looked).detail, HasSubstr("GRANT MODIFY ON KEYSPACE shop TO svc;"));
         // Both migrations move shop.orders alone.
-        for (const auto* right : {"SELECT", "MODIFY", "ALTER", "DROP"}) w.target.may.given.add(right, "<table shop.orders>");
+        for (const auto* right : {"SELECT", "MODIFY", "ALTER", "DROP"})
+            w.target.may.given.add(right, "<table shop.orders>");
         w.target.may.given.add("CREATE", "<keyspace shop>");
         looked = co_await w.coordinator->preflight();
         EXPECT_EQ(rights(looked).verdict, Verdict::advice);

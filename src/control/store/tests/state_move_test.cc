@@ -57,11 +57,13 @@ TEST(StateMove, TakesAReleasedStateIntoEtcdAndBackWhole) {
     {
         auto store = StateStore::open(etcd).value();
         EXPECT_EQ(store.migrations().value().at(0).name, "acme");
+        EXPECT_TRUE(store.migrations().value().at(0).scope.splits_partitions);
         EXPECT_EQ(store.create({.name = "fresh"}).value().id.value(), 4u) << "ids of deleted ones are not given again";
     }
     ASSERT_TRUE(StateStore::move(etcd, file));
     auto after = rows_in(directory.path());
     EXPECT_EQ(after.erase("migrations/4"), 1u);
+    EXPECT_EQ(after.erase("notes/whole_partitions:4"), 1u);
     after["sequence/migrations"] = before.at("sequence/migrations");
     after["notes/epoch"] = before.at("notes/epoch");
     EXPECT_EQ(after, before);
