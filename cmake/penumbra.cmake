@@ -138,7 +138,8 @@ function(penumbra_module path)
         penumbra_unite(${name}_test ${tests})
       endif()
       if(CMAKE_BUILD_TYPE)
-        target_compile_options(${name}_test PRIVATE -Og -g0)  # optimizing a test takes longer than running it
+        # Optimizing a test takes longer than running it.
+        target_compile_options(${name}_test PRIVATE $<IF:$<CONFIG:Debug>,-O0,-Og> -g0)
       endif()
       target_link_libraries(${name}_test PRIVATE penumbra_${name} ${ARG_LIBS} ${ARG_TEST_LIBS} GTest::gmock GTest::gtest GTest::gtest_main)
       add_test(NAME ${name} COMMAND ${name}_test)

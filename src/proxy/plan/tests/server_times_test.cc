@@ -214,7 +214,8 @@ TEST_F(ServerTimesInAWorld, JsonOfATextIsLookedAtToo) {
     EXPECT_FALSE(is_sent());
     EXPECT_TRUE(Client::is_result(client->run("INSERT INTO app.log JSON '{\"tenant\": \"acme\", \"at\": \"now\"}'")));
     EXPECT_FALSE(is_sent());
-    EXPECT_TRUE(Client::is_result(client->run("INSERT INTO app.log JSON '{\"tenant\": \"now\", \"at\": 1}'")));
+    EXPECT_TRUE(
+        Client::is_result(client->run("INSERT INTO app.log JSON '{\"tenant\": \"acme\", \"v\": \"now\", \"at\": 1}'")));
     EXPECT_TRUE(is_sent());
 }
 

@@ -1,9 +1,8 @@
+#include <ctime>
 #include <random>
 #include <set>
 
 #include <fmt/format.h>
-#include <ctime>
-
 #include <gtest/gtest.h>
 
 #include "cql/types/token.h"
@@ -382,7 +381,7 @@ TEST_F(MergeTest, ABatchOfSeveralPartitionsMayBeHalfDoneWhereReplicasAreMissing)
     };
     EXPECT_EQ(owed_after("acme"), 0U) << "of one partition all or nothing is sent";
     EXPECT_EQ(world.uncertain_for(), std::nullopt);
-    EXPECT_EQ(owed_after("other"), 2U) << "the client was told that it failed: it is read back, not sent again";
+    EXPECT_EQ(owed_after("other"), 1U) << "only the shadowed tenant's row is read back";
     EXPECT_GT(world.uncertain_for(), 29s);
 }
 
