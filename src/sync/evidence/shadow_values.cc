@@ -104,12 +104,14 @@ struct UndoRow {
 
 }  // namespace
 
-bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since) {
-    if (difference.kind == DifferenceKind::extra) return shadow.newest().value_or(since) >= since;
+bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since,
+                        routing::Side cluster) {
+    const auto hidden = cluster == routing::Side::source ? since : INT64_MIN;
+    if (difference.kind == DifferenceKind::extra) return shadow.newest().value_or(hidden) >= since;
     if (difference.kind != DifferenceKind::unexpected)
         return difference.kind == DifferenceKind::value && difference.is_conflict();
-    if (difference.shadow) return difference.shadow->written.value_or(since) >= since;
-    return RowImage{{}, {*difference.shadow_whole}}.newest().value_or(since) >= since;
+    if (difference.shadow) return difference.shadow->written.value_or(hidden) >= since;
+    return RowImage{{}, {*difference.shadow_whole}}.newest().value_or(hidden) >= since;
 }
 
 Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,

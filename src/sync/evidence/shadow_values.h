@@ -9,8 +9,10 @@
 namespace penumbra::sync {
 
 /// Whether the shadow's value is newer than the primary's. That points to a lost journal or a writer that bypasses the
-/// proxy. A value that the primary lacks is newer if it was written at or after `since`, or if its time is hidden.
-bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since);
+/// proxy. A value that the primary lacks is newer if it was written at or after `since`. A hidden time counts as newer
+/// on the source, where applications used to write. On the target such a value is left from a cancelled move.
+bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since,
+                        routing::Side cluster);
 
 /// The undo entries for all that a repair of these differences deletes or overwrites on the shadow.
 Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,

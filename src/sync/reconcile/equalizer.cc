@@ -449,7 +449,8 @@ WriteTimes Equalizer::times(const TableShape& shape, const RowKey& key) const {
 
 bool Equalizer::is_newer(const Suspect& suspect, const CellDifference& difference) const {
     const auto& since = work_.options.newer_since;
-    return since && suspect.shadow && is_newer_on_shadow(difference, *suspect.shadow, *since);
+    return since && suspect.shadow &&
+           is_newer_on_shadow(difference, *suspect.shadow, *since, routing::other(work_.pair.primary));
 }
 
 void Equalizer::keep_newer(const TableShape& shape, std::vector<Suspect>& suspects) const {
