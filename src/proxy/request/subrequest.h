@@ -18,7 +18,7 @@ struct LegResult {
 
 /// One part of a split request, which an Exchange runs with the client's login. The split request holds the gates and
 /// the lease until all its parts have finished.
-struct Subrequest {
+struct Subrequest {  // NOLINT(bugprone-exception-escape): moving a small_vector does not allocate
     Bytes frame;
     Routed route;
     /// Set if a cluster has received this write as part of the whole request. It is not sent there again.

@@ -11,7 +11,7 @@
 namespace penumbra::proxy {
 
 /// The statements of a write that share a route.
-struct WritePart {
+struct WritePart {  // NOLINT(bugprone-exception-escape): moving a small_vector does not allocate
     Routed route;
     std::vector<cql::BoundText> statements = {};
     std::vector<ListGuard> guards = {};  ///< one for each statement, if the request is repeatable
