@@ -90,7 +90,7 @@ class Session : public std::enable_shared_from_this<Session> {
     Session(tcp::socket socket, Shared& shared) : stream_(beast::tcp_stream(std::move(socket))), shared_(shared) {
         shared_.sessions.insert(this);
     }
-    ~Session() {
+    ~Session() {  // NOLINT(bugprone-exception-escape): Asio throws here only when memory is exhausted
         shared_.sessions.erase(this);
         shared_.handshakes.remove(this);
         if (is_stream_) --shared_.streams;
@@ -372,7 +372,7 @@ struct Server::State {
 };
 
 Server::Server(std::unique_ptr<State> state) : state_(std::move(state)) {}
-Server::~Server() {
+Server::~Server() {  // NOLINT(bugprone-exception-escape): Asio throws here only when memory is exhausted
     stop();
 }
 

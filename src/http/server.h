@@ -36,7 +36,7 @@ class Server {
     /// one.
     static Result<std::unique_ptr<Server>> start(ServerOptions options, Handler handler);
     /// stop()
-    ~Server();
+    ~Server();  // NOLINT(bugprone-exception-escape): Asio throws here only when memory is exhausted
     Server(const Server&) = delete;
 
     Endpoint local() const;
