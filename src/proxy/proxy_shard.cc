@@ -236,7 +236,7 @@ Exchange* ProxyShard::take_exchange(std::size_t frame_bytes, Stream::Refusal ref
         const auto* at = reinterpret_cast<const char*>(free_[left - 2]);
         for (std::size_t line = 0; line < kLinesAhead; ++line) __builtin_prefetch(at + 64 * line, 1);
     }
-    if (left > 0) {
+    if (left > 0 && free_[left - 1]->frame_.data() != nullptr) {
         const auto* buffer = free_[left - 1]->frame_.data();
         __builtin_prefetch(buffer, 1);
         __builtin_prefetch(buffer + 64, 1);
