@@ -24,7 +24,7 @@ namespace penumbra::journal {
 struct Segment {
     SegmentHeader header;
     std::filesystem::path path;
-    std::shared_ptr<storage::File> file;  ///< whoever reads keeps it open, also after the file was deleted
+    std::shared_ptr<storage::File> file;  ///< A reader keeps the file open after its deletion.
     std::uint64_t size = 0;               ///< of the file, as far as we know
     std::uint64_t end = 0;                ///< of what is on disk for certain and counts; a tail beyond it does not
     bool clean = true;                    ///< nothing beyond `end` can be in the file

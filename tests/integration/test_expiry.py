@@ -56,7 +56,7 @@ def test_a_write_older_than_gc_grace_is_resynced(penumbra, connect, both, keyspa
             app.execute(f"INSERT INTO {keyspace}.items (tenant, id) VALUES ('acme', {row})")
         # The target has no tombstone for this row, as after a compaction that purged it.
         both[0].execute("DELETE FROM items WHERE tenant = 'acme' AND id = 1")
-        time.sleep(1)  # gc_grace_seconds
+        time.sleep(1)  # The pending writes must be older than gc_grace_seconds.
         relay.set("open")
         process.settled()
     assert rows(both[1], "SELECT id FROM items") == [(2,)]

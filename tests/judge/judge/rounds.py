@@ -138,7 +138,7 @@ class Round:
         text = f"ALTER TABLE {table.name} WITH {SHORT_GRACE}"
         done = direct.answers(self._process.contact_point, text)
         self.report.note(f"{'ok' if done else 'failed'}: {text}", subject="all")
-        time.sleep(GRACE_SECONDS + 1)
+        time.sleep(GRACE_SECONDS + 1)  # The servers may purge tombstones only after this time.
 
     def _command(self, step: int, verb: str, migration: Migration, disturbed: bool) -> None:
         """Starts at a random moment. During a fault it may start late, when writes are pending."""
@@ -147,7 +147,7 @@ class Round:
 
     def _disturb(self, step: int, fault: Fault) -> None:
         rng = self._rng(f"fault {step}")
-        time.sleep(rng.uniform(0, 0.08))
+        time.sleep(rng.uniform(0, 0.08))  # The fault starts at a random point among the statements.
         self.report.note(f"{fault.name} begins", subject="all")
         scene = Scene(self._stage, self._process, rng, disk=None, step=str, alter=str, redefine=str)
         self.report.note(f"{run_fault(fault, scene, lambda: False)} ends", subject="all")
@@ -177,7 +177,7 @@ class Round:
         """Reads everything, takes the way back where the gates allow it, and reads again. No repair runs here."""
         self._read_everything()
         self._drain()
-        time.sleep(max(0.0, self._all_expired - time.time()))
+        time.sleep(max(0.0, self._all_expired - time.time()))  # Short TTLs expire by the servers' clock.
         self._read_everything()
         self._application.judge_logged_batches()
         for migration in self._operator.migrations:
