@@ -126,7 +126,7 @@ const char* Chain::apply(Segment& segment, const Record& record) {
     if (header.kind != RecordKind::closed) segment.scopes.insert(header.scope);
     switch (header.kind) {
         case RecordKind::lasting_entry:
-            segment.stays_behind.push_back(header.scope);
+            segment.stays_behind.insert(header.scope);
             [[fallthrough]];
         case RecordKind::entry: {
             const bool added = index_->recover({.id = EntryId(header.sequence),
@@ -134,7 +134,8 @@ const char* Chain::apply(Segment& segment, const Record& record) {
                                                 .segment = &segment,
                                                 .appended_at = header.appended_at,
                                                 .offset = static_cast<std::uint32_t>(record.offset),
-                                                .length = header.length});
+                                                .length = header.length,
+                                                .tags = index_->tags_of(record.payload)});
             if (!added) return "its sequence is that of another record";
             break;
         }
@@ -148,17 +149,17 @@ const char* Chain::apply(Segment& segment, const Record& record) {
             break;
         }
         case RecordKind::retry:
-            segment.stays_behind.push_back(header.scope);
+            segment.stays_behind.insert(header.scope);
             index_->retry(stream_, header.scope);
             break;
         case RecordKind::forget:
-            segment.stays_behind.push_back(header.scope);
+            segment.stays_behind.insert(header.scope);
             index_->forget(stream_, header.scope, EntryId(header.sequence));
             break;
         case RecordKind::forget_before: {
             auto note = decode_set_aside(record.payload);
             if (!note) return "the note names no entry";
-            segment.stays_behind.push_back(header.scope);
+            segment.stays_behind.insert(header.scope);
             index_->forget(stream_, header.scope, EntryId(note.value().sequence));
             break;
         }
@@ -167,7 +168,7 @@ const char* Chain::apply(Segment& segment, const Record& record) {
             auto note = decode_set_aside(record.payload);
             if (!note) return "the note names no entry";
             const EntryId id(note.value().sequence);
-            segment.stays_behind.push_back(header.scope);
+            segment.stays_behind.insert(header.scope);
             // Without the entry, or the note: settled, and its segment deleted before this one was.
             if (header.kind == RecordKind::retry_one) {
                 index_->retry(id);

@@ -68,6 +68,9 @@ Entry& Index::add_locked(const NewEntry& added, EntryState state) {
     entry.offset = added.offset;
     entry.length = added.length;
     entry.state = state;
+    entry.tags = added.tags;
+    ++added.ledger->on_disk;
+    for (std::size_t bit = 0; bit < kTagBits; ++bit) added.ledger->by_tag[bit] += (added.tags >> bit) & 1U;
     ASSERT(!added.ledger->last || added.ledger->last->id < entry.id);
     link(*added.ledger, entry, added.ledger->last);
     ++added.segment->live;
@@ -108,6 +111,8 @@ bool Index::drop(Entry& entry) {
     } else {
         unlink(entry);
     }
+    --ledger.on_disk;
+    for (std::size_t bit = 0; bit < kTagBits; ++bit) ledger.by_tag[bit] -= (entry.tags >> bit) & 1U;
     const auto number = entry.id.value() / kChunk;
     entry = {};
     const auto found = chunks_.find(number);
@@ -120,9 +125,10 @@ bool Index::drop(Entry& entry) {
     return leave(segment) || drained;
 }
 
-bool Index::settle(EntryId id) {
+bool Index::settle(EntryId id, EntryInfo* settled) {
     const std::lock_guard lock(mutex_);
     auto* const entry = find(id);
+    if (entry && settled) *settled = info_of(*entry);
     return entry && drop(*entry);
 }
 
@@ -139,7 +145,7 @@ bool Index::has(EntryId id) const {
 }
 
 EntryInfo Index::info_of(const Entry& entry) {
-    return {entry.id, entry.ledger->stream, entry.ledger->scope, entry.appended_at};
+    return {entry.id, entry.ledger->stream, entry.ledger->scope, entry.appended_at, entry.tags};
 }
 
 std::optional<EntryInfo> Index::set_aside(EntryId id, std::string reason, std::int64_t now) {
@@ -281,6 +287,24 @@ std::vector<EntryInfo> Index::owed(std::uint8_t stream, std::size_t limit,
     return out;
 }
 
+std::vector<EntryInfo> Index::owed_by_scope(std::uint8_t stream, std::uint32_t scope) const {
+    std::vector<EntryInfo> out;
+    const std::lock_guard lock(mutex_);
+    const auto* ledger = find_ledger(stream, scope);
+    for (const auto* entry = ledger ? ledger->first : nullptr; entry; entry = entry->after) {
+        if (entry->state == EntryState::released) out.push_back(info_of(*entry));
+    }
+    return out;
+}
+
+std::optional<EntryId> Index::first_owed(std::uint8_t stream, std::uint32_t scope) const {
+    const std::lock_guard lock(mutex_);
+    const auto* ledger = find_ledger(stream, scope);
+    if (!ledger) return std::nullopt;
+    const auto first = ledger->first ? ledger->first->id : next_id_;
+    return ledger->set_aside.empty() ? first : std::min(first, ledger->set_aside.begin()->first);
+}
+
 std::optional<Index::Place> Index::place(EntryId id) const {
     const std::lock_guard lock(mutex_);
     const auto* const entry = find(id);
@@ -303,7 +327,10 @@ Owed Index::owed_of(std::uint8_t stream, std::uint32_t scope, std::int64_t under
     const std::lock_guard lock(mutex_);
     const auto* const ledger = find_ledger(stream, scope);
     if (!ledger) return {};
-    Owed owed{.entries = ledger->owed.load(), .set_aside = ledger->set_aside.size()};
+    Owed owed{.entries = ledger->owed.load(),
+              .set_aside = ledger->set_aside.size(),
+              .on_disk = ledger->on_disk,
+              .by_tag = ledger->by_tag};
     if (owed.entries == 0) return owed;
     const auto aside = ledger->set_aside.empty() ? 0 : find(ledger->set_aside.begin()->first)->appended_at;
     owed.oldest_appended_at = oldest_of(*ledger, aside);

@@ -33,7 +33,7 @@ struct Segment {
     std::set<std::uint32_t> scopes;  ///< that have records in here, settled or not
     /// Scopes of the records in here that must not go before older ones of their scope: retries, forgets, lasting
     /// entries.
-    std::vector<std::uint32_t> stays_behind;
+    std::set<std::uint32_t> stays_behind;
 
     // Guarded by Index::mutex_.
     std::uint64_t live = 0;          ///< owed entries, and set-aside records in force
@@ -55,6 +55,7 @@ struct Entry {
     std::uint32_t offset = 0;
     std::uint32_t length = 0;
     EntryState state = EntryState::none;
+    Tags tags = 0;
 };
 
 struct SetAside {
@@ -77,6 +78,8 @@ struct Ledger {
     Entry* first = nullptr;
     Entry* last = nullptr;
     std::map<EntryId, SetAside> set_aside;
+    std::uint64_t on_disk = 0;
+    std::array<std::uint64_t, kTagBits> by_tag{};
 };
 
 /// What is owed and where it lies: entries by id, and by (stream, scope) in the order of their ids. Any thread.
@@ -92,6 +95,7 @@ class Index {
         std::int64_t appended_at = 0;
         std::uint32_t offset = 0;
         std::uint32_t length = 0;
+        Tags tags = 0;
     };
     struct Place {
         EntryInfo info;
@@ -102,8 +106,10 @@ class Index {
         std::uint32_t length = 0;
     };
 
-    Index() = default;
+    explicit Index(Tags (*classify)(BytesView) = nullptr) : tags_of_(classify) {}
     Index(const Index&) = delete;
+
+    Tags tags_of(BytesView payload) const { return tags_of_ ? tags_of_(payload) : 0; }
 
     Ledger& ledger(std::uint8_t stream, std::uint32_t scope);
     /// An append of this ledger is accepted; its end is settle(), or failed().
@@ -118,7 +124,7 @@ class Index {
     bool recover(const NewEntry& entry);
 
     /// Whether the writer has something to clean up now.
-    bool settle(EntryId id);
+    bool settle(EntryId id, EntryInfo* settled = nullptr);
     /// False: there is none.
     bool release(EntryId id);
     bool has(EntryId id) const;
@@ -143,6 +149,9 @@ class Index {
 
     std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit,
                                 const std::vector<std::uint32_t>& skip_scopes) const;
+    std::vector<EntryInfo> owed_by_scope(std::uint8_t stream, std::uint32_t scope) const;
+    /// The oldest pending entry of the scope, or next_id(). Nothing if the scope never had an entry.
+    std::optional<EntryId> first_owed(std::uint8_t stream, std::uint32_t scope) const;
     std::optional<Place> place(EntryId id) const;
     /// `under_way_since`: what stands for the oldest where all that is owed is still on its way to the disk.
     Owed owed_of(std::uint8_t stream, std::uint32_t scope, std::int64_t under_way_since) const;
@@ -178,6 +187,7 @@ class Index {
     static void unlink(Entry& entry);
     static EntryInfo info_of(const Entry& entry);
 
+    Tags (*const tags_of_)(BytesView);
     mutable std::mutex mutex_;
     // Ids are handed out without gaps, so entries live in arrays of neighbours: found by division, freed when the last
     // of the neighbours is settled.

@@ -122,15 +122,11 @@ Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clo
     auto lock = files.lock(options.directory / "lock");
     if (!lock) return fail(context(std::move(lock).error()));
 
-    auto index = std::make_shared<Index>();
+    auto index = std::make_shared<Index>(options.tags_of);
     auto writer = std::make_unique<Writer>(options, clock, files, index);
     if (auto recovered = writer->recover(); !recovered) return fail(context(recovered.error()));
     writer->start();
 
-    const auto owed = index->owed_total(0);
-    const Log log("journal");
-    log.info("journal open", {kv("directory", options.directory.native()), kv("owed", owed.entries),
-                              kv("set_aside", owed.set_aside), kv("bytes", writer->bytes_on_disk())});
     auto state = std::unique_ptr<State>(
         new State{std::move(options), clock, std::move(lock).value(), std::move(index), std::move(writer), {}});
     return std::unique_ptr<Journal>(new Journal(std::move(state)));
@@ -159,7 +155,10 @@ void Journal::append(std::uint8_t stream, std::uint32_t scope, BytesView payload
 }
 
 void Journal::settle(EntryId id) {
-    if (state_->index->settle(id)) state_->writer->clean_up_soon();
+    EntryInfo entry;
+    if (state_->index->settle(id, &entry)) state_->writer->clean_up_soon();
+    if ((entry.tags & state_->options.discarded_tags) != 0)
+        state_->writer->note({RecordKind::forget_one, entry.stream, entry.scope, state_->clock.wall_micros(), id, {}});
 }
 
 void Journal::discard(EntryId id) {
@@ -222,6 +221,20 @@ void Journal::forget_scope(std::uint32_t scope) {
         state_->writer->note({RecordKind::forget_before, stream, scope, state_->clock.wall_micros(), first_kept, {}});
     }
     if (drained) state_->writer->clean_up_soon();
+}
+
+void Journal::forget(std::uint8_t stream, std::uint32_t scope) {
+    if (state_->index->forget(stream, scope, state_->index->next_id())) state_->writer->clean_up_soon();
+    seal(stream, scope);
+}
+
+void Journal::seal(std::uint8_t stream, std::uint32_t scope) {
+    if (const auto first = state_->index->first_owed(stream, scope))
+        state_->writer->note({RecordKind::forget_before, stream, scope, state_->clock.wall_micros(), *first, {}});
+}
+
+std::vector<EntryInfo> Journal::owed_by_scope(std::uint8_t stream, std::uint32_t scope) const {
+    return state_->index->owed_by_scope(stream, scope);
 }
 
 std::vector<SetAsideEntry> Journal::set_aside_entries(std::optional<std::uint32_t> scope, std::size_t limit) const {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <array>
+#include <bit>
 #include <cstdint>
 #include <filesystem>
 #include <memory>
@@ -21,6 +23,10 @@ namespace penumbra::journal {
 /// Names one record for as long as it is owed; grows with each append, also across restarts.
 using EntryId = Strong<std::uint64_t, struct EntryIdTag>;
 
+/// The caller's classes of an entry, one bit each. The journal keeps them in memory and counts entries by them.
+using Tags = std::uint8_t;
+constexpr std::size_t kTagBits = 5;
+
 struct Options {
     std::filesystem::path directory;
     std::uint64_t segment_bytes = 64 << 20;
@@ -31,6 +37,8 @@ struct Options {
     /// age.
     std::uint64_t idle_segment_bytes = 4 << 20;
     Millis idle_segment_age = Seconds(10);
+    Tags (*tags_of)(BytesView payload) = nullptr;
+    Tags discarded_tags = 0;  ///< settle() treats an entry with one of these as discard() does
 };
 
 /// What a record takes in memory for as long as it is owed, bytes.
@@ -43,6 +51,7 @@ struct EntryInfo {
     std::uint8_t stream = 0;
     std::uint32_t scope = 0;
     std::int64_t appended_at = 0;  ///< wall clock, microseconds
+    Tags tags = 0;
 };
 
 /// Counts of what is owed, for gates, status and metrics.
@@ -51,6 +60,10 @@ struct Owed {
     std::uint64_t set_aside = 0;          ///< of these: refused for good, waiting for an operator
     std::int64_t oldest_appended_at = 0;  ///< wall clock, microseconds; 0 when nothing is owed
     std::int64_t oldest_waiting_at = 0;   ///< of those that are not set aside; owed_of() only
+    std::uint64_t on_disk = 0;            ///< owed_of() only, as `by_tag`
+    std::array<std::uint64_t, kTagBits> by_tag = {};
+
+    std::uint64_t tagged(Tags one) const { return by_tag[static_cast<std::size_t>(std::countr_zero(one))]; }
 };
 
 /// A record that the shadow refuses, and what it said.
@@ -121,6 +134,8 @@ class Journal {
     std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit) const;
     std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit,
                                 const std::vector<std::uint32_t>& skip_scopes) const;
+    /// All released entries of one scope, oldest first.
+    std::vector<EntryInfo> owed_by_scope(std::uint8_t stream, std::uint32_t scope) const;
     /// The payload; checksum verified. Blocks on the disk: call it on a Worker or a background shard.
     Result<Bytes> read(EntryId id) const;
 
@@ -137,6 +152,10 @@ class Journal {
     /// Drops everything owed by a scope (its migration was cancelled or completed): nobody wants it any more. What is
     /// appended from then on is owed. Takes time by what is owed: not for a shard with clients.
     void forget_scope(std::uint32_t scope);
+    /// The same for one stream.
+    void forget(std::uint8_t stream, std::uint32_t scope);
+    /// A restart does not offer the settled entries again that are older than all pending ones of the scope.
+    void seal(std::uint8_t stream, std::uint32_t scope);
 
   private:
     struct State;

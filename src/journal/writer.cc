@@ -311,19 +311,22 @@ void Writer::make_known(Segment& segment, std::span<const Item> items) {
         const auto& header = append->header;
         segment.scopes.insert(header.scope);
         if (is_entry(header.kind)) {
-            if (header.kind == RecordKind::lasting_entry) segment.stays_behind.push_back(header.scope);
-            new_entries_.push_back({.id = EntryId(header.sequence),
-                                    .ledger = append->ledger,
-                                    .segment = &segment,
-                                    .appended_at = header.appended_at,
-                                    .offset = static_cast<std::uint32_t>(offset),
-                                    .length = header.length});
+            if (header.kind == RecordKind::lasting_entry) segment.stays_behind.insert(header.scope);
+            new_entries_.push_back(
+                {.id = EntryId(header.sequence),
+                 .ledger = append->ledger,
+                 .segment = &segment,
+                 .appended_at = header.appended_at,
+                 .offset = static_cast<std::uint32_t>(offset),
+                 .length = header.length,
+                 .tags =
+                     index_->tags_of(BytesView(batch->bytes).subspan(append->at + kRecordHeaderBytes, header.length))});
         } else {
             add_entries();
             const auto& note = taken_notes_[static_cast<std::size_t>(append - note_batch_.appends.data())];
             if (header.kind == RecordKind::set_aside) index_->noted(note.entry, segment);
             if (header.kind != RecordKind::set_aside && header.kind != RecordKind::closed)
-                segment.stays_behind.push_back(header.scope);
+                segment.stays_behind.insert(header.scope);
             clean_up_asked_ = true;
         }
         offset += record_bytes(header.length);
