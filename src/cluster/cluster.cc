@@ -21,6 +21,8 @@ constexpr Nanos kDisagreementPatience = 5s;
 Cluster::Cluster(ClusterOptions options, Shard& control, std::vector<Shard*> shards)
     : options_(std::move(options)), control_(control) {
     for (auto* shard : shards) shards_.push_back({shard, nullptr, {}});
+    newest_version_ = options_.remembered.newest_version;
+    authenticator_ = options_.remembered.authenticator;
 }
 
 Cluster::~Cluster() = default;
@@ -61,6 +63,7 @@ Task<Status> Cluster::start(Deadline by) {
         };
         co_await call_on(*one.shard, std::move(make));
     }
+    if (options_.probe_interval > Nanos(0)) detector_.start(pool());
     gate_.spawn(watch(this));
     gate_.spawn(watch_masks(this));
     const auto first = first_load_;
@@ -113,6 +116,7 @@ Task<Unit> stop_pool(std::unique_ptr<Pool>* pool) {
 }  // namespace
 
 Task<void> Cluster::stop() {
+    detector_.stop();
     gate_.close();
     stop_.request();
     wake_.set(Unit{});
@@ -139,14 +143,15 @@ Task<void> Cluster::watch(Cluster* self) {
             if (self->stop_.requested()) break;
             if (!away_since) away_since = self->control_.now();
             std::uint64_t more = 0;
-            if (limit.pass(self->control_.now(), more)) {
+            if (loaded.error().code != Errc::conflict) self->stranger_.reset();
+            if (!self->is_retired_ && limit.pass(self->control_.now(), more)) {
                 self->log_.warn("no control connection; trying again",
                                 {kv("cluster", self->name()), kv("error", loaded.error().what), kv("more", more)});
             }
             self->why_not_ = loaded.error().what;
             if (is_lasting(loaded.error())) self->first_load_.set(fail(loaded.error()));
             co_await sleep(pause, &self->stop_);
-            pause = std::min<Nanos>(pause * 2, 5s);
+            pause = std::min<Nanos>(pause * 2, is_lasting(loaded.error()) ? 5s : 1s);
             continue;
         }
         pause = 200ms;
@@ -214,6 +219,14 @@ void Cluster::on_event(const cql::FrameView& frame) {
         schema_event_at_ = control_.clock().now();
     }
     wake_.set(Unit{});
+}
+
+void Cluster::on_node(const Endpoint& node, bool is_up) {
+    if (is_up) return tell_pools([node](Pool& pool) { pool.node_is(node, true); });
+    const Error silent(Errc::closed, fmt::format("{} does not answer", to_string(node)));
+    tell_pools([node, silent](Pool& pool) { pool.disconnect(node, silent); });
+    const auto known = topology();
+    if (connected_ && connection_ && known->nodes.front().endpoint == node) connection_->close(silent);
 }
 
 void Cluster::tell_pools(std::function<void(Pool&)> what) {
@@ -359,10 +372,7 @@ Task<Status> Cluster::connect_and_load() {
     if (!connected) co_return fail(connected.error().in(fmt::format("cannot use the {} cluster", name())));
     connection_ = std::move(connected).value();
     connection_->set_owner(this);
-    {
-        const std::lock_guard lock(mutex_);
-        authenticator_ = connection_->authenticator();
-    }
+
     auto loaded = co_await check_login();
     if (loaded) {
         auto all = co_await load_all();
@@ -434,6 +444,17 @@ std::optional<Endpoint> peer_endpoint(const cql::Row& row, std::uint16_t default
 
 }  // namespace
 
+/// A contact point may be a load balancer, which leads to another node with each connection.
+Task<Endpoint> Cluster::own_address(std::optional<Endpoint> advertised, cql::Uuid host_id) {
+    const auto contact = connection_->peer();
+    if (!advertised || advertised->host() == contact.host()) co_return contact;
+    auto opened = co_await open_control(*advertised);
+    if (!opened) co_return contact;
+    const auto found = co_await opened.value()->host_id(Deadline::in(control_.clock(), options_.pool.connect_timeout));
+    Shard::here().dispose(std::move(opened).value());
+    co_return found&& found.value() == host_id ? *advertised : contact;
+}
+
 Task<Status> Cluster::load_topology() {
     auto topology = std::make_shared<Topology>();
     const auto supported = connection_->supported();
@@ -476,7 +497,15 @@ Task<Status> Cluster::load_topology() {
         // A row without tokens is a node that is joining or was never cleaned up: no driver uses it either.
         if (peer && !peer.value().tokens.empty()) topology->nodes.push_back(peer.value());
     }
+    if (topology->nodes.size() > 1) {
+        const auto own = co_await own_address(peer_endpoint(me, topology->nodes.back().endpoint.port()), node.host_id);
+        topology->nodes.front().endpoint = own;
+    }
     topology->system_local = std::move(local);
+    // LOCAL_QUORUM must keep its replicas when the control connection moves to another data centre.
+    if (const auto before = this->topology();
+        before && std::ranges::count(topology->nodes, before->local_datacenter, &Node::datacenter) > 0)
+        topology->local_datacenter = before->local_datacenter;
     if (!options_.local_datacenter.empty()) topology->local_datacenter = options_.local_datacenter;
     std::set<std::string> centers;
     for (const auto& one : topology->nodes) {
@@ -491,7 +520,12 @@ Task<Status> Cluster::load_topology() {
     }
     if (options_.accept) {
         auto accepted = options_.accept(*topology);
+        stranger_ = accepted ? nullptr : topology;
         if (!accepted) co_return accepted;
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        authenticator_ = connection_->authenticator();
     }
     if (!replications_.empty()) topology->token_map = std::make_shared<TokenMap>(topology->nodes, replications_);
     co_await publish_topology(topology);
@@ -591,6 +625,7 @@ Task<void> Cluster::end_of_load() {
 Task<Result<cql::SchemaPtr>> Cluster::look_at_schema(SteadyTime when, Deadline by) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, "stopping");
+    if (is_down()) co_return fail(why_down());
     // What is being loaded counts as known only once the listeners have it.
     co_await end_of_load();
     const auto patience = Deadline::in(control_.clock(), kDisagreementPatience).or_sooner(by);

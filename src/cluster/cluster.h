@@ -12,6 +12,7 @@
 
 #include "base/function.h"
 #include "base/log.h"
+#include "cluster/failure_detector.h"
 #include "cluster/masks.h"
 #include "cluster/pool.h"
 #include "cluster/pool_session.h"
@@ -21,6 +22,14 @@
 #include "runtime/async.h"
 
 namespace penumbra::cluster {
+
+/// What clients learn of a cluster when they connect.
+struct Handshake {
+    cql::ProtocolVersion newest_version = cql::ProtocolVersion::v4;
+    std::optional<std::string> authenticator = std::nullopt;
+
+    bool operator==(const Handshake&) const = default;
+};
 
 struct ClusterOptions {
     PoolOptions pool;
@@ -33,6 +42,8 @@ struct ClusterOptions {
     /// Errc::conflict for a cluster that takes a login from our own certificate: without an AUTHENTICATE to answer, all
     /// clients would act as that role.
     bool refuse_certificate_login = false;
+    Nanos probe_interval{0};  ///< of the FailureDetector; 0 turns it off
+    Handshake remembered;     ///< holds until the cluster answers
 };
 
 /// One CQL cluster: knows its nodes and schema through a control connection, and gives each shard its Pool and
@@ -92,7 +103,18 @@ class Cluster final : Connection::Owner {
     /// On the control shard: why there is no control connection; of an earlier time where there is one.
     const std::string& why_not_connected() const { return why_not_; }
     /// Whether the control connection is up now. Any thread.
-    bool is_connected() const { return connected_; }
+    bool is_connected() const { return connected_ && !is_down(); }
+    /// True if nodes are known and none answers. Any thread.
+    bool is_down() const { return detector_.is_down(); }
+    /// Called on the control shard when that becomes true.
+    void on_down(std::function<void()> listener) { detector_.on_down(std::move(listener)); }
+    Error why_down() const { return {Errc::unavailable, "the " + name() + " cluster is down: no node answers"}; }
+    /// On the control shard: see FailureDetector::check().
+    Task<void> check(Nanos patience) { return detector_.check(patience); }
+    /// On the control shard: the cluster that answers at our addresses, if ClusterOptions::accept refuses it.
+    const TopologyPtr& stranger() const { return stranger_; }
+    /// On the control shard: stops the warnings about a cluster that was switched off on purpose.
+    void set_retired(bool is_retired) { is_retired_ = is_retired; }
 
   private:
     /// What one shard has of this cluster.
@@ -118,6 +140,9 @@ class Cluster final : Connection::Owner {
     void tell_pools(std::function<void(Pool&)> what);
     Task<Result<std::vector<Endpoint>>> candidates();
     Task<Status> load_topology();
+    /// The address by which the other nodes know the one of the control connection, if it takes clients there.
+    Task<Endpoint> own_address(std::optional<Endpoint> advertised, cql::Uuid host_id);
+    void on_node(const Endpoint& node, bool is_up);
     struct LoadedSchema {
         cql::SchemaPtr schema;
         std::optional<cql::Uuid> version;
@@ -149,6 +174,10 @@ class Cluster final : Connection::Owner {
     Gate gate_;
     StopSignal stop_;
     Worker resolver_{"resolver"};
+    FailureDetector detector_{options_.probe_interval,
+                              [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }};
+    TopologyPtr stranger_;
+    bool is_retired_ = false;
     std::unique_ptr<Connection> connection_;
     std::function<Task<void>(cql::SchemaPtr)> on_schema_;
     std::function<void(const Bytes&)> on_schema_event_;

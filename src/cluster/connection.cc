@@ -181,12 +181,13 @@ void Connection::close(const Error& why) {
     open_ = false;
     Shard::here().cancel(silence_timer_);
     stream_->close();
+    // The owner hears first, so that a request that is sent again goes to another node.
+    if (auto* owner = std::exchange(owner_, nullptr)) owner->on_connection_lost(*this, why);
     ids_.take_back_all([&why](Request& request) {
         request.connection_ = nullptr;
         request.learns_ = nullptr;
         request.on_failed(why, Applied::unknown);
     });
-    if (auto* owner = std::exchange(owner_, nullptr)) owner->on_connection_lost(*this, why);
 }
 
 namespace {

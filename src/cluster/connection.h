@@ -12,6 +12,7 @@
 #include "cluster/identity.h"
 #include "cluster/request.h"
 #include "cluster/supported.h"
+#include "cluster/topology.h"
 #include "cql/protocol/frame.h"
 #include "cql/protocol/frame_edit.h"
 #include "cql/protocol/responses.h"
@@ -37,7 +38,8 @@ struct ConnectionOptions {
     /// Half of it in silence with answers due, and OPTIONS is sent; all of it in silence after that, and the connection
     /// is given up. So a dead peer costs at most twice this, and a peer that is only slow costs nothing.
     Nanos dead_after = std::chrono::seconds(15);
-    std::uint16_t source_port = 0;  ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
+    std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
+    TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
 };
 
 /// One connection to one node, shared by many clients' requests. Made by open(), which returns it ready for requests;
@@ -69,6 +71,10 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     /// After greet(): sends one AUTH_RESPONSE and gives the node's answer (AUTH_CHALLENGE, AUTH_SUCCESS, ERROR).
     Task<Result<Bytes>> authenticate(Bytes token, Deadline by);
     Task<Status> use_keyspace(std::string keyspace, Deadline by);
+    /// After the login.
+    Task<Result<cql::Uuid>> host_id(Deadline by);
+    /// See ConnectionOptions::member_of. A rebuilt cluster or another one may have taken over a node's address.
+    Task<Status> check_membership(Deadline by);
 
     /// Sends now (it leaves at the end of the turn), or says false when no stream id is free or it is closed.
     bool send(Request& request);

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "cluster/connection.h"
@@ -43,6 +45,7 @@ Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, Connecti
     auto greeted = co_await greet(to, std::move(options), by);
     CO_TRY(auto connection, std::move(greeted));
     auto ready = co_await connection->log_in(by);
+    if (ready) ready = co_await connection->check_membership(by);
     if (ready) {
         auto used = co_await connection->use_keyspace(connection->options_.keyspace, by);
         ready = std::move(used);
@@ -156,6 +159,29 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
     if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
     options_.keyspace = std::move(keyspace);
     co_return ok();
+}
+
+Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
+    Bytes request;
+    cql::encode_query(request, {.version = options_.version}, "SELECT host_id FROM system.local WHERE key='local'", {});
+    auto answered = co_await call(std::move(request), by);
+    CO_TRY(const auto answer, std::move(answered));
+    auto viewed = cql::view_frame(answer, cql::Direction::response);
+    CO_TRY(const auto frame, std::move(viewed));
+    auto decoded = cql::Rows::from(frame);
+    CO_TRY(const auto rows, std::move(decoded));
+    if (rows.empty()) co_return fail(Errc::unavailable, fmt::format("system.local of {} is empty", to_string(peer())));
+    co_return rows[0].uuid("host_id");
+}
+
+Task<Status> Connection::check_membership(Deadline by) {
+    const auto cluster = std::exchange(options_.member_of, nullptr);
+    if (!cluster) co_return ok();
+    auto read = co_await host_id(by);
+    CO_TRY(const auto id, std::move(read));
+    if (std::ranges::count(cluster->nodes, id, &Node::host_id) > 0) co_return ok();
+    co_return fail(Errc::unavailable, fmt::format("{} has the host id {}, which is no node of '{}'", to_string(peer()),
+                                                  to_string(id), cluster->cluster_name));
 }
 
 }  // namespace penumbra::cluster

@@ -31,7 +31,11 @@ Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
     CO_TRY(auto answer, std::move(answered));
     auto viewed = cql::view_frame(answer, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
-    accepted_ = frame.header.opcode == cql::Opcode::auth_success;
+    if (frame.header.opcode == cql::Opcode::auth_success) {
+        auto is_member = co_await connection_->check_membership(by);
+        CO_TRY(std::move(is_member));
+        accepted_ = true;
+    }
     co_return std::move(answer);
 }
 

@@ -56,6 +56,7 @@ ConnectionOptions Pool::connection_options(const GroupKey& key) const {
     options.max_unsent = options_.max_unsent;
     options.compression = options_.compression;
     options.tls = options_.tls;
+    if (options_.checks_membership) options.member_of = topology_;
     options.login = key.login ? key.login : service_login_;
     return options;
 }
@@ -117,6 +118,19 @@ void Pool::node_is(const Endpoint& node, bool up) {
     if (!up) return;
     for (auto& group : open_groups_) {
         if (auto& one = group->nodes_[static_cast<std::size_t>(found - nodes_.begin())]) one->try_now();
+    }
+}
+
+void Pool::disconnect(const Endpoint& node, const Error& why) {
+    const auto found = std::ranges::find(nodes_, node, &NodeState::endpoint);
+    if (found == nodes_.end()) return;
+    found->said_down = true;
+    const auto index = static_cast<std::size_t>(found - nodes_.begin());
+    for (const auto& group : std::vector(open_groups_)) {
+        if (!group->open_ || !group->nodes_[index]) continue;
+        auto closing = std::move(group->nodes_[index]);
+        closing->close(why);
+        Shard::here().dispose(std::move(closing));
     }
 }
 

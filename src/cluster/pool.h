@@ -37,6 +37,7 @@ struct PoolOptions {
     Nanos shard_port_pause = std::chrono::minutes(1);  ///< before a shard-aware port that did not answer is tried again
     Nanos idle_after = std::chrono::minutes(10);       ///< without requests a group other than the default closes
     std::uint64_t seed = 0;                            ///< of the jitter; 0: of the clock
+    bool checks_membership = false;                    ///< see ConnectionOptions::member_of
 };
 
 /// One identity, keyspace and protocol version on all nodes of a cluster: where a request's connection comes from.
@@ -74,6 +75,8 @@ class Pool {
     const TopologyPtr& topology() const { return topology_; }
     /// What the cluster says of a node: one that it calls down is not chosen while another is up.
     void node_is(const Endpoint& node, bool up);
+    /// Closes the connections to a node, so that its requests fail now and new ones go to other nodes.
+    void disconnect(const Endpoint& node, const Error& why);
     /// The cluster answers after events were missed: nodes may be up again, and none waits to be tried.
     void forget_what_was_said();
 

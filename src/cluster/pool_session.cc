@@ -271,7 +271,7 @@ class PoolSession final : public Session {
     /// `request` belongs to the caller's frame, as does what `placement` points to.
     Task<CallRequest::Outcome> sent(Request& request, Pool::Placement placement, OneShot<CallRequest::Outcome> outcome,
                                     Deadline by) {
-        auto submitted = pool_.submit(request, placement);
+        auto submitted = cluster_.is_down() ? Status(fail(cluster_.why_down())) : pool_.submit(request, placement);
         if (!submitted) {
             CallRequest::Outcome refused{fail(std::move(submitted).error()), Applied::no};
             co_return refused;
