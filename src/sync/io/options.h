@@ -86,6 +86,7 @@ struct WorkOptions {
     /// waited out without the hold, see Equalizer::hold().
     Nanos hold_patience = Seconds(2);
     bool under_hold = false;
+    PlacePtr hold = nullptr;                         ///< a read fails if it ends after this has expired
     std::vector<Portion> done;                       ///< not to be done again
     std::function<void(const Portion&)> finished;    ///< called on the shard of the run
     std::vector<Helper> helpers;                     ///< of a job: see JobShards
@@ -116,7 +117,8 @@ struct WorkOptions {
         return newest;
     }
     cql::Consistency read_consistency = cql::Consistency::local_quorum;
-    AllReplicas* all_replicas = nullptr;  ///< with it reads of the primary are at ALL where they can be
+    AllReplicas* all_replicas = nullptr;      ///< with it reads of the primary are at ALL where they can be
+    AllReplicas* counted_replicas = nullptr;  ///< told when counters are read without a replica
     cql::Consistency write_consistency = cql::Consistency::local_quorum;
     Evidence evidence;
     /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.

@@ -31,6 +31,12 @@ bool is_outage(const Error& error) {
                            {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded, cql::ErrorCode::is_bootstrapping});
 }
 
+Result<cql::Rows> if_still_held(Result<cql::Rows> rows, const WorkOptions& options) {
+    if (rows && options.hold && options.hold->is_expired())
+        return fail(Errc::overloaded, "the clusters did not answer within background.max-hold");
+    return rows;
+}
+
 std::size_t size_of(const Write& write) {
     auto size = write.text.size();
     for (const auto& value : write.values) size += value ? value->size() : 0;
@@ -55,6 +61,11 @@ bool replicas_fail(const Error& error) {
 bool is_late(const Error& error) {
     return error.code == Errc::timeout ||
            is_server_error(error, {cql::ErrorCode::read_timeout, cql::ErrorCode::write_timeout});
+}
+
+bool rules_out_all(const Error& error) {
+    return is_server_error(error, {cql::ErrorCode::unavailable}) ||
+           (is_server_error(error, {cql::ErrorCode::invalid}) && error.what.find("Guardrail") != std::string::npos);
 }
 
 Failure classify(const Error& error) {
@@ -124,6 +135,13 @@ Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Ce
         const auto answered_before = answered_;
         options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
         auto rows = co_await session_.execute(text, values, options);
+        if (!rows && options.consistency == cql::Consistency::all && rules_out_all(rows.error())) {
+            if (options_.counted_replicas && is_outage(rows.error()))
+                options_.counted_replicas->did_not_answer(Shard::here().now());
+            auto of_quorum = options;
+            of_quorum.consistency = cql::Consistency::local_quorum;
+            rows = co_await session_.execute(text, values, std::move(of_quorum));
+        }
         if (rows) {
             ++answered_;
             co_return rows;
@@ -159,6 +177,7 @@ Task<std::optional<Result<cql::Rows>>> Requester::read_at_all(const std::string*
     options.consistency = cql::Consistency::all;
     options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
     auto whole = co_await session_.execute(*text, *values, std::move(options));
+    if (!whole && classify(whole.error()) != Failure::passing && rules_out_all(whole.error())) co_return std::nullopt;
     if (whole || classify(whole.error()) != Failure::passing) co_return std::move(whole);
     all_->did_not_answer(Shard::here().now());
     co_return std::nullopt;
@@ -171,11 +190,11 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
     options.paging_state = std::move(paging_state);
     if (!consistency) {
         auto whole = co_await read_at_all(&text, &values, options);
-        if (whole) co_return std::move(*whole);
+        if (whole) co_return if_still_held(std::move(*whole), options_);
     }
     options.consistency = consistency.value_or(options_.read_consistency);
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options));
-    co_return rows;
+    co_return if_still_held(std::move(rows), options_);
 }
 
 Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
@@ -185,11 +204,11 @@ Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::
     options.paging_state = std::move(paging_state);
     if (!consistency) {
         auto whole = co_await read_at_all(&text, &values, options);
-        if (whole) co_return std::move(*whole);
+        if (whole) co_return if_still_held(std::move(*whole), options_);
     }
     options.consistency = consistency.value_or(options_.read_consistency);
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options), TooMuch::tell);
-    co_return rows;
+    co_return if_still_held(std::move(rows), options_);
 }
 
 Task<Status> Requester::write(Write write) {

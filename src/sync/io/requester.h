@@ -28,6 +28,8 @@ Failure classify(const Error& error);
 bool replicas_fail(const Error& error);
 /// Nothing came in time: the cluster may be away, or this request too much for it.
 bool is_late(const Error& error);
+/// A read at ALL failed because a replica is down or a guardrail forbids that level.
+bool rules_out_all(const Error& error);
 /// The server says that it did nothing: even what must not happen twice may be sent again. `kind`: counter, or plain.
 bool surely_not_done(const Error& error, cql::WriteKind kind, const cluster::Session& by);
 

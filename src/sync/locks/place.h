@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -11,7 +12,7 @@
 
 namespace penumbra::sync {
 
-/// Some partitions of one table: what is held where others of the scope may go on. Immutable, so that shards share it.
+/// Some partitions of one table: what is held where others of the scope may go on. Shards share it.
 class Place {
   public:
     Place(std::string keyspace, std::string table, std::vector<cql::Token> partitions)
@@ -28,7 +29,14 @@ class Place {
                std::ranges::any_of(other.partitions_, [this](const auto partition) { return has(partition); });
     }
 
+    const std::vector<cql::Token>& partitions() const { return partitions_; }
+
+    /// A client has waited long enough, and writes go on. What the holder reads from now on is not of one moment.
+    void expire() const { is_expired_ = true; }
+    bool is_expired() const { return is_expired_; }
+
   private:
+    mutable std::atomic<bool> is_expired_{false};
     std::string keyspace_, table_;
     std::vector<cql::Token> partitions_;
 };

@@ -18,6 +18,11 @@ void LateWrites::expect(Look look, SteadyTime now) {
     expected_[std::move(look)] = {now, now + window_};
 }
 
+void LateWrites::await_replica(const Look& look, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    if (expected_.size() < kMostRows) expected_.try_emplace(look, Expected{now, now + window_, false, true});
+}
+
 std::vector<LateWrites::Look> LateWrites::due(std::uint8_t stream, SteadyTime now) {
     const std::lock_guard lock(mutex_);
     std::vector<Look> looks;
@@ -41,6 +46,7 @@ void LateWrites::looked(const Look& look, Answered replicas, SteadyTime now) {
         return;
     }
     found->second.looking = false;
+    found->second.awaits_replica = true;
     found->second.look_at = now + window_;
 }
 
@@ -48,7 +54,7 @@ std::optional<Nanos> LateWrites::uncertain_for(routing::ScopeId scope, SteadyTim
     const std::lock_guard lock(mutex_);
     std::optional<Nanos> longest;
     for (const auto& [look, expected] : expected_) {
-        if (look.scope == scope && !expected.looking)
+        if (look.scope == scope && !expected.looking && !expected.awaits_replica)
             longest = std::max(longest.value_or(Nanos(0)), expected.look_at - now);
     }
     return longest;

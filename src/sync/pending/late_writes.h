@@ -43,6 +43,9 @@ class LateWrites {
     };
     /// Past kMostRows the slice of the ring stands for the row.
     void expect(Look look, SteadyTime now);
+    /// The rows were resynced without a replica, which may have a write of its own.
+    void await_replica(const Look& look, SteadyTime now);
+
     /// Those whose time has come. The caller owes their orders now.
     std::vector<Look> due(std::uint8_t stream, SteadyTime now);
     /// Such an order was carried out, or any other one of the same words.
@@ -61,6 +64,7 @@ class LateWrites {
         SteadyTime since;
         SteadyTime look_at;
         bool looking = false;
+        bool awaits_replica = false;  ///< the others have answered, so it holds up no switch
     };
 
     const Nanos window_;

@@ -1,6 +1,10 @@
 #include "sync/pending/owed_write.h"
 
+#include <algorithm>
+#include <array>
+
 #include "base/bytes.h"
+#include "sync/pending/payload.h"
 
 namespace penumbra::sync {
 
@@ -19,6 +23,7 @@ namespace penumbra::sync {
 //  11 resync of a row that may end: as 7, with i64 seconds since 1970 at its end; its columns may be none
 //  12 logged batch over both clusters: the frame for the source as a run, u32 count, count * (u8 for the source,
 //     probes as columns, frame as a run), then as 10 with its kind
+//  13 any of these as a run, then its effect (effect.cc)
 // Columns are those of a clustering key: u16 count, count * value.
 // A string or byte run is a u32 length and its bytes. The frame is last and without a length: what is long is copied
 // once.
@@ -38,24 +43,9 @@ enum class Kind : std::uint8_t {
     statement_for_both = 10,
     ending_row_resync = 11,
     logged_batch = 12,
+    with_effect = kPayloadWithEffect,
 };
 
-void write_run(Writer& out, BytesView bytes) {
-    out.u32(static_cast<std::uint32_t>(bytes.size()));
-    out.raw(bytes);
-}
-void write_run(Writer& out, std::string_view text) {
-    write_run(out, bytes_of(text));
-}
-
-Result<BytesView> read_run(Reader& in) {
-    TRY(const auto size, in.u32());
-    return in.take(size);
-}
-Result<std::string> read_text(Reader& in) {
-    TRY(const auto bytes, read_run(in));
-    return std::string(text_of(bytes));
-}
 void write_columns(Writer& out, std::span<const BytesView> columns) {
     out.u16(static_cast<std::uint16_t>(columns.size()));
     for (const auto column : columns) write_run(out, column);
@@ -340,6 +330,12 @@ Result<Owed> decode_owed(BytesView payload) {
             return decode_resync(in, static_cast<Kind>(kind));
         case Kind::logged_batch:
             return decode_logged_batch(in);
+        case Kind::with_effect: {
+            TRY(const auto inner, read_run(in));
+            if (!inner.empty() && inner.front() == kPayloadWithEffect)
+                return fail(Errc::malformed, "a pending write has two effects");
+            return decode_owed(inner);
+        }
         case Kind::range_resync:
             return decode_range_resync(in);
         case Kind::row_resync:
@@ -347,6 +343,12 @@ Result<Owed> decode_owed(BytesView payload) {
             return decode_row_resync(in, static_cast<Kind>(kind));
     }
     return fail(Errc::malformed, "an owed write of unknown kind " + std::to_string(kind));
+}
+
+bool is_resync_payload(BytesView payload) {
+    constexpr std::array kResyncs{Kind::resync, Kind::read_first_resync, Kind::range_resync, Kind::row_resync,
+                                  Kind::ending_row_resync};
+    return !payload.empty() && std::ranges::count(kResyncs, static_cast<Kind>(payload.front())) > 0;
 }
 
 }  // namespace penumbra::sync

@@ -113,6 +113,9 @@ void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPrep
                            AddsToLists adds_to_lists = AddsToLists::no, ForBoth for_both = ForBoth::no);
 void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_frame, BytesView target_frame,
                        const std::vector<GuardedWrite>& list_writes, Bytes& out);
+/// Ignores an Effect.
 Result<Owed> decode_owed(BytesView payload);
+/// True for what encode_owed_resync() writes.
+bool is_resync_payload(BytesView payload);
 
 }  // namespace penumbra::sync

@@ -8,6 +8,7 @@
 #include "cql/types/token.h"
 #include "cql/types/value.h"
 #include "sync/evidence/shadow_values.h"
+#include "sync/pending/coverage.h"
 
 namespace penumbra::sync {
 
@@ -28,6 +29,13 @@ DiffLimits limits_for(Fix fix, const WorkOptions& options, DiffLimits limits) {
     const bool is_verify = fix != Fix::repair || options.newer_since;
     if (!is_verify) limits.now_seconds -= limits.tolerance_seconds;
     return limits;
+}
+
+OwedResync covered_row(const TableShape& shape, const RowKey& key) {
+    return {.keyspace = shape.table().keyspace,
+            .table = shape.table().name,
+            .partition_key = key.partition,
+            .clustering = key.clustering};
 }
 
 std::string whole_text(const TableShape& shape, const WholeImage* whole) {
@@ -62,20 +70,75 @@ std::vector<cql::Token> Equalizer::partitions_of(const std::vector<Suspect>& sus
     return partitions;
 }
 
+Task<Status> Equalizer::hold_once(PlacePtr place, ShapePtr shape, Suspects suspects, Held held) {
+    if (idle_holders_.empty()) idle_holders_.push_back(std::make_unique<UnderHold>(work_, Seconds(tolerance_), fix_));
+    auto holder = std::move(idle_holders_.back());
+    idle_holders_.pop_back();
+    holder->work.options.hold = place;
+    std::function<Task<Status>()> body = [equalizer = &holder->equalizer, shape, suspects, held] {
+        equalizer->held_at_ = next_effect_sequence();
+        return held(equalizer, shape, suspects);
+    };
+    auto done = co_await work_.under_hold(std::move(place), body);
+    work_.report.add(std::exchange(holder->work.report, {}));
+    idle_holders_.push_back(std::move(holder));
+    co_return done;
+}
+
 Task<Status> Equalizer::hold(ShapePtr shape, Suspects suspects, Held held) {
-    if (!under_hold_) under_hold_ = std::make_unique<UnderHold>(work_, Seconds(tolerance_), fix_);
-    for (std::size_t attempt = 1;; ++attempt) {
-        std::function<Task<Status>()> body = [this, shape, suspects, held] {
-            return held(&under_hold_->equalizer, shape, suspects);
-        };
-        auto done = co_await work_.under_hold(shape, partitions_of(*suspects), body);
-        work_.report.add(std::exchange(under_hold_->work.report, {}));
-        const bool is_job = work_.options.note != nullptr;
-        if (done || !is_job || classify(done.error()) != Failure::passing || attempt >= work_.options.attempts)
-            co_return done;
+    constexpr std::size_t kExpiries = 10;
+    const bool is_job = work_.options.note != nullptr;
+    WaitNote::Wait wait(work_.options.note);
+    for (std::size_t failures = 0, expiries = 0;;) {
+        const auto place =
+            std::make_shared<const Place>(shape->table().keyspace, shape->table().name, partitions_of(*suspects));
+        auto done = co_await hold_once(place, shape, suspects, held);
+        if (done || classify(done.error()) != Failure::passing) co_return done;
+        if (!place->is_expired()) {
+            if (!is_job || ++failures >= work_.options.attempts) co_return done;
+        } else if (++expiries >= kExpiries) {
+            if (!is_job) co_return done;
+            wait.say("rows that clients keep writing take longer than background.max-hold; raise it");
+        }
         auto answered = co_await read_both(shape, suspects);
         CO_TRY(std::move(answered));
+        if (expiries > 0 && suspects->size() > 1) break;
     }
+    // Fewer rows take less time.
+    const auto middle = suspects->begin() + std::ssize(*suspects) / 2;
+    const auto rest = std::make_shared<std::vector<Suspect>>(middle, suspects->end());
+    suspects->erase(middle, suspects->end());
+    auto done = co_await hold(shape, suspects, held);
+    if (done) done = co_await hold(shape, rest, held);
+    std::ranges::move(*rest, std::back_inserter(*suspects));
+    co_return done;
+}
+
+Task<Status> Equalizer::cover(ShapePtr shape, Suspects suspects, Task<Status> writing) {
+    auto* coverage = work_.options.evidence.coverage;
+    Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
+    if (coverage && coverage->is_needed(rows.shadow, rows.scope)) {
+        for (const auto& suspect : *suspects) rows.rows.push_back(covered_row(*shape, suspect.key));
+        co_await coverage->begin(rows);
+    }
+    auto written = co_await std::move(writing);
+    if (coverage && written && work_.report.unknown_fate + work_.report.refused == 0) coverage->done(rows);
+    co_return written;
+}
+
+void Equalizer::cover_equal(const TableShape& shape, const std::vector<Suspect>& suspects) const {
+    auto* coverage = work_.options.evidence.coverage;
+    Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
+    if (!coverage || !coverage->is_needed(rows.shadow, rows.scope)) return;
+    for (const auto& suspect : suspects) {
+        if (differences_of(shape, suspect).empty()) rows.rows.push_back(covered_row(shape, suspect.key));
+    }
+    coverage->done(rows);
+}
+
+Task<Status> Equalizer::all_of(std::vector<Task<Status>> tasks) {
+    auto results = co_await when_all(std::move(tasks));
+    co_return first_failure(std::move(results));
 }
 
 std::vector<CellDifference> Equalizer::differences_of(const TableShape& shape, const Suspect& suspect) const {
@@ -568,6 +631,7 @@ Task<Status> Equalizer::repair_held(Equalizer* self, ShapePtr shape, Suspects su
     CO_TRY(std::move(read));
     auto left_out = co_await self->leave_out_awaited(shape, suspects);
     CO_TRY(std::move(left_out));
+    self->cover_equal(*shape, *suspects);
     // Those that are left keep what was reported of them, should all this be done again.
     std::erase_if(*suspects, [&](Suspect& suspect) {
         const auto differences = self->differences_of(*shape, suspect);
@@ -580,9 +644,15 @@ Task<Status> Equalizer::repair_held(Equalizer* self, ShapePtr shape, Suspects su
         return false;
     });
     if (self->fix_ == Fix::report || suspects->empty()) co_return ok();
+    // Each round trip counts while clients wait. Lists and counters need none of the steps for cells.
+    const bool has_cells = !shape->table().is_counter && std::ranges::any_of(*suspects, [&](const Suspect& suspect) {
+        return !std::ranges::all_of(self->differences_of(*shape, suspect), &CellDifference::is_whole);
+    });
     if (work.options.is_undecided) {
         // These stay different, and what ordered the repair comes back to them.
         std::erase_if(*suspects, [&](const Suspect& suspect) { return self->is_undecided(*shape, suspect); });
+    }
+    if (work.options.is_undecided && has_cells) {
         auto read_again = co_await self->read_both(shape, suspects);
         CO_TRY(std::move(read_again));
     }
@@ -590,16 +660,22 @@ Task<Status> Equalizer::repair_held(Equalizer* self, ShapePtr shape, Suspects su
     self->keep_newer(*shape, *suspects);
     auto gently = co_await self->repair_gently(shape, suspects);
     CO_TRY(std::move(gently));
-    auto read_second = co_await self->read_shadow(shape, suspects);
-    CO_TRY(std::move(read_second));
+    if (has_cells) {
+        auto read_second = co_await self->read_shadow(shape, suspects);
+        CO_TRY(std::move(read_second));
+    }
     std::vector<Task<Status>> forcing;
     for (auto& suspect : *suspects) {
         if (!self->differences_of(*shape, suspect).empty()) forcing.push_back(force_one(self, shape, &suspect));
     }
-    auto results = co_await when_all(std::move(forcing));
-    auto forced = first_failure(std::move(results));
+    auto forced = co_await self->cover(shape, suspects, all_of(std::move(forcing)));
     CO_TRY(std::move(forced));
     auto read_last = co_await self->read_both(shape, suspects);
+    // An added difference is right whatever clients add meanwhile.
+    if (!read_last && work.options.hold->is_expired() && shape->table().is_counter && work.report.unknown_fate == 0) {
+        for (const auto& suspect : *suspects) work.report.repaired += suspect.reported;
+        co_return ok();
+    }
     CO_TRY(std::move(read_last));
     for (auto& suspect : *suspects) {
         if (self->differences_of(*shape, suspect).empty()) work.report.repaired += suspect.reported;

@@ -67,6 +67,13 @@ class Equalizer {
     /// While writes to the partitions of these rows wait, and nobody else does. A job waits out an outage with the hold
     /// given back: the shadow may be away for hours, and applications do not need it.
     Task<Status> hold(ShapePtr shape, Suspects suspects, Held held);
+    Task<Status> hold_once(PlacePtr place, ShapePtr shape, Suspects suspects, Held held);
+    /// Under a hold: runs `writing`, which sets the lists and counters of these rows, and records that for a failover.
+    Task<Status> cover(ShapePtr shape, Suspects suspects, Task<Status> writing);
+    /// Under a hold: records the rows that are equal already.
+    void cover_equal(const TableShape& shape, const std::vector<Suspect>& suspects) const;
+    static Task<Status> all_of(std::vector<Task<Status>> tasks);
+    Task<Status> bring_all(ShapePtr shape, Suspects suspects);
 
     DiffLimits limits() const { return {work_.wall_seconds(), tolerance_}; }
     WriteTimes times(const TableShape& shape, const RowKey& key) const;
@@ -150,7 +157,8 @@ class Equalizer {
     std::int64_t tolerance_;
     Fix fix_;
     struct UnderHold;
-    std::unique_ptr<UnderHold> under_hold_;  ///< once there was a hold
+    std::vector<std::unique_ptr<UnderHold>> idle_holders_;
+    std::int64_t held_at_ = 0;  ///< under a hold: see Coverage::Rows::sequence
 };
 
 }  // namespace penumbra::sync

@@ -72,6 +72,7 @@ Task<Status> Equalizer::read_neighbouring(ShapePtr shape, Suspects suspects) {
 Task<Status> Equalizer::keep_differing(Equalizer* self, ShapePtr shape, Suspects suspects) {
     auto read = co_await self->read_neighbouring(shape, suspects);
     CO_TRY(std::move(read));
+    self->cover_equal(*shape, *suspects);
     std::erase_if(*suspects, [&](const Suspect& suspect) { return self->differences_of(*shape, suspect).empty(); });
     co_return ok();
 }
@@ -234,12 +235,19 @@ Task<Status> Equalizer::bring_held(Equalizer* self, ShapePtr shape, Suspects sus
         }
         auto dated = co_await find_element_expiries(&self->work_, shape, std::move(changed));
         CO_TRY(std::move(dated));
-        auto brought = co_await self->bring_new_lists(shape, suspects);
+    }
+    auto brought = co_await self->cover(shape, suspects, self->bring_all(shape, suspects));
+    co_return brought;
+}
+
+Task<Status> Equalizer::bring_all(ShapePtr shape, Suspects suspects) {
+    if (!shape->table().is_counter) {
+        auto brought = co_await bring_new_lists(shape, suspects);
         CO_TRY(std::move(brought));
     }
     std::vector<Task<Status>> bringing;
     for (auto& suspect : *suspects) {
-        if (suspect.primary) bringing.push_back(bring_one(self, shape, &suspect));
+        if (suspect.primary) bringing.push_back(bring_one(this, shape, &suspect));
     }
     auto results = co_await when_all(std::move(bringing));
     co_return first_failure(std::move(results));

@@ -79,9 +79,7 @@ Task<void> Work::owed_paid() {
     }
 }
 
-Task<Status> Work::under_hold(ShapePtr shape, std::vector<cql::Token> partitions, std::function<Task<Status>()> body) {
-    const auto place =
-        std::make_shared<const Place>(shape->table().keyspace, shape->table().name, std::move(partitions));
+Task<Status> Work::under_hold(PlacePtr place, std::function<Task<Status>()> body) {
     WaitNote::Wait wait(options.note);
     for (std::size_t attempt = 1;; ++attempt) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");

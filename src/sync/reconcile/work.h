@@ -53,7 +53,7 @@ class Work {
     /// cluster before the call is on the shadow, or owed.
     Task<Status> all_arrived(ShapePtr shape, TokenRange tokens);
     /// Runs `body` while writes to these partitions wait; nobody else does. Holds do not nest.
-    Task<Status> under_hold(ShapePtr shape, std::vector<cql::Token> partitions, std::function<Task<Status>()> body);
+    Task<Status> under_hold(PlacePtr place, std::function<Task<Status>()> body);
 
   private:
     /// Whether to try again what requests under way did not let happen.

@@ -9,10 +9,11 @@
 
 #include "base/redact.h"
 #include "sync/io/requester.h"
+#include "sync/pending/coverage.h"
 #include "sync/pending/owed_frame.h"
-#include "sync/pending/owed_ttl.h"
 #include "sync/pending/range_orders.h"
 #include "sync/replay/replayer_state.h"
+#include "sync/replay/send_pending.h"
 
 namespace penumbra::sync {
 
@@ -42,7 +43,17 @@ void Replayer::start() {
 Task<void> Replayer::stop() {
     state_->gate.close();
     state_->stop.request();
+    for (const auto& [scope, running] : state_->running) running->request();
     co_await state_->gate.drained();
+}
+
+Task<void> Replayer::interrupt(routing::ScopeId scope) {
+    // A list takes several statements to rewrite, so work that does not wait for a lost cluster gets time to end.
+    const auto by = Deadline::in(Shard::here().clock(), Millis(150));
+    const auto running = state_->running.extract(scope);
+    if (!running) co_return;
+    while (running.mapped().use_count() > 1 && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(2));
+    running.mapped()->request();
 }
 
 ReplayCounts Replayer::counts() const {
@@ -79,8 +90,9 @@ void Replayer::State::forget_old_tries() {
     constexpr Seconds kEvery{1};
     const auto now = Shard::here().now();
     stuck_now = stuck;
-    if (tries.empty() || now - tries_seen_at < kEvery) return;
+    if (now - tries_seen_at < kEvery) return;
     tries_seen_at = now;
+    if (options.evidence.coverage) options.evidence.coverage->prune(static_cast<routing::Side>(options.stream));
     std::erase_if(tries, [this](const auto& one) {
         if (journal.is_owed(one.first)) return false;
         stuck -= one.second.stuck ? 1 : 0;
@@ -103,10 +115,10 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
         // A batch of these is most of a millisecond. Where clients are served on the same core, they come first.
         std::this_thread::yield();
         const auto tried = stuck > 0 ? tries.find(entry.id) : tries.end();
-        if (tried != tries.end() && tried->second.not_before > now) {
-            ++batch->waiting;
-            continue;
-        }
+        const bool is_waiting = tried != tries.end() && tried->second.not_before > now;
+        const bool has_effect = (entry.tags & tag::kEffect) != 0;
+        batch->waiting += is_waiting ? 1 : 0;
+        if (is_waiting && !has_effect) continue;
         auto payload = journal.read(entry.id);
         if (!payload) {
             // Settled or forgotten meanwhile; anything else is damage that an operator has to see.
@@ -118,7 +130,11 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
             put_aside(entry.id, to_string(work.error()));
             continue;
         }
-        if (const auto* order = std::get_if<OwedResync>(&work.value())) {
+        const auto* order = std::get_if<OwedResync>(&work.value());
+        if (order && has_effect && !is_counter(*order))
+            batch->effects[routing::ScopeId(entry.scope)].add(entry.id, *order);
+        if (is_waiting) continue;
+        if (order) {
             if (!settling.takes_part(counter_row(routing::ScopeId(entry.scope), *order), entry.id)) {
                 ++batch->waiting;
                 continue;
@@ -126,6 +142,7 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
             const auto [at, fresh] = orders.try_emplace({entry.scope, *order}, batch->jobs.size());
             if (!fresh) {
                 batch->jobs[at->second].entries.push_back(entry.id);
+                batch->jobs[at->second].tags |= entry.tags;
                 continue;
             }
         }
@@ -141,8 +158,13 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
             job.lists.push_back({std::move(*statement), entry.appended_at});
             continue;
         }
-        batch->jobs.push_back(
-            {{entry.id}, routing::ScopeId(entry.scope), entry.appended_at, std::move(work.value()), {}, now});
+        batch->jobs.push_back({{entry.id},
+                               routing::ScopeId(entry.scope),
+                               entry.appended_at,
+                               std::move(work.value()),
+                               {},
+                               now,
+                               entry.tags});
     }
     if (stuck > 0) {
         std::ranges::stable_partition(batch->jobs, [this](const Job& job) {
@@ -278,13 +300,22 @@ Task<void> Replayer::State::loop(State* self) {
 
 Task<Unit> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
     while (batch->next < batch->jobs.size() && !self->stop.requested()) {
-        const auto& job = batch->jobs[batch->next++];
+        auto& job = batch->jobs[batch->next++];
         auto& of_scope = batch->scopes[job.scope];
         // After the first entry that the cluster does not take the rest would only pile timeouts upon it.
         if (!of_scope.not_taken.empty()) continue;
         co_await self->pace.take(job.entries.size(), &self->stop);
         const auto began = Shard::here().clock().now();
+        if (self->stop.requested() || !self->journal.is_owed(job.entries.back())) continue;
+        if (self->options.is_failing_over && self->options.is_failing_over(job.scope)) {
+            of_scope.again = true;
+            continue;
+        }
+        auto& running = self->running[job.scope];
+        if (!running) running = std::make_shared<StopSignal>();
+        job.stop = running;
         const auto outcome = co_await self->run(&job);
+        if (std::exchange(job.stop, nullptr)->requested() && !self->stop.requested()) continue;
         if (std::holds_alternative<OwedStatement>(job.work) && job.lists.empty()) {  // a resync reads, and may hold
             batch->took += Shard::here().clock().now() - began;
             ++batch->sent;
@@ -294,7 +325,8 @@ Task<Unit> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
         if (outcome == Outcome::settled || outcome == Outcome::set_aside) batch->progress = of_scope.taken = true;
         if (outcome == Outcome::waits) batch->waiting += job.entries.size();
         if (outcome != Outcome::settled) continue;
-        for (const auto id : job.entries) {
+        const auto* rows = std::get_if<OwedResync>(&job.work);
+        for (const auto id : rows ? batch->effects[job.scope].resynced(job.entries, *rows) : job.entries) {
             self->journal.settle(id);
             self->forget_tries(id);
             ++self->settled;
@@ -463,7 +495,7 @@ bool Replayer::State::fails_while_others_are_taken(const Job& job, const Error& 
 }
 
 Outcome Replayer::State::judge(const Job& job, const Error& error) {
-    if (is_stopping(error)) return Outcome::kept;
+    if (is_stopping(error) || job.stop->requested()) return Outcome::kept;
     const bool unclear = is_unclear(error);  // a number of tries
     const bool passing = !unclear && classify(error) == Failure::passing;
     if (passing && !fails_while_others_are_taken(job, error)) return Outcome::later;
@@ -477,7 +509,10 @@ Outcome Replayer::State::judge(const Job& job, const Error& error) {
 
 Task<Outcome> Replayer::State::not_taken(const Job* job, const OwedStatement* statement, Error error) {
     const bool refused = !is_stopping(error) && !is_unclear(error) && classify(error) != Failure::passing;
-    if (!refused || statement->rows.empty()) co_return judge(*job, error);
+    // The primary cannot get a write by a resync.
+    const auto scope = refused && options.scope_of ? options.scope_of(job->scope) : std::nullopt;
+    const bool is_for_primary = scope && scope->primary == static_cast<routing::Side>(options.stream);
+    if (!refused || statement->rows.empty() || is_for_primary) co_return judge(*job, error);
     // A write whose table is missing there comes back every few seconds.
     std::uint64_t dropped = 0;
     if (refusal_limit.pass(Shard::here().now(), dropped)) {
@@ -501,43 +536,10 @@ Task<Outcome> Replayer::State::resync_rows(const Job* job, const OwedStatement* 
     co_return Outcome::settled;
 }
 
-Task<Status> Replayer::State::send(cluster::Session* to, const OwedStatement* owed_statement,
-                                   std::int64_t appended_at) {
-    // The other cluster counts a TTL from when it took the write, and all servers in whole seconds of the clock.
-    constexpr std::int64_t kSecond = 1'000'000;
-    const auto late = Shard::here().clock().wall_micros() / kSecond - appended_at / kSecond;
-    OwedStatement shortened;
-    const auto* statement = owed_statement;
-    if (late > 0) {
-        const auto schema = to->schema();
-        auto changed = with_ttl_left(*owed_statement, Seconds(late), schema.get());
-        CO_TRY(shortened, std::move(changed));
-        statement = &shortened;
-    }
-    std::optional<Endpoint> node;  // once one was asked: what is prepared on it the others may not know
-    for (int attempt = 0;; ++attempt) {
-        const auto by = Deadline::in(Shard::here().clock(), options.request_timeout);
-        std::vector<Bytes> ids;
-        for (const auto& prepared : statement->prepared) {
-            auto id = co_await to->prepare(
-                prepared.text, prepared.keyspace.empty() ? statement->keyspace : prepared.keyspace, node, by);
-            if (!id) co_return fail(std::move(id.error()));
-            ids.push_back(std::move(id.value()));
-        }
-        auto translated = translate_frame(*statement, ids);
-        CO_TRY(auto frame, std::move(translated));
-        auto reply = co_await to->send_to(&node, std::move(frame), statement->keyspace, by);
-        if (!reply) co_return fail(std::move(reply.error()));
-        auto answer = answer_of(reply.value());
-        if (answer) {
-            ++statements;
-            co_return ok();
-        }
-        // That node had not prepared it, or has forgotten: nothing was done. It is prepared there and asked again.
-        const bool unprepared = answer.error().code == Errc::server &&
-                                answer.error().detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);
-        if (!unprepared || attempt >= 3) co_return fail(std::move(answer.error()));
-    }
+Task<Status> Replayer::State::send(cluster::Session* to, const OwedStatement* statement, std::int64_t appended_at) {
+    auto sent = co_await send_pending(to, statement, appended_at, options.request_timeout);
+    if (sent) ++statements;
+    co_return sent;
 }
 
 }  // namespace penumbra::sync

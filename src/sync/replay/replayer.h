@@ -73,6 +73,8 @@ struct ReplayOptions {
     std::function<bool(routing::Side to, const std::string& keyspace, const std::string& table)> owes_schema;
     /// Nothing: the scope is gone, its entries are forgotten.
     std::function<std::optional<ReplayScope>(routing::ScopeId)> scope_of;
+    /// While this holds, the entries of the scope belong to the Promoter. May be empty.
+    std::function<bool(routing::ScopeId)> is_failing_over;
 };
 
 struct ReplayCounts {
@@ -103,6 +105,8 @@ class Replayer {
     void start();
     /// Ends after what is under way; entries not settled stay owed.
     Task<void> stop();
+    /// Stops the work on a scope for which ReplayOptions::is_failing_over holds. It does not wait for a cluster.
+    Task<void> interrupt(routing::ScopeId scope);
     /// Any thread.
     ReplayCounts counts() const;
 

@@ -6,6 +6,8 @@
 #include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/io/requester.h"
+#include "sync/pending/at_risk_log.h"
+#include "sync/pending/effect.h"
 #include "sync/pending/range_orders.h"
 #include "sync/replay/replayer_state.h"
 #include "sync/rows/table_shape.h"
@@ -77,12 +79,18 @@ Task<bool> Replayer::State::append_to_ranges(routing::ScopeId scope, const OwedR
 }
 
 Task<Outcome> Replayer::State::turn_round(const Job* job, const OwedResync* order) {
-    const bool durable = co_await append(options.stream ^ 1, job->scope, order, [](journal::EntryId) {});
+    const auto durable =
+        co_await append_released(&journal, options.stream ^ 1, job->scope.value(), encode_reversed(*order));
     co_return durable ? Outcome::settled : Outcome::again;
 }
 
+bool Replayer::State::has_statements(routing::ScopeId scope) const {
+    const auto pending = journal.owed_of(options.stream, scope.value());
+    return pending.on_disk > pending.tagged(tag::kResync);
+}
+
 auto Replayer::State::what_goes_before(const Job& job, const OwedResync& order) -> Before {
-    if (INJECT("sync.orders_overtake")) return Before::nothing;
+    if (!has_statements(job.scope) || INJECT("sync.orders_overtake")) return Before::nothing;
     const auto seen = lookup.look(batch_size() + kLookedThrough);
     const auto look_until = [&](journal::EntryId until) {
         return lookup.statements(job.scope, order, until) ? Before::statements : Before::nothing;
@@ -114,6 +122,28 @@ Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedR
 
 Task<Outcome> Replayer::State::put_behind(const Job* job, const OwedResync* order) {
     const auto until_there = [this](journal::EntryId moved) { tries[moved].statements_until = moved; };
+    if ((job->tags & (tag::kEffect | tag::kReversed)) != 0) {
+        // Each entry keeps its effect. If the journal has no room, the request moves alone, as a range.
+        std::vector<Task<Result<journal::EntryId>>> appends;
+        for (const auto id : job->entries) {
+            auto payload = journal.read(id);
+            if (!payload) co_return Outcome::again;
+            appends.push_back(
+                append_released(&journal, options.stream, job->scope.value(), std::move(payload).value()));
+        }
+        const auto copies = co_await when_all(std::move(appends));
+        bool has_moved = true;
+        for (const auto& copy : copies) {
+            if (copy) until_there(copy.value());
+            has_moved &= copy.has_value();
+        }
+        if (!has_moved && options.range_orders) has_moved = co_await append_to_ranges(job->scope, order);
+        for (const auto id : job->entries) {
+            if (has_moved && !job->stop->requested())
+                journal.settle(id);  // its copy takes its place in the EffectQueue
+        }
+        co_return has_moved ? Outcome::settled : Outcome::waits;
+    }
     auto moving = append_somewhere(job->scope, order, until_there);
     const bool moved = co_await std::move(moving);
     co_return moved ? Outcome::settled : Outcome::waits;
@@ -164,7 +194,11 @@ Task<Outcome> Replayer::State::quiet(const Job* job, const OwedResync* order, co
         auto text = whole ? shape->select_range(range, ElementTimes::hidden, {})
                           : shape->select_partition(ElementTimes::hidden);
         auto values = whole ? shape->range_values(range) : shape->key_values(order->partition_key, {});
-        auto answered = co_await session->execute(std::move(text), std::move(values), read);
+        auto answered = co_await session->execute(text, values, read);
+        if (!answered && rules_out_all(answered.error())) {
+            read.consistency = cql::Consistency::local_quorum;
+            answered = co_await session->execute(std::move(text), std::move(values), read);
+        }
         if (answered) continue;
         if (is_stopping(answered.error()) || classify(answered.error()) != Failure::passing)
             co_return judge(*job, answered.error());
@@ -192,6 +226,7 @@ std::int64_t Replayer::State::expiry_of(const Job& job, const OwedResync& order)
 }
 
 Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, ListTimes list_times) {
+    if (job->stop->requested()) co_return Outcome::kept;
     const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
     if (!scope) {
         // Its migration was cancelled or completed: nobody wants it any more.
@@ -234,7 +269,10 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     WorkOptions work;
     work.evidence = options.evidence;
     // A pending write explains what differs in its own partition. A range may also hold values of other origin.
-    if (!order->partition_key.empty()) work.evidence.undo = nullptr;
+    // So may the former primary after a failover.
+    const bool follows_failover =
+        (job->tags & tag::kReversed) != 0 || (work.evidence.at_risk && work.evidence.at_risk->count(job->scope) > 0);
+    if (!order->partition_key.empty() && !follows_failover) work.evidence.undo = nullptr;
     work.attempts = 3;
     work.parallelism = 2;
     work.list_times = std::move(list_times);
@@ -259,6 +297,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (counts) work.read_consistency = cql::Consistency::all;
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {
+        if (!has_statements(job->scope)) return false;
         const auto seen = lookup.look(batch_size() + kLookedThrough);
         // As in what_goes_before(), a statement that is refused must not wait for younger ones.
         const bool is_order = std::holds_alternative<OwedResync>(job->work);
@@ -270,6 +309,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     };
     AllReplicas replicas(replicas_away_until);
     if (order->first_read && !counts) work.all_replicas = &replicas;
+    if (counts) work.counted_replicas = &replicas;
     work.request_timeout = options.request_timeout;
     Resync one(std::move(pair), std::move(work));
     // What was written may be in a column that was added a moment ago.
@@ -283,8 +323,9 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     auto made = one.shape_of(schemas, order->keyspace, order->table);
     if (!made) co_return wait_for_schema(*job, *order, made.error());
     auto shape = std::move(made.value());
-    auto ready = co_await one.ready(shape, *order, stop);
+    auto ready = co_await one.ready(shape, *order, *job->stop);
     if (!ready) co_return judge(*job, ready.error());
+    if (job->stop->requested()) co_return Outcome::kept;
     if (!counts && job->lists.empty()) {  // neither has deletions that are not sent
         const auto before = what_goes_before(*job, *order);
         if (before == Before::statements) co_return Outcome::waits;
@@ -293,7 +334,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
             co_return put;
         }
     }
-    auto done = co_await one.run(std::move(shape), *order, stop);
+    auto done = co_await one.run(std::move(shape), *order, *job->stop);
     const bool refused =
         done ? done.value().refused > 0 : !is_stopping(done.error()) && classify(done.error()) != Failure::passing;
     if (refused) {
@@ -324,6 +365,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (report.repaired < report.differences) co_return judge(*job, Error(Errc::conflict, "differences left"));
     if (!replicas.answered()) {
         tell_of_missing_replica(*order);
+        if (counts && options.late)
+            options.late->await_replica({options.stream, job->scope, *order}, Shard::here().now());
         if (options.late != nullptr)
             options.late->looked({options.stream, job->scope, *order}, LateWrites::Answered::not_all,
                                  Shard::here().now());

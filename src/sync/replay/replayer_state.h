@@ -21,6 +21,7 @@
 #include "sync/reconcile/counter_settling.h"
 #include "sync/reconcile/resync.h"
 #include "sync/reconcile/work.h"
+#include "sync/replay/effect_queue.h"
 #include "sync/replay/replayer.h"
 #include "sync/throttle/at_once.h"
 
@@ -101,6 +102,7 @@ struct Replayer::State {
         Nanos length{0};
     };
     std::map<routing::ScopeId, Pause> pauses;
+    std::map<routing::ScopeId, std::shared_ptr<StopSignal>> running;  ///< shared with the jobs that run
 
     OwedLookup lookup;
     CounterSettling settling;
@@ -139,6 +141,8 @@ struct Replayer::State {
         };
         std::vector<ToLists> lists;
         SteadyTime seen_at{};  ///< what it is about was written before
+        journal::Tags tags = 0;
+        std::shared_ptr<StopSignal> stop = nullptr;  ///< set while it runs
     };
     struct Batch {
         std::vector<Job> jobs;
@@ -149,6 +153,7 @@ struct Replayer::State {
             bool taken = false;
         };
         std::map<routing::ScopeId, OfScope> scopes;
+        std::map<routing::ScopeId, EffectQueue> effects;
         Nanos took{0};  // of its statements together
         std::int64_t sent = 0;
         bool progress = false;
@@ -193,6 +198,7 @@ struct Replayer::State {
     /// Statements that the primary had before what the order is for go first: compared without them, a row that was
     /// deleted leaves no tombstone on the shadow, and they would bring it back.
     enum class Before : std::uint8_t { nothing, statements, not_seen };
+    bool has_statements(routing::ScopeId scope) const;
     Before what_goes_before(const Job& job, const OwedResync& order);
     /// The order as a new one at the end of the journal: what is owed now is before it there.
     Task<Outcome> put_behind(const Job* job, const OwedResync* order);

@@ -54,9 +54,7 @@ TEST(LateWrites, AReplicaThatIsAwayIsWaitedForButNotForEver) {
     late.expect(look_at(1), kStart);
     auto now = kStart;
     int looks = 0;
-    while (late.uncertain_for(kScope, now)) {
-        now += 30s;
-        ASSERT_EQ(late.due(1, now).size(), 1U);
+    while (!late.due(1, now += 30s).empty()) {
         late.looked(look_at(1), not_all, now);
         ++looks;
     }

@@ -150,7 +150,7 @@ TEST_F(EqualizerCounterTest, AJobWaitsOutAnOutageWithoutAHold) {
     options.hold_patience = Nanos(0);
     traffic.primary = 16;
     traffic.shadow = 8;
-    int refusals = 3;
+    int refusals = 6;  // at ALL, then at LOCAL_QUORUM
     to.answer = [&, as_usual = to.answer](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
         if (traffic.is_held() && refusals-- > 0) return fail(testing::server_says(cql::ErrorCode::unavailable));
         return as_usual(asked);

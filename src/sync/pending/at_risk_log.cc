@@ -1,0 +1,49 @@
+#include "sync/pending/at_risk_log.h"
+
+#include "sync/pending/payload.h"
+
+namespace penumbra::sync {
+
+Task<Status> AtRiskLog::add(AtRiskWrite write) {
+    Bytes record;
+    Writer out(record);
+    out.u8(static_cast<std::uint8_t>(write.cluster));
+    out.i64(write.written_at);
+    for (const auto* text : {&write.table, &write.key, &write.reason, &write.cql}) write_run(out, *text);
+    auto entry = co_await append_released(&records_, kStream, write.scope.value(), std::move(record));
+    CO_TRY(std::move(entry));
+    co_return ok();
+}
+
+std::vector<journal::EntryInfo> AtRiskLog::entries(std::optional<routing::ScopeId> scope) const {
+    return scope ? records_.owed_by_scope(kStream, scope->value()) : records_.owed(kStream, SIZE_MAX);
+}
+
+Result<std::vector<AtRiskWrite>> AtRiskLog::list(std::optional<routing::ScopeId> scope, std::uint64_t after,
+                                                 std::size_t limit) const {
+    std::vector<AtRiskWrite> writes;
+    for (const auto& entry : entries(scope)) {
+        if (entry.id.value() <= after) continue;
+        if (writes.size() == limit) break;
+        TRY(const auto record, records_.read(entry.id));
+        Reader in(record);
+        TRY(const auto cluster, in.u8());
+        AtRiskWrite write{.scope = routing::ScopeId(entry.scope),
+                          .cluster = cluster == 0 ? routing::Side::source : routing::Side::target,
+                          .id = entry.id.value()};
+        TRY(write.written_at, in.i64());
+        for (auto* text : {&write.table, &write.key, &write.reason, &write.cql}) {
+            TRY(*text, read_text(in));
+        }
+        writes.push_back(std::move(write));
+    }
+    return writes;
+}
+
+std::uint64_t AtRiskLog::drop(std::optional<routing::ScopeId> scope) {
+    const auto all = entries(scope);
+    for (const auto& entry : all) records_.discard(entry.id);
+    return all.size();
+}
+
+}  // namespace penumbra::sync

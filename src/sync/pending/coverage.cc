@@ -1,0 +1,114 @@
+#include "sync/pending/coverage.h"
+
+#include <algorithm>
+
+#include "runtime/shard.h"
+#include "sync/pending/payload.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// u8 done, i64 sequence, then each row as a run. A record without rows is about the whole scope.
+Bytes encode_coverage(const Coverage::Rows& rows, bool is_done) {
+    Bytes record;
+    Writer out(record);
+    out.u8(is_done ? 1 : 0);
+    out.i64(rows.sequence);
+    for (const auto& row : rows.rows) {
+        Bytes encoded;
+        encode_owed_resync(row, encoded);
+        write_run(out, BytesView(encoded));
+    }
+    return record;
+}
+
+}  // namespace
+
+Status Coverage::Snapshot::add(BytesView record) {
+    Reader in(record);
+    TRY(const auto is_done, in.u8());
+    TRY(const auto sequence, in.i64());
+    const auto raise = [at = sequence](std::int64_t& mark) { mark = std::max(mark, at); };
+    if (in.rest().empty()) raise(in_doubt_until_);
+    while (!in.rest().empty()) {
+        TRY(const auto encoded, read_run(in));
+        TRY(const auto decoded, decode_owed(encoded));
+        const auto* row = std::get_if<OwedResync>(&decoded);
+        if (!row) return fail(Errc::malformed, "a coverage record names no row");
+        raise(is_done != 0 ? rows_[*row].done : rows_[*row].begun);
+        raise(touched_[{row->keyspace, row->table, row->partition_key}]);
+        raise(touched_[{row->keyspace, row->table}]);
+    }
+    return ok();
+}
+
+Coverage::Verdict Coverage::Snapshot::of(const EffectWrite& write, std::int64_t sequence) const {
+    auto in_doubt_until = in_doubt_until_;
+    if (!write.is_one_row) {
+        const auto found = touched_.find({write.row.keyspace, write.row.table, write.row.partition_key});
+        if (found != touched_.end()) in_doubt_until = std::max(in_doubt_until, found->second);
+    } else if (const auto found = rows_.find(write.row); found != rows_.end()) {
+        if (sequence < found->second.done) return Verdict::covered;
+        in_doubt_until = std::max(in_doubt_until, found->second.begun);
+    }
+    return sequence < in_doubt_until ? Verdict::in_doubt : Verdict::missing;
+}
+
+bool Coverage::is_needed(routing::Side shadow, routing::ScopeId scope) const {
+    return pending_.owed_of(static_cast<std::uint8_t>(shadow), scope.value()).tagged(tag::kDelta) > 0;
+}
+
+Task<std::optional<journal::EntryId>> Coverage::record_begin(Rows rows) {
+    const auto entry = co_await append_released(&records_, static_cast<std::uint8_t>(rows.shadow), rows.scope.value(),
+                                                encode_coverage(rows, false));
+    if (entry) co_return entry.value();
+    if (unrecorded_until_.exchange(next_effect_sequence()) == 0)
+        log_.warn("a resync cannot be recorded; a failover will list pending list and counter writes as at risk",
+                  {kv("error", entry.error())});
+    co_return std::nullopt;
+}
+
+Task<void> Coverage::begin(Rows rows) {
+    if (!rows.rows.empty()) co_await record_begin(std::move(rows));
+}
+
+void Coverage::done(const Rows& rows) {
+    if (rows.rows.empty()) return;
+    // Without this record the rows stay in doubt, which is safe.
+    records_.append(static_cast<std::uint8_t>(rows.shadow), rows.scope.value(), encode_coverage(rows, true),
+                    [records = &records_](const Result<journal::EntryId>& entry) {
+                        if (entry) records->release(entry.value());
+                    });
+}
+
+Task<Coverage::Snapshot> Coverage::take(routing::Side shadow, routing::ScopeId scope) {
+    Snapshot snapshot;
+    if (!is_needed(shadow, scope)) co_return snapshot;
+    snapshot.in_doubt_until_ = unrecorded_until_;
+    const Rows all{shadow, scope, next_effect_sequence()};
+    const auto own = co_await record_begin(all);
+    for (const auto& entry : records_.owed_by_scope(static_cast<std::uint8_t>(shadow), scope.value())) {
+        if (entry.id == own) continue;
+        const auto record = records_.read(entry.id);
+        const auto added = record ? snapshot.add(record.value()) : Status(fail(record.error()));
+        if (added) continue;
+        log_.error("a coverage record is damaged; list and counter writes are at risk", {kv("error", added.error())});
+        snapshot.in_doubt_until_ = all.sequence;
+    }
+    co_return snapshot;
+}
+
+void Coverage::prune(routing::Side shadow) {
+    // A replay may move an entry to the end of the journal, where it looks younger than it is.
+    constexpr std::int64_t kMargin = Micros(std::chrono::hours(1)).count();
+    constexpr std::size_t kPerCall = 16384;
+    const auto stream = static_cast<std::uint8_t>(shadow);
+    for (const auto& record : records_.owed(stream, kPerCall)) {
+        const auto pending = pending_.owed_of(stream, record.scope);
+        if (pending.tagged(tag::kDelta) == 0 || record.appended_at + kMargin < pending.oldest_appended_at)
+            records_.settle(record.id);
+    }
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <vector>
+
+#include "base/log.h"
+#include "routing/phase.h"
+#include "routing/scope.h"
+#include "sync/pending/effect.h"
+
+namespace penumbra::sync {
+
+/// Records the rows whose lists and counters a copy, repair or resync has set on the shadow. Such a row includes the
+/// pending effects that are older, so a failover must not apply them again. It records nothing while a scope has no
+/// such effects. Any shard.
+class Coverage {
+  public:
+    /// Rows that were read from the primary under a hold.
+    struct Rows {
+        routing::Side shadow = routing::Side::target;
+        routing::ScopeId scope;
+        std::int64_t sequence = 0;  ///< taken under the hold
+        std::vector<OwedResync> rows = {};
+    };
+
+    enum class Verdict : std::uint8_t { missing, covered, in_doubt };
+
+    class Snapshot {
+      public:
+        Verdict of(const EffectWrite& write, std::int64_t sequence) const;
+
+      private:
+        friend class Coverage;
+        struct Mark {
+            std::int64_t begun = 0;
+            std::int64_t done = 0;
+        };
+        Status add(BytesView record);
+
+        std::map<OwedResync, Mark> rows_;
+        std::map<OwedResync, std::int64_t> touched_;  ///< by partition and by table
+        std::int64_t in_doubt_until_ = 0;
+    };
+
+    /// `records` is a journal of its own, of which this uses streams 0 and 1.
+    Coverage(const journal::Journal& pending, journal::Journal& records) : pending_(pending), records_(records) {}
+
+    bool is_needed(routing::Side shadow, routing::ScopeId scope) const;
+    /// Call before the first write.
+    Task<void> begin(Rows rows);
+    /// The shadow's lists and counters of these rows equal what was read.
+    void done(const Rows& rows);
+    /// For a failover that is about to apply the effects. If it is interrupted, the next one finds them all in doubt.
+    Task<Snapshot> take(routing::Side shadow, routing::ScopeId scope);
+    /// Deletes the records that no pending effect depends on.
+    void prune(routing::Side shadow);
+
+  private:
+    Task<std::optional<journal::EntryId>> record_begin(Rows rows);
+
+    const journal::Journal& pending_;
+    journal::Journal& records_;
+    std::atomic<std::int64_t> unrecorded_until_{0};  ///< a resync goes on if the disk is full
+    Log log_{"sync"};
+};
+
+}  // namespace penumbra::sync

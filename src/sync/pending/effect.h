@@ -1,0 +1,65 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "journal/journal.h"
+#include "runtime/task.h"
+#include "sync/pending/owed_write.h"
+
+namespace penumbra::sync {
+
+/// One statement of an acknowledged write, in a form that the shadow can apply without the primary.
+struct EffectWrite {
+    enum class Kind : std::uint8_t { idempotent, list, counter };
+
+    Kind kind = Kind::idempotent;
+    OwedResync row;
+    bool is_one_row = false;   ///< its lists and counters are all in `row`, and none is static
+    Bytes frame = {};          ///< a QUERY with a timestamp and no condition; empty if none can be made
+    Bytes without_lists = {};  ///< the same with its lists unset, which is idempotent; may be empty
+};
+
+/// What a journal entry carries for a failover. A replay resyncs the rows from the primary and ignores this.
+struct Effect {
+    enum class State : std::uint8_t {
+        unsent,       ///< the shadow lacks it
+        in_doubt,     ///< the shadow may have its list and counter changes
+        approximate,  ///< the shadow lacks it, and may compute another result or refuse it
+        delivered,    ///< the shadow has it; the resync only checks the order of list elements
+        reversed,     ///< no write: the resync changed direction, so it saves what it removes
+    };
+
+    State state = State::unsent;
+    std::int64_t sequence = 0;  ///< see next_effect_sequence()
+
+    std::vector<EffectWrite> writes = {};
+};
+
+/// The wall clock in microseconds, strictly increasing within the process. Any thread.
+std::int64_t next_effect_sequence();
+
+/// Appends `payload` with its effect. `payload` must not be a part of `out`.
+void encode_with_effect(BytesView payload, const Effect& effect, Bytes& out);
+/// A resync request for the former primary.
+Bytes encode_reversed(const OwedResync& request);
+/// Nothing if the payload has no effect.
+Result<std::optional<Effect>> decode_effect(BytesView payload);
+
+namespace tag {
+constexpr journal::Tags kResync = 1;  ///< a replay sends no statement
+constexpr journal::Tags kEffect = 2;  ///< has writes that a failover applies
+constexpr journal::Tags kDelta = 4;   ///< one of these must not be applied twice
+constexpr journal::Tags kAtRisk = 8;  ///< a failover cannot apply it exactly
+constexpr journal::Tags kReversed = 16;
+}  // namespace tag
+
+/// Makes a journal count its entries by these tags.
+void tag_entries(journal::Options& options);
+
+/// Appends an entry and offers it for replay.
+Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
+                                               Bytes payload);
+
+}  // namespace penumbra::sync

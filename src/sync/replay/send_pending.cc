@@ -1,0 +1,46 @@
+#include "sync/replay/send_pending.h"
+
+#include "cql/protocol/error_message.h"
+#include "runtime/shard.h"
+#include "sync/pending/owed_frame.h"
+#include "sync/pending/owed_ttl.h"
+
+namespace penumbra::sync {
+
+Task<Status> send_pending(cluster::Session* to, const OwedStatement* owed_statement, std::int64_t appended_at,
+                          Nanos timeout) {
+    // The other cluster counts a TTL from when it took the write, and all servers in whole seconds of the clock.
+    constexpr std::int64_t kSecond = 1'000'000;
+    const auto late = Shard::here().clock().wall_micros() / kSecond - appended_at / kSecond;
+    OwedStatement shortened;
+    const auto* statement = owed_statement;
+    if (late > 0) {
+        const auto schema = to->schema();
+        auto changed = with_ttl_left(*owed_statement, Seconds(late), schema.get());
+        CO_TRY(shortened, std::move(changed));
+        statement = &shortened;
+    }
+    std::optional<Endpoint> node;  // once one was asked: what is prepared on it the others may not know
+    for (int attempt = 0;; ++attempt) {
+        const auto by = Deadline::in(Shard::here().clock(), timeout);
+        std::vector<Bytes> ids;
+        for (const auto& prepared : statement->prepared) {
+            auto id = co_await to->prepare(
+                prepared.text, prepared.keyspace.empty() ? statement->keyspace : prepared.keyspace, node, by);
+            if (!id) co_return fail(std::move(id.error()));
+            ids.push_back(std::move(id.value()));
+        }
+        auto translated = translate_frame(*statement, ids);
+        CO_TRY(auto frame, std::move(translated));
+        auto reply = co_await to->send_to(&node, std::move(frame), statement->keyspace, by);
+        if (!reply) co_return fail(std::move(reply.error()));
+        auto answer = answer_of(reply.value());
+        if (answer) co_return ok();
+        // That node had not prepared it, or has forgotten: nothing was done. It is prepared there and asked again.
+        const bool unprepared = answer.error().code == Errc::server &&
+                                answer.error().detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);
+        if (!unprepared || attempt >= 3) co_return fail(std::move(answer.error()));
+    }
+}
+
+}  // namespace penumbra::sync
