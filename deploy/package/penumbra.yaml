@@ -298,6 +298,16 @@ state: /var/lib/penumbra
 # Allowed: at least 1ms, at most 1m; live
 #hold-timeout: 2s
 
+# Fail over the migrations that are in step once their primary has been down this long, at least 5s. 0s turns it
+# off.
+# Allowed: live
+#failover.after: 0s
+
+# Longest that a write waits while its lists or counters are copied. Requires about five round trips to the
+# clusters.
+# Allowed: at least 10ms, at most 10s
+#background.max-hold: 100ms
+
 # Disk for writes that a shadow has not got yet.
 # Allowed: at least 1MiB
 #journal.quota: 8GiB

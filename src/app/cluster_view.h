@@ -5,13 +5,15 @@
 #include "cluster/cluster.h"
 #include "control/checks/find_row.h"
 #include "control/model/surroundings.h"
+#include "control/store/known_clusters.h"
 
 namespace penumbra::app {
 
 /// A cluster as the control plane sees it. On the control shard.
 class LiveClusterView final : public control::ClusterView {
   public:
-    explicit LiveClusterView(cluster::Cluster& cluster) : cluster_(cluster), session_(cluster.session()) {}
+    LiveClusterView(cluster::Cluster& cluster, routing::Side side, const control::KnownClusters& known)
+        : side_(side), known_(known), cluster_(cluster), session_(cluster.session()) {}
 
     Task<Result<control::WallMicros>> clock(Deadline by) override;
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
@@ -21,11 +23,15 @@ class LiveClusterView final : public control::ClusterView {
         return control::find_row(session_.get(), std::move(question), by);
     }
     control::ClusterStatus status() const override;
+    bool is_up() const override { return !cluster_.is_down() && cluster_.schema(); }
+    Task<void> check(Nanos patience) override { return cluster_.check(patience); }
     Task<std::vector<std::string>> versions(Deadline by) override;
     Task<Result<cluster::OwnRights>> rights(Deadline by) override;
     Task<cluster::OtherClients> other_clients(Nanos max_age, Deadline by) override;
 
   private:
+    const routing::Side side_;
+    const control::KnownClusters& known_;
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
     cluster::OtherClients clients_;

@@ -70,6 +70,10 @@ Status Server::apply_choices() {
     const auto reads = name == "source" ? Reads::source : name == "refuse" ? Reads::refuse : Reads::gate;
     if (context_) context_->allows_stale_reads = reads == Reads::source;
     if (coordinator_) coordinator_->set_gate_choices(reads, settings_.expected_clients());
+    if (settings_.failover_after() != Nanos(0) && settings_.failover_after() < Seconds(5))
+        return fail(Errc::invalid_argument,
+                    "--failover.after must be 0s or at least 5s: a shorter outage may be a pause");
+    if (coordinator_) coordinator_->set_failover_after(settings_.failover_after());
     return ok();
 }
 

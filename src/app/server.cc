@@ -85,6 +85,7 @@ Status Server::open_state() {
     identity_.emplace(directory_);
     journal::Options options;
     options.directory = directory_ / "journal";
+    sync::tag_entries(options);
     // Beyond the quota there is room for orders to resync ranges and tables, which are few and small.
     const auto quota = settings_.journal_quota().bytes;
     const auto orders_room = std::max(quota / 8, kOrdersRoom);
@@ -93,7 +94,19 @@ Status Server::open_state() {
     options.segment_bytes = std::min(options.segment_bytes, quota / 4);
     TRY(auto journal, journal::Journal::open(std::move(options), Clock::system()));
     journal_ = std::move(journal);
+    const auto pending = journal_->owed_total();
+    Log("journal").info("journal open",
+                        {kv("directory", (directory_ / "journal").native()), kv("owed", pending.entries),
+                         kv("set_aside", pending.set_aside), kv("bytes", journal_->bytes_on_disk())});
     range_orders_ = std::make_unique<sync::RangeOrders>(*journal_, quota + orders_room / 2);
+    TRY(failover_records_,
+        journal::Journal::open({.directory = directory_ / "failover", .segment_bytes = 4 << 20, .quota_bytes = 1 << 30},
+                               Clock::system()));
+    coverage_ = std::make_unique<sync::Coverage>(*journal_, *failover_records_);
+    at_risk_ = std::make_unique<sync::AtRiskLog>(*failover_records_);
+    evidence_.coverage = coverage_.get();
+    evidence_.at_risk = at_risk_.get();
+    login_verifiers_ = std::make_unique<proxy::LoginVerifiers>(directory_);
     return ok();
 }
 
@@ -122,6 +135,9 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.pool.max_waiting = 16 * 1024;
     options.pool.connect_timeout = settings_.connect_timeout();
     options.contact_points = contacts;
+    options.pool.checks_membership = true;
+    options.probe_interval = 500ms;
+    options.remembered = remembered_handshake(directory_, side, !user.empty());
     options.accept = [this, side](const cluster::Topology& topology) {
         auto known = known_clusters_->check(side, topology);
         if (known && side == routing::Side::source) identity_->learn(topology);
@@ -139,7 +155,19 @@ Status Server::load_certificates() {
     return ok();
 }
 
+Result<bool> Server::can_start_with_either() {
+    TRY(cluster_records_, store_ ? store_->clusters() : control::StateStore::peek_clusters(*place_.etcd));
+    for (const auto side : routing::kSides)
+        known_clusters_->allow(side, cluster_records_[static_cast<std::size_t>(side)].adopted_hosts);
+    TRY(const auto migrations,
+        store_ ? store_->migrations() : control::StateStore::peek(*place_.etcd, *fleet_directory_));
+    const auto alone = routing::only(routing::primary_of(routing::parse_phase(settings_.phase()).value()));
+    return std::ranges::any_of(migrations, [alone](const auto& one) { return one.phase != alone; });
+}
+
 Task<Status> Server::start_clusters() {
+    auto asked = can_start_with_either();
+    CO_TRY(const bool either_will_do, std::move(asked));
     auto source_contacts = contact_points(settings_.source(), "source");
     CO_TRY(const auto source, std::move(source_contacts));
     auto target_contacts = contact_points(settings_.target(), "target");
@@ -169,13 +197,29 @@ Task<Status> Server::start_clusters() {
     // later: it has the time of one attempt, and of a second one.
     const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
     // After the last tenant the source may be switched off, and nothing is asked of it any more.
-    const bool needed_once = settings_.phase() == routing::to_string(routing::Phase::target_only);
+    const bool needed_once = settings_.phase() == routing::to_string(routing::Phase::target_only) && !either_will_do;
     const auto patience = needed_once ? Nanos(0) : settings_.connect_timeout() + 1s;
     const auto soon = by.or_sooner(Deadline::in(control_.clock(), patience));
     std::vector<Task<Status>> starting;
-    starting.push_back(source_->start(source_needed ? by : soon));
-    starting.push_back(target_->start(source_needed ? soon : by));
+    starting.push_back(source_->start(source_needed && !either_will_do ? by : soon));
+    starting.push_back(target_->start(source_needed || either_will_do ? soon : by));
     const auto started = co_await when_all(std::move(starting));
+    if (either_will_do) {
+        const auto any_is_up = [this] { return source_->is_connected() || target_->is_connected(); };
+        for (const auto side : routing::kSides) {
+            const auto& status = started[static_cast<std::size_t>(side)];
+            if (status) continue;
+            // A rebuilt cluster is adopted through the running proxy. Other lasting errors are in the settings.
+            const auto& stranger = (side == routing::Side::source ? source_ : target_)->stranger();
+            const bool is_rebuilt = stranger && !known_clusters_->is_of(routing::other(side), *stranger) && any_is_up();
+            if (status.error().code == Errc::conflict && !is_rebuilt)
+                co_return fail(status.error().in(fmt::format("--{}", routing::to_string(side))));
+            if (!cluster_records_[static_cast<std::size_t>(side)].is_retired)
+                log_.warn("a cluster is not reachable; trying goes on", {kv("error", status.error().what)});
+        }
+        while (!any_is_up() && !by.passed(control_.clock().now())) co_await sleep(kLookUpAgain);
+        if (any_is_up()) co_return ok();
+    }
     const auto& needed = started[source_needed ? 0 : 1];
     const auto& other = started[source_needed ? 1 : 0];
     if (!needed) co_return fail(needed.error().in(fmt::format("--{}", source_needed ? "source" : "target")));
@@ -241,8 +285,8 @@ Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring(Endpoint listen) {
 }
 
 Task<Status> Server::start_workers() {
-    source_view_ = std::make_unique<LiveClusterView>(*source_);
-    target_view_ = std::make_unique<LiveClusterView>(*target_);
+    source_view_ = std::make_unique<LiveClusterView>(*source_, routing::Side::source, *known_clusters_);
+    target_view_ = std::make_unique<LiveClusterView>(*target_, routing::Side::target, *known_clusters_);
     const auto late_writes = std::make_shared<sync::LateWrites>(settings_.late_writes());
     owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, late_writes);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
@@ -257,6 +301,9 @@ Task<Status> Server::start_workers() {
     context_->options.request_timeout = settings_.request_timeout();
     context_->options.schema_timeout = settings_.schema_timeout();
     context_->options.shadow_timeout = settings_.shadow_timeout();
+    // The timer fires a little late.
+    context_->options.max_hold = settings_.max_hold() * 9 / 10;
+    context_->login_verifiers = login_verifiers_.get();
     context_->options.shadow_consistency = consistency_named(settings_.shadow_consistency());
     if (settings_.on_shadow_failure() == "strict") context_->options.on_shadow_failure = proxy::OnShadowFailure::strict;
     if (settings_.durability() == "intent") context_->options.durability = proxy::Durability::intent;
@@ -301,6 +348,12 @@ Task<Status> Server::start_workers() {
         auto made = std::make_unique<Background>();
         made->source = source_->session();
         made->target = target_->session();
+        const auto awaits_schema = [pending = context_->owed_schema](routing::Side side) {
+            const auto changes = pending->list(side);
+            return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
+        };
+        made->promoter = std::make_unique<sync::Promoter>(sync::Promoter::Dependencies{
+            *journal_, *range_orders_, *coverage_, *at_risk_, {made->source.get(), made->target.get()}, awaits_schema});
         return made;
     };
     auto made_work = co_await call_on(background_, std::move(make_work));
@@ -322,6 +375,7 @@ Task<Status> Server::start_workers() {
     collectors_.add([served = context_->served](metrics::MetricWriter& out) { served->collect(out); });
     collectors_.add([reads = context_->reads](metrics::MetricWriter& out) { reads->collect(out); });
     collectors_.add([this](metrics::MetricWriter& out) { collect_process(out, build_); });
+    make_roles();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
     if (is_in_fleet()) {
         auto joined = co_await join_fleet();
@@ -342,7 +396,12 @@ Task<Status> Server::start_workers() {
         cluster->on_schema([this](cql::SchemaPtr) { return schema_loaded(); });
     }
     // Of both clusters each change would be told twice.
-    primary().on_schema_event([this](const Bytes& frame) { proxy_->push_schema_event(frame); });
+    for (const auto side : routing::kSides) {
+        context_->cluster(side).on_schema_event([this, side](const Bytes& frame) {
+            if (proxy_->router()->metadata_side() == side) proxy_->push_schema_event(frame);
+        });
+    }
+    roles_->start();
     if (!is_in_fleet()) {
         auto upkeep = co_await start_upkeep();
         co_return upkeep;
@@ -350,6 +409,44 @@ Task<Status> Server::start_workers() {
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await schema_loaded();
     co_return ok();
+}
+
+void Server::make_roles() {
+    roles_ = std::make_unique<ClusterRoles>(
+        ClusterRoles::Dependencies{
+            .clusters = {source_.get(), target_.get()},
+            .known = *known_clusters_,
+            .pending_schema = *context_->owed_schema,
+            .directory = directory_,
+            .default_phase = routing::parse_phase(settings_.phase()).value(),
+            .own_records = [this] { return coordinator_started_ ? &coordinator_->cluster_records() : nullptr; },
+            .read_records =
+                [this] {
+                    return fleet_reader_.run(
+                        [etcd = *place_.etcd] { return control::StateStore::peek_clusters(etcd); });
+                },
+            .router = [this] { return proxy_->router(); },
+            .publish = [this] { return schema_loaded(); }},
+        cluster_records_);
+}
+
+/// On the background shard.
+Task<Result<sync::Promotion>> Server::promote(routing::ScopeId scope, routing::Side primary,
+                                              std::function<bool()> is_wanted) {
+    if (const auto& replayer = primary == routing::Side::target ? work_->to_target : work_->to_source)
+        co_await replayer->interrupt(scope);
+    auto promoted = co_await work_->promoter->run(scope, primary, std::move(is_wanted));
+    co_return promoted;
+}
+
+Task<Result<std::vector<std::string>>> Server::copy_schema(routing::Side to) {
+    // The control connection accepts an adopted cluster at its next attempt.
+    const auto by = Deadline::in(control_.clock(), Seconds(20));
+    while (!context_->cluster(to).is_connected() && !by.passed(control_.clock().now())) co_await sleep(kLookUpAgain);
+    schema::SchemaCopy copy(context_->schema_context(), routing::other(to));
+    auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
+    CO_TRY(auto report, std::move(copied));
+    co_return std::move(report.left);
 }
 
 Task<Status> Server::start_coordinator() {
@@ -372,6 +469,14 @@ Task<Status> Server::start_coordinator() {
         *store_,       *proxy_,     *owed_,   *source_view_,
         *target_view_, background_, movers(), [this](const routing::Scope& scope) { return schema_problems(scope); },
         member_.get(), evidence_};
+    surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
+        return run_on<Result<sync::Promotion>>(background_, [this, scope, primary, is_wanted = std::move(is_wanted)] {
+            return promote(scope, primary, is_wanted);
+        });
+    };
+    surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
+    surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
+    surroundings.availability = [this](const auto& migrations) { return roles_->choose(migrations); };
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     CO_TRY(apply_choices());
     auto loaded = co_await coordinator_->start();
@@ -399,6 +504,7 @@ Task<Status> Server::start_upkeep() {
         replay.allowed_p99 = settings_.allowed_p99();
         replay.answers = [times = context_->answer_times](routing::Side side) { return times->sum(side); };
         replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
+        replay.is_failing_over = [this](routing::ScopeId scope) { return coordinator_->is_failing_over(scope); };
         replay.range_orders = range_orders_.get();
         replay.late = context_->late_writes.get();
         replay.evidence = evidence_;
@@ -558,6 +664,7 @@ Task<Unit> stop_markers(std::unique_ptr<sync::MarkerWatch>* watch) {
 
 Task<void> Server::stop() {
     const auto by = Deadline::in(control_.clock(), settings_.stop_timeout());
+    if (roles_) co_await roles_->stop();
     if (member_) co_await leave_fleet(by);
     if (admin_) co_await admin_->stop();
     admin_.reset();
@@ -569,6 +676,7 @@ Task<void> Server::stop() {
     if (proxy_) co_await proxy_->stop(by);
     for (auto* cluster : {source_.get(), target_.get()}) {
         if (cluster) cluster->on_schema({});
+        if (cluster) cluster->on_schema_event({});
     }
     if (schema_keeper_) co_await schema_keeper_->stop();
     if (coordinator_ && coordinator_started_) co_await coordinator_->stop();
@@ -609,6 +717,7 @@ Task<void> Server::stop() {
     proxy_.reset();
     prepared_store_.reset();
     if (range_orders_) range_orders_->stop();
+    failover_records_.reset();
     journal_.reset();
     store_.reset();
 }

@@ -10,6 +10,7 @@
 
 #include "admin/follower_admin.h"
 #include "admin/server.h"
+#include "app/cluster_roles.h"
 #include "app/cluster_view.h"
 #include "app/process/machine.h"
 #include "app/process/process_metrics.h"
@@ -25,6 +26,7 @@
 #include "control/store/state_store.h"
 #include "journal/journal.h"
 #include "member/membership.h"
+#include "proxy/client/login_verifiers.h"
 #include "proxy/plan/prepared_store.h"
 #include "proxy/proxy.h"
 #include "proxy/stats/recent_answers.h"
@@ -71,6 +73,13 @@ class Server {
     void keep_store(control::StateStore store);
     void end_deposed(const Error& why);
     Task<Status> start_clusters();
+    /// Whether stored migrations make the other cluster worth starting with. Also loads `cluster_records_`.
+    Result<bool> can_start_with_either();
+    void make_roles();
+    /// See control::Surroundings.
+    Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
+                                          std::function<bool()> is_wanted);
+    Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);
     Task<Status> start_workers();
     Task<Result<proxy::ProxyRingPtr>> look_up_ring(Endpoint listen);
     Task<Status> start_coordinator();
@@ -147,6 +156,12 @@ class Server {
     std::optional<control::KnownClusters> known_clusters_;
     std::optional<control::Identity> identity_;
     std::unique_ptr<journal::Journal> journal_;
+    std::unique_ptr<journal::Journal> failover_records_;
+    std::unique_ptr<sync::Coverage> coverage_;
+    std::unique_ptr<sync::AtRiskLog> at_risk_;
+    std::unique_ptr<proxy::LoginVerifiers> login_verifiers_;
+    control::ClusterRecords cluster_records_;  ///< as of the start
+    std::unique_ptr<ClusterRoles> roles_;
     std::unique_ptr<sync::RangeOrders> range_orders_;  ///< goes when the shards have: they are told what it wrote
     std::unique_ptr<cluster::Cluster> source_, target_;
     std::unique_ptr<LiveClusterView> source_view_, target_view_;
@@ -185,6 +200,7 @@ class Server {
         std::unique_ptr<cluster::Session> source, target;
         std::unique_ptr<sync::Replayer> to_source, to_target;
         std::unique_ptr<sync::MarkerWatch> markers;
+        std::unique_ptr<sync::Promoter> promoter;
     };
     std::unique_ptr<Background> work_;
     CopyPace copy_pace_;

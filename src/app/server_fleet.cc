@@ -79,6 +79,7 @@ Task<Status> Server::join_fleet() {
     options.self = member_id(directory_id);
     options.address = {address.value(), admin_for_others(settings_.admin(), address.value(), tls_.admin != nullptr)};
     options.tls = tls_.proxies;
+    options.fleet_size = std::max<std::size_t>(settings_.proxies().size(), 1);
     options.first_record = [this]() -> Result<fleet::Record> {
         // One that has just been added beside a single process must not begin with another state than that one has.
         if (!context_->options.ring->lists_us_first()) {
@@ -88,7 +89,11 @@ Task<Status> Server::join_fleet() {
         return record_of(*place_.etcd, *fleet_directory_);
     };
     member::MemberProcess process;
-    process.leads = [this](bool goes_on) { journal_is_old_ = !goes_on; };
+    process.leads = [this](bool goes_on) {
+        using enum control::StatePlace::Succession;
+        journal_is_old_ = !goes_on;
+        place_.succession = goes_on ? continued : member_->was_relieved() ? handed_over : taken_over;
+    };
     process.is_calm = [this] { leading_.spawn(begin_to_lead(this)); };
     process.deposed = [this](const Error& why) { end_deposed(why); };
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
@@ -131,7 +136,8 @@ Task<void> Server::follow_schema() {
         input.epoch = std::max(input.epoch, migration.epoch);
         input.migrations.push_back({migration.id, migration.name, migration.phase, migration.scope});
     }
-    input.schema = primary().schema();
+    input.availability = roles_->choose(input.migrations);
+    input.schema = input.availability.stand_in ? other().schema() : primary().schema();
     if (!input.schema) input.schema = other().schema();
     std::vector<std::string> warnings;
     auto router = routing::Router::build(std::move(input), &warnings);

@@ -25,15 +25,10 @@ Task<Status> Coordinator::start() {
     for (const auto& [id, migration] : book_.all()) {
         // A cancel that was cut off between its phase and its journal; forgetting twice does no harm.
         if (!routing::is_shadowed(migration.phase)) surroundings_.owed.forget(id);
-        const auto primary = routing::primary_of(migration.phase);
-        if (const auto owed = surroundings_.owed.of(primary, id); owed.entries > 0) {
-            log_.warn(
-                "writes for the primary are pending, as after a forced switch; reads may miss them until they are "
-                "replayed",
-                {kv("migration", migration.name), kv("primary", primary), kv("pending", owed.entries)});
-        }
     }
     co_await publish();
+    auto continued = co_await failover_.start(options_.default_phase);
+    CO_TRY(std::move(continued));
     auto running_task = book_.on_store([](StateStore& store) { return store.running_jobs(); });
     auto running = co_await std::move(running_task);
     CO_TRY(auto jobs, std::move(running));
@@ -65,6 +60,9 @@ Task<Status> Coordinator::load() {
     });
     auto before = co_await std::move(before_task);
     CO_TRY(auto known, std::move(before));
+    auto clusters_task = book_.on_store([](StateStore& store) { return store.clusters(); });
+    auto clusters = co_await std::move(clusters_task);
+    CO_TRY(book_.clusters, std::move(clusters));
     auto checked = co_await check_default_phase(known.first.phase, std::move(known.second));
     CO_TRY(std::move(checked));
     auto begun_task = book_.on_store([phase = options_.default_phase, column = options_.tenant_column,
@@ -85,7 +83,8 @@ Task<Status> Coordinator::load() {
     auto observed = co_await std::move(observed_task);
     CO_TRY(const auto seen, std::move(observed));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
-    auto followed = co_await follow_fleet();
+    auto followed = co_await failover_.load();
+    if (followed) followed = co_await follow_fleet();
     co_return followed;
 }
 
@@ -123,10 +122,18 @@ Task<Status> Coordinator::follow_fleet() {
 Task<void> Coordinator::stop() {
     gate_.close();
     stop_watching_.request();
+    co_await failover_.stop();
     co_await jobs_.stop_all();
     co_await gate_.drained();
     // What may still come is known in memory only. The next process would not look for it.
     for (const auto& migration : list()) {
+        if (surroundings_.others && owed(migration).set_aside > 0) {
+            auto& sync = book_.find(migration.id)->sync;
+            sync.doubt = "rejected writes are in the journal of a former leader";
+            sync.doubt_since = Shard::here().clock().wall_micros();
+            const auto doubted = co_await book_.store_sync(migration.id);
+            if (!doubted) log_.error("the state of a shadow cannot be stored", {kv("error", doubted.error())});
+        }
         if (!surroundings_.owed.uncertain_for(migration.id)) continue;
         auto stored =
             co_await outdate_one(migration.id, JobKind::verify,
@@ -181,10 +188,13 @@ Task<void> Coordinator::publish() {
     input.default_phase = options_.default_phase;
     input.tenant_column = options_.tenant_column;
     for (const auto& [id, migration] : book_.all())
-        input.migrations.push_back({id, migration.name, migration.phase, migration.scope});
+        input.migrations.push_back(
+            {id, migration.name, migration.phase, migration.scope, migration.sync.failed_over_at.has_value()});
     // The default phase's primary decides on schema changes, so what it has is what clients may speak of. Should it not
     // have told yet, complete scopes are served all the same.
-    const bool from_source = routing::primary_of(options_.default_phase) == Side::source;
+    if (surroundings_.availability) input.availability = surroundings_.availability(input.migrations);
+    const bool from_source =
+        input.availability.stand_in.value_or(routing::primary_of(options_.default_phase)) == Side::source;
     const auto& authority = from_source ? surroundings_.source : surroundings_.target;
     const auto& other = from_source ? surroundings_.target : surroundings_.source;
     input.schema = authority.schema();

@@ -10,6 +10,8 @@
 #include "base/log.h"
 #include "control/checks/left_behind.h"
 #include "control/checks/preflight.h"
+#include "control/cluster_lifecycle.h"
+#include "control/failover/failover.h"
 #include "control/jobs/jobs.h"
 #include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
@@ -39,8 +41,7 @@ struct CoordinatorOptions {
         Seconds(15);  ///< for what was under way before a scope's first change; nothing is held meanwhile
     Nanos job_stop_timeout = Seconds(30);
     Nanos look_timeout = Seconds(10);  ///< for a look at what is left on the source
-    /// A write that is owed for so long was not late, but the shadow away: what was verified before counts no longer.
-    Nanos outage = Seconds(5);
+    Nanos failover_after{0};           ///< see Failover::poll()
     Nanos watch_interval = Millis(250);
     Nanos compare_wait = Seconds(30);  ///< `complete` waits so long for its verify, which then continues as a job
     UnmergeableReads unmergeable_reads = UnmergeableReads::gate;
@@ -55,21 +56,6 @@ struct CoordinatorOptions {
     std::string force_reason;
     /// Told of each step of a change; a test ends the process there.
     std::function<void(std::string_view)> at_step;
-};
-
-/// The rest of the process; outlives the coordinator.
-struct Surroundings {
-    StateStore& store;
-    proxy::DataPlane& data_plane;
-    OwedWrites& owed;
-    ClusterView& source;
-    ClusterView& target;
-    Shard& background;
-    MakeMover make_mover;
-    /// A sentence for each schema change that concerns the scope and that a cluster has not got. May be empty.
-    std::function<std::vector<std::string>(const routing::Scope&)> owed_schema = {};
-    Others* others = nullptr;  ///< of the fleet that this process leads
-    sync::Evidence evidence = {};
 };
 
 struct ChangeOrder {
@@ -185,6 +171,13 @@ class Coordinator {
     routing::Epoch epoch() const { return book_.epoch; }
     /// What the migration's shadow (or, after a forced switch, its primary) is owed.
     journal::Owed owed(const Migration& migration) const;
+    const HealthMonitor& health() const { return health_; }
+    Failover& failover() { return failover_; }
+    ClusterLifecycle& lifecycle() { return lifecycle_; }
+    const ClusterRecords& cluster_records() const { return book_.clusters; }
+    void set_failover_after(Nanos after) { options_.failover_after = after; }
+    /// Any thread.
+    bool is_failing_over(routing::ScopeId scope) const { return replay_scopes_.is_failing_over(scope); }
     const CoordinatorOptions& options() const { return options_; }
     /// For changes of phase that begin from now on.
     void set_hold_timeout(Nanos longest) { options_.hold_timeout = longest; }
@@ -213,15 +206,18 @@ class Coordinator {
     Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, bool source_is_up);
     /// With `needs_verify`, a change that lacks only a fresh verify sets it and is not made.
     Task<ChangeReport> try_change(ChangeOrder order, bool* needs_verify);
+    /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.
+    Task<Status> change_or_fail_over(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
+    Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
-    Task<Status> inside_fence(routing::ScopeId scope, Move move, bool force, Deadline by, ChangeReport* report);
+    Task<Status> inside_fence(routing::ScopeId scope, Move move, Deadline by, ChangeReport* report);
     Task<Status> move_on(routing::ScopeId scope, Move move);
     bool is_stored_later(Move move) const;
     Task<void> record(AuditEntry entry);
     /// What an operator did to a job.
     Task<void> record(const JobView& job, std::string_view command, std::string what, std::string by);
     Task<void> drain_beforehand(routing::ScopeId scope, Move move);
-    Task<Status> wait_until_drained(routing::ScopeId scope, Move move, bool force, Deadline by);
+    Task<Status> wait_until_drained(routing::ScopeId scope, Move move, Deadline by);
     Task<void> publish();
     void update_replay_scopes();
     Task<Status> load();
@@ -235,7 +231,7 @@ class Coordinator {
     /// Errc::conflict when --phase jumps to the target past rows that only the source has.
     Task<Status> check_default_phase(std::optional<routing::Phase> before, Migrations migrations);
     static Task<void> watch(Coordinator* self);
-    Task<void> see_outages();
+
     Task<void> see_disk();
     void see_pending();
     void see_copied();
@@ -262,6 +258,9 @@ class Coordinator {
     StopSignal stop_watching_;
     Turnstile changes_;     // one command at a time
     Turnstile publishing_;  // snapshots go out in the order in which they were built
+    HealthMonitor health_{book_, jobs_, replay_scopes_, surroundings_, options_.default_phase};
+    Failover failover_{book_, jobs_, replay_scopes_, health_, surroundings_, [this] { return publish(); }};
+    ClusterLifecycle lifecycle_{*this, book_, jobs_, changes_};
     metrics::Histogram waits_;
     metrics::Counter changes_done_, changes_refused_, changes_failed_;
 };

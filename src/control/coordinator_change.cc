@@ -93,6 +93,8 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
         facts.left_by_copy = std::move(left);
     }
     facts.verify = migration.verify;
+    facts.health = health_.of(migration);
+    facts.is_in_doubt = is_in_doubt(migration);
     facts.uncertain_for = surroundings_.owed.uncertain_for(migration.id);
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = options_.owed_allowed;
@@ -185,12 +187,21 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
     std::optional<Error> refusal;
     const auto planned = plan(migration.phase, order.command, order.to);
     if (!planned) refusal = planned.error().in(migration.name);
+    for (const auto side : routing::kSides) {
+        if (!refusal && planned.value().begins_shadowing() && book_.cluster(side).is_retired)
+            refusal =
+                Error(Errc::conflict, fmt::format("the {0} is retired; `penumbra cluster adopt {0}` takes it back",
+                                                  routing::to_string(side)));
+    }
     if (!refusal && order.force && order.reason.empty())
         refusal = Error(Errc::invalid_argument, "--force wants a --reason: it stays in the audit log");
     if (!refusal) {
         const auto move = planned.value();
         report.to = move.to;
         entry.to = move.to;
+        if (auto& primary = surroundings_.cluster(routing::primary_of(move.from));
+            order.force && move.changes_primary() && primary.is_up())
+            co_await primary.check(options_.probe_timeout / 4);
         const auto facts = co_await gather(migration, move);
         report.gates = check_all(move, facts);
         entry.gates = report.gates;
@@ -232,7 +243,7 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
     }
     entry.id = begun.value();
     step("audited");
-    const auto done = co_await carry_out(migration.id, planned.value(), order.force, &report);
+    const auto done = co_await change_or_fail_over(migration.id, planned.value(), order.force, &report);
     if (done) {
         changes_done_.add();
         waits_.record(report.wait);
@@ -258,6 +269,34 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
         log_.error("the outcome of a command cannot be stored",
                    {kv("migration", migration.name), kv("error", ended.error())});
     co_return report;
+}
+
+Task<Status> Coordinator::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
+    if (book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope))
+        co_return fail(Errc::conflict,
+                       "a failover of the migration is in progress; repeat the command when it is served");
+    book_.changing = scope;
+    auto done = co_await carry_out(scope, move, force, report);
+    book_.changing.reset();
+    if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
+    co_return done;
+}
+
+Task<Status> Coordinator::change_or_fail_over(ScopeId scope, Move move, bool force, ChangeReport* report) {
+    const bool may_fail_over = force && move.changes_primary();
+    if (!may_fail_over || surroundings_.cluster(routing::primary_of(move.from)).is_up()) {
+        const bool is_failing_over = replay_scopes_.is_failing_over(scope);
+        auto done = co_await change_alone(scope, move, force, report);
+        if (done || !may_fail_over || move.ends_shadowing() || (done.error().code != Errc::timeout && !is_failing_over))
+            co_return done;
+    }
+    const auto began = Shard::here().clock().now();
+    auto done = co_await failover_.force(scope, routing::primary_of(move.to));
+    report->wait = Shard::here().clock().now() - began;
+    report->epoch = book_.epoch;
+    const Move rest{Phase::shadow_sync, move.to};
+    if (done && move.ends_shadowing()) done = co_await change_alone(scope, rest, force, report);
+    co_return done;
 }
 
 Task<Status> Coordinator::carry_out(ScopeId scope, Move move, bool force, ChangeReport* report) {
@@ -286,7 +325,7 @@ Task<Status> Coordinator::carry_out(ScopeId scope, Move move, bool force, Change
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
     if (!held) co_return fail(std::move(held).error().in("requests under way did not end in time; nothing changed"));
     step("held");
-    const auto done = co_await inside_fence(scope, move, force, by, report);
+    const auto done = co_await inside_fence(scope, move, by, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
     step("released");
@@ -310,9 +349,9 @@ Task<Status> Coordinator::carry_out(ScopeId scope, Move move, bool force, Change
     co_return ok();
 }
 
-Task<Status> Coordinator::inside_fence(ScopeId scope, Move move, bool force, Deadline by, ChangeReport* report) {
+Task<Status> Coordinator::inside_fence(ScopeId scope, Move move, Deadline by, ChangeReport* report) {
     if (move.must_drain()) {
-        auto drained = co_await wait_until_drained(scope, move, force, by);
+        auto drained = co_await wait_until_drained(scope, move, by);
         if (!drained && surroundings_.others) surroundings_.others->withdraw(scope);
         CO_TRY(std::move(drained));
         step("drained");
@@ -352,7 +391,7 @@ Task<void> Coordinator::drain_beforehand(ScopeId scope, Move move) {
         co_await sleep(Millis(2));
 }
 
-Task<Status> Coordinator::wait_until_drained(ScopeId scope, Move move, bool force, Deadline by) {
+Task<Status> Coordinator::wait_until_drained(ScopeId scope, Move move, Deadline by) {
     const auto creditor = *move.creditor();
     const auto& clock = Shard::here().clock();
     auto& data_plane = surroundings_.data_plane;
@@ -366,11 +405,7 @@ Task<Status> Coordinator::wait_until_drained(ScopeId scope, Move move, bool forc
                 co_return fail(Errc::timeout,
                                "rows of the scope were still being made equal when the time for the switch was over; "
                                "nothing changed, try again");
-            if (force && !move.must_drain_always()) {
-                log_.warn("phase changes by force although writes are pending",
-                          {kv("cluster", creditor), kv("pending", owed.entries)});
-                co_return ok();
-            }
+
             co_return fail(Errc::timeout,
                            fmt::format("{1} writes for the {0} were still pending when the time for the switch was "
                                        "over; nothing changed. Try "
@@ -389,6 +424,10 @@ Task<Status> Coordinator::move_on(ScopeId scope, Move move) {
     const auto now = Shard::here().clock().wall_micros();
     after.phase = move.to;
     after.last_switch = LastSwitch{move.from, move.to, Nanos(0), 0, now};
+    after.sync.failed_over_at.reset();
+    if (move.from == Phase::shadow_async && after.copy.state != CopyState::done) after.sync.is_partial = true;
+    if (move.changes_primary()) after.sync.is_partial = false;
+    if (move.ends_shadowing()) after.sync = {};
     auto work = StateStore::Work::keep;
     if (move.begins_shadowing()) {
         after.shadow_since = now;
@@ -437,6 +476,7 @@ Task<Status> Coordinator::move_on(ScopeId scope, Move move) {
     kept->epoch = after.epoch;
     kept->shadow_since = after.shadow_since;
     kept->last_switch = after.last_switch;
+    kept->sync = after.sync;
     if (work == StateStore::Work::forget_all) {
         kept->copy = {};
         kept->verify = {};

@@ -56,11 +56,21 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
     CO_TRY(const auto migration, std::move(found));
     auto allowed = may_run(kind, migration.phase);
     if (!allowed) co_return fail(std::move(allowed).error().in(migration.name));
+    if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
+        auto stopped =
+            co_await jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout));
+        CO_TRY(std::move(stopped));
+    }
+    // A failover does not wait for its turn.
+    if (is_failing_over(migration.id) || book_.find(migration.id)->phase != migration.phase)
+        co_return fail(
+            Errc::conflict,
+            fmt::format("{}: a failover is in progress; repeat the command when it is served", migration.name));
     if (const auto running = jobs_.running(migration.id)) {
         co_return fail(Errc::conflict, fmt::format("{}: {} {} is under way; one at a time", migration.name,
                                                    to_string(running->kind), running->id.value()));
     }
-    auto started = co_await jobs_.start(migration, kind, repair, pace, newer);
+    auto started = co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, newer);
     CO_TRY(auto view, std::move(started));
     AuditEntry entry;
     entry.at = view.record.started_at;

@@ -47,6 +47,8 @@ Task<void> Coordinator::collect(metrics::MetricWriter* out) {
         }
     }
     collect_jobs(book_.all(), *out);
+    health_.collect(*out);
+    failover_.collect(*out);
     const auto total = surroundings_.owed.total();
     out->gauge("penumbra_journal_owed", "Shadow writes that are not acknowledged yet.",
                static_cast<double>(total.entries));

@@ -16,7 +16,7 @@ Task<Status> Coordinator::check_default_phase(std::optional<Phase> before, Migra
     const auto now = options_.default_phase;
     const bool jumps = before && routing::primary_of(*before) == Side::source &&
                        routing::primary_of(now) == Side::target && !routing::can_follow(*before, now);
-    if (!jumps) co_return ok();
+    if (!jumps || book_.cluster(Side::source).is_retired) co_return ok();
     const auto left = co_await left_on_source(std::move(migrations));
     if (left.empty()) co_return ok();
     std::string what;

@@ -8,7 +8,6 @@
 namespace penumbra::control {
 
 using routing::ScopeId;
-using routing::Side;
 
 namespace {
 
@@ -26,7 +25,9 @@ Task<void> Coordinator::watch(Coordinator* self) {
     while (!self->stop_watching_.requested()) {
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
         co_await self->see_disk();
-        co_await self->see_outages();
+        co_await self->health_.poll();
+        co_await self->failover_.poll(self->options_.failover_after);
+        co_await self->lifecycle_.poll();
         self->see_pending();
         self->see_copied();
         if (Shard::here().now() >= self->store_observations_at_ || self->stop_watching_.requested())
@@ -88,22 +89,6 @@ void Coordinator::see_pending() {
     };
     for (const auto& [id, migration] : book_.all()) see(id, migration.name, migration.phase);
     see(routing::kDefaultScope, "all others", options_.default_phase);
-}
-
-Task<void> Coordinator::see_outages() {
-    const auto now = Shard::here().clock().wall_micros();
-    std::vector<ScopeId> away;
-    for (const auto& [id, migration] : book_.all()) {
-        // Once the target is the primary it lacks nothing for want of the source.
-        if (!routing::is_shadowed(migration.phase) || routing::primary_of(migration.phase) == Side::target) continue;
-        if (migration.verify.state == VerifyState::none || !migration.verify.outdated.empty()) continue;
-        const auto oldest = surroundings_.owed.of(Side::target, id).oldest_waiting_at;
-        if (oldest != 0 && Micros(now - oldest) > options_.outage) away.push_back(id);
-    }
-    for (const auto id : away) {
-        auto stored = co_await outdate_one(id, JobKind::verify, "the target was away and got writes later");
-        if (!stored) log_.error("an outage cannot be stored", {kv("error", stored.error())});
-    }
 }
 
 Task<Status> Coordinator::outdate_one(ScopeId scope, JobKind kind, std::string why) {

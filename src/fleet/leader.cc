@@ -10,7 +10,8 @@ void Member::lead(SteadyTime now) {
     // While the successor takes over we renew nothing.
     if (lead_->hand_over && lead_->hand_over->offered) return;
     for (auto& [id, change] : lead_->changes) {
-        if (change.held && !change.sent && now >= *change.held + kLongestHold) change.held.reset();
+        if (change.held && !change.sent && !change.is_failover && now >= *change.held + kLongestHold)
+            change.held.reset();
     }
     for (const auto id : record().members) ++lead_->peers[id].silent_beats;
     beat(now);
@@ -98,7 +99,7 @@ bool Member::plan_changes(Record& next, SteadyTime now) {
         if (next.scope(id).phase == Phase::source_only && !next.scope(id).forwarded) {
             next.forward(id);
             any = true;
-        } else if (!may_change(id, change.to, now)) {
+        } else if (!change.is_failover && !may_change(id, change.to, now)) {
             change.held.reset();
         } else if (!change.held) {
             change.held = now;
@@ -149,6 +150,13 @@ void Member::change(ScopeId scope, Phase to, SteadyTime now) {
     const auto [change, first] = lead_->changes.emplace(scope, Change{to});
     // An order that waits can be taken back. One that the store may have taken cannot.
     if (!first && change->second.to != to && !change->second.sent) change->second = Change{to};
+    write(now, false);
+}
+
+void Member::fail_over(std::span<const ScopeId> scopes, Phase to, SteadyTime now) {
+    if (!lead_) return;
+    for (const auto scope : scopes)
+        lead_->changes.insert_or_assign(scope, Change{.to = to, .held = now, .quiet = true, .is_failover = true});
     write(now, false);
 }
 

@@ -58,7 +58,7 @@ void Member::decided(const Pending& write, SteadyTime now) {
         if (!holds(Rule::candidacy_stands, !write.withdrawn)) return;
         const auto term = record().term;
         const bool calm = write.relieved || term == Term(1);
-        lead_ = Lead{term, now, calm ? now : now + kRequestLife};
+        lead_ = Lead{term, now, calm ? now : now + kRequestLife, write.relieved};
     }
     std::erase_if(lead_->changes, [](const auto& change) { return change.second.sent; });
     // Others count from when they saw this write, and it may have been taken the first time that we sent it.

@@ -95,6 +95,8 @@ class Member {
     // Orders to the leader. Another leader forgets them; the workflow gives them again.
     /// One step of the workflow, whose own gates are open.
     void change(ScopeId scope, Phase to, SteadyTime now);
+    /// Moves shadowed scopes in one write, whether they are verified or not. No request of theirs is in flight.
+    void fail_over(std::span<const ScopeId> scopes, Phase to, SteadyTime now);
     /// The change will not be. What was sent to the store stands.
     void withdraw(ScopeId scope);
     void hand_over(MemberId successor, SteadyTime now);
@@ -120,6 +122,8 @@ class Member {
 
     Standing standing(SteadyTime now) const;
     bool leads(SteadyTime now) const;
+    /// The former leader handed over, with nothing pending.
+    bool was_relieved() const { return lead_ && lead_->relieved; }
     const Record& record() const { return *stored_.record; }
     MemberId self() const { return self_; }
 
@@ -147,6 +151,7 @@ class Member {
         std::optional<SteadyTime> held = std::nullopt;
         bool quiet = false;
         bool sent = false;
+        bool is_failover = false;
     };
     struct Sent {
         Round round;
@@ -212,6 +217,7 @@ class Member {
         Term term;
         SteadyTime lease_end;
         SteadyTime calm_at;  ///< from then on nothing of the lost leader can arrive
+        bool relieved = false;
         Round round{0};
         std::deque<Sent> sent = {};  ///< the beats of the last second
         std::map<MemberId, Peer> peers = {};

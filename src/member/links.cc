@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 
 #include "cql/protocol/requests.h"
+#include "cql/protocol/responses.h"
 #include "fleet/codec.h"
 #include "proxy/forward/leader_link.h"
+#include "proxy/forward/standing.h"
 
 namespace penumbra::member {
 
@@ -28,6 +30,20 @@ Bytes frame_of(BytesView body) {
     store_be(frame.data() + cql::kLengthAt, static_cast<std::uint32_t>(body.size()));
     proxy::add_mark(frame, 0, {});
     return frame;
+}
+
+/// A proxy of an older version names no cluster, and so counts as one that reaches both.
+bool names_as_down(BytesView reply, routing::Side side) {
+    const auto frame = cql::view_frame(reply, cql::Direction::response);
+    if (!frame) return false;
+    const auto options = cql::decode_supported(frame.value());
+    if (!options) return false;
+    for (const auto& [name, clusters] : options.value()) {
+        for (const auto cluster : clusters) {
+            if (name == proxy::kClustersDownOption && cluster == routing::to_string(side)) return true;
+        }
+    }
+    return false;
 }
 
 /// Takes as long for any wrong one, so that nobody finds it out letter by letter.
@@ -108,6 +124,9 @@ Task<void> Links::deliver(Links* self, fleet::MemberId to) {
         auto answered = co_await link.connection->call(std::move(frame), by);
         if (answered) {
             link.known = std::max(link.known, message.stored.revision);
+            link.replied_at = Shard::here().now();
+            for (const auto side : routing::kSides)
+                link.sees_down[static_cast<std::size_t>(side)] = names_as_down(answered.value(), side);
         } else {
             link.connection->close(answered.error());
         }
@@ -124,6 +143,15 @@ Task<void> Links::stop() {
         link.connection->close({Errc::shutting_down, "closed by us"});
         Shard::here().dispose(std::move(link.connection));
     }
+}
+
+Links::Votes Links::votes_on(routing::Side side) const {
+    Votes votes;
+    for (const auto& [member, link] : links_) {
+        if (Shard::here().now() < link.replied_at + 2 * kTimeout)
+            ++(link.sees_down[static_cast<std::size_t>(side)] ? votes.down : votes.up);
+    }
+    return votes;
 }
 
 }  // namespace penumbra::member

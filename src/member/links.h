@@ -1,9 +1,11 @@
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/log.h"
@@ -28,6 +30,13 @@ class Links {
     void send(fleet::MemberId to, const fleet::Message& message);
     Task<void> stop();
 
+    struct Votes {
+        std::size_t down = 0;
+        std::size_t up = 0;
+    };
+    /// What the other proxies have said about a cluster within the last two seconds.
+    Votes votes_on(routing::Side side) const;
+
     struct Heard {
         fleet::MemberId from;
         std::int64_t clock;  ///< of the sender when it sent this
@@ -44,6 +53,8 @@ class Links {
         fleet::Revision known{0};  ///< it has answered to this record
         bool busy = false;
         bool is_lost = false;
+        SteadyTime replied_at = {};
+        std::array<bool, 2> sees_down = {};  ///< by Side
     };
     static Task<void> deliver(Links* self, fleet::MemberId to);
     Bytes body_of(const fleet::Message& message, const Link& link) const;

@@ -199,7 +199,7 @@ void Membership::see_lead() {
 void Membership::see_changes() {
     for (auto at = changes_.begin(); at != changes_.end();) {
         auto& change = at->second;
-        const bool is_done = record()->scope(at->first).phase == change.to;
+        const bool is_done = member_->record().scope(at->first).phase == change.to;
         if (!is_done && was_leader_) {
             ++at;
             continue;
@@ -400,6 +400,21 @@ Task<Status> Membership::decide(ScopeId scope) {
     input_done();
     auto end = co_await decided;
     co_return end;
+}
+
+Task<Status> Membership::fail_over(std::vector<ScopeId> scopes, Phase to) {
+    if (!member_->leads(lease_clock())) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
+    // One write moves them all.
+    const auto decided = changes_.insert_or_assign(scopes.front(), Change{to, {}, {}}).first->second.decided;
+    member_->fail_over(scopes, to, lease_clock());
+    input_done();
+    auto end = co_await decided;
+    co_return end;
+}
+
+bool Membership::agree_that_down(routing::Side side) const {
+    const auto votes = links_->votes_on(side);
+    return votes.up == 0 && 2 * (votes.down + 1) > options_.fleet_size;
 }
 
 void Membership::withdraw(ScopeId scope) {

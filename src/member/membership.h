@@ -21,7 +21,8 @@ struct MembershipOptions {
     etcd::Options etcd;
     fleet::MemberId self;
     Address address;
-    TlsContextPtr tls;  ///< to the other proxies
+    TlsContextPtr tls;           ///< to the other proxies
+    std::size_t fleet_size = 1;  ///< as configured
     const Clock* wall_clock = &Clock::system();
     /// Called on another thread where the fleet has no record yet: where every scope is. Errc::not_found: another proxy
     /// says that.
@@ -64,6 +65,7 @@ class Membership final : public control::Others {
     void hear(std::string body);
 
     bool is_leader() const { return was_leader_; }
+    bool was_relieved() const { return member_->was_relieved(); }
     std::optional<Address> leader() const;
     /// How far timestamps have to run ahead of our clock, so as not to lie behind those of another proxy.
     Nanos clocks_ahead() const;
@@ -71,6 +73,8 @@ class Membership final : public control::Others {
 
     Task<Status> leave(routing::ScopeId scope, routing::Phase from, routing::Phase to, Deadline by) override;
     Task<Status> decide(routing::ScopeId scope) override;
+    Task<Status> fail_over(std::vector<routing::ScopeId> scopes, routing::Phase to) override;
+    bool agree_that_down(routing::Side side) const override;
     void withdraw(routing::ScopeId scope) override;
     void give_up(const Error& why) override;
     std::optional<routing::Phase> phase_of(routing::ScopeId scope) const override;

@@ -1,7 +1,7 @@
 penumbra_module(proxy
   USES base metrics runtime storage cql routing cluster journal sync schema
   FOLDERS stats topology plan client+request+split+forward+shadow_reads+system_tables+ddl+.
-  LIBS fmt::fmt Boost::json)
+  LIBS fmt::fmt Boost::json OpenSSL::Crypto)
 
 if(PENUMBRA_TESTS)
   add_dependencies(proxy_test cql_protocol_golden)

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -54,6 +55,12 @@ class DataPlane : public sync::LiveTraffic {
     /// From now on no other. False while one still works under it; a hold released then stays up until that one
     /// releases it too.
     virtual bool unshare_hold(routing::ScopeId scope) = 0;
+    /// For a failover: new requests of the scopes wait until resume(). Those in flight stop waiting for `lost` after
+    /// `grace`. Returns when all have ended, or fails with the scopes still paused.
+    virtual Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) = 0;
+    virtual Task<void> resume(routing::ScopeId scope) = 0;
+    /// See ScopeGate::count_failure(). Scopes without any are left out.
+    virtual Task<std::map<routing::ScopeId, std::uint64_t>> failures() = 0;
     /// Of the last hold of the scope that was released.
     virtual Task<HoldReport> last_hold(routing::ScopeId scope) = 0;
     /// What a switch would turn into errors: statements of the scope that its shadow refuses for what they say.

@@ -53,6 +53,14 @@ Task<Status> hold_place(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId sco
     auto held = co_await (*proxy)->hold(scope, std::move(place), by);
     co_return held;
 }
+Task<Status> pause_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, routing::Side lost,
+                         Nanos grace) {
+    const auto alive = *proxy ? (*proxy)->tasks().try_hold() : std::nullopt;
+    if (!alive) co_return ok();
+    auto paused = co_await (*proxy)->pause(std::move(scopes), lost, grace);
+    co_return paused;
+}
+
 Task<Status> settle_gate(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, Deadline by) {
     if (!*proxy) co_return ok();
     const auto alive = (*proxy)->tasks().try_hold();
@@ -186,6 +194,39 @@ Task<Status> Proxy::settle(routing::ScopeId scope, Deadline by) {
     co_return ok();
 }
 
+Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
+    std::vector<Task<Status>> pauses;
+    for (auto& one : shards_)
+        pauses.push_back(run_on<Status>(
+            *one.shard, [proxy = &one.proxy, scopes, lost, grace] { return pause_gates(proxy, scopes, lost, grace); }));
+    const auto paused = co_await when_all(std::move(pauses));
+    for (const auto& status : paused) {
+        CO_TRY(status);
+    }
+    co_return ok();
+}
+
+Task<void> Proxy::resume(routing::ScopeId scope) {
+    for (auto& one : shards_) {
+        one.shard->post([slot = &one, scope] {
+            if (slot->proxy) slot->proxy->gate(scope).resume();
+        });
+    }
+    co_await traffic();  // behind them in every shard's queue
+}
+
+Task<std::map<routing::ScopeId, std::uint64_t>> Proxy::failures() {
+    std::map<routing::ScopeId, std::uint64_t> sum;
+    for (auto& one : shards_) {
+        auto add = [slot = &one, &sum] {
+            if (slot->proxy) slot->proxy->add_failures(sum);
+            return Unit{};
+        };
+        co_await call_on(*one.shard, std::move(add));
+    }
+    co_return sum;
+}
+
 Proxy::Taken Proxy::take_hold(routing::ScopeId scope) {
     const std::lock_guard lock(mutex_);
     const auto [hold, fresh] = holds_.try_emplace(scope, Hold{Clock::system().now()});
@@ -255,6 +296,9 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
 }
 
 Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
+    // The holder may have written at the current time.
+    for (const auto token : place->partitions())
+        context_.partition_order->raise(token, Shard::here().clock().wall_micros());
     const auto is_mine = [this, scope, &place] {
         const std::lock_guard lock(mutex_);
         const auto held = places_.find(scope);

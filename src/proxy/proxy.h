@@ -27,6 +27,9 @@ class Proxy final : public DataPlane {
     routing::RouterPtr router() const;
     Task<Traffic> traffic() override;
     Task<void> lead_timestamps(Nanos lead) override;
+    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) override;
+    Task<void> resume(routing::ScopeId scope) override;
+    Task<std::map<routing::ScopeId, std::uint64_t>> failures() override;
     void share_hold(routing::ScopeId scope) override;
     bool unshare_hold(routing::ScopeId scope) override;
     Task<HoldReport> last_hold(routing::ScopeId scope) override;

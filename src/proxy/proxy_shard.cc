@@ -177,8 +177,10 @@ std::optional<ShownNames> ProxyShard::shown_names(routing::Side side) const {
 }
 
 cql::ProtocolVersion ProxyShard::newest_version() const {
-    auto newest = std::min(options().newest_version, context_.cluster(routing::Side::target).newest_version());
-    if (!router_->source_is_done()) newest = std::min(newest, context_.cluster(routing::Side::source).newest_version());
+    auto newest = options().newest_version;
+    for (const auto side : routing::kSides) {
+        if (!router_->is_retired(side)) newest = std::min(newest, context_.cluster(side).newest_version());
+    }
     return newest;
 }
 
@@ -284,6 +286,31 @@ Task<Status> ProxyShard::hold(routing::ScopeId scope, sync::PlacePtr place, Dead
     gate.release(place);
     co_return fail(Errc::timeout,
                    fmt::format("{} writes to rows that are to be made equal did not end in time", awaited->left));
+}
+
+Task<Status> ProxyShard::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
+    for (const auto scope : scopes) gate(scope).pause();
+    const auto is_paused = [](const std::unique_ptr<Exchange>& exchange) {
+        return std::ranges::any_of(exchange->entered_, [](const auto& entered) { return entered.first->is_paused(); });
+    };
+    const auto began = shard_.clock().now();
+    // A split request sends its parts one after another, so one round may not be enough.
+    while (std::ranges::any_of(exchanges_, is_paused)) {
+        const auto waited = shard_.clock().now() - began;
+        if (waited > options().request_timeout + options().shadow_timeout)
+            co_return fail(Errc::timeout, "requests in flight wait for the disk of the journal");
+        for (std::size_t i = 0; i < exchanges_.size() && waited >= grace; ++i) {
+            if (is_paused(exchanges_[i]) || exchanges_[i]->subrequest_) exchanges_[i]->abandon(lost);
+        }
+        co_await sleep(2ms);
+    }
+    co_return ok();
+}
+
+void ProxyShard::add_failures(std::map<routing::ScopeId, std::uint64_t>& sum) const {
+    for (const auto& [scope, one] : gates_) {
+        if (one.failures() > 0) sum[scope] += one.failures();
+    }
 }
 
 void ProxyShard::awaited_ended(Exchange& exchange) {

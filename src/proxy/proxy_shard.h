@@ -22,6 +22,7 @@
 #include "proxy/plan/prepared.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/request/exchange.h"
+#include "proxy/request/partition_order.h"
 #include "proxy/request/shadow_breaker.h"
 #include "proxy/scope_gate.h"
 #include "proxy/shadow_reads/shadow_reads.h"
@@ -46,6 +47,8 @@ class RangeOrders;
 
 namespace penumbra::proxy {
 
+class LoginVerifiers;
+
 /// When a shadowed write is in the journal (docs/journal.md, "Durability").
 enum class Durability : std::uint8_t {
     acked,   ///< before it is acknowledged, if the shadow has not got it
@@ -67,6 +70,7 @@ struct ProxyOptions {
     Nanos request_timeout = std::chrono::seconds(10);  ///< by then the client has an answer
     Nanos schema_timeout = std::chrono::seconds(60);   ///< of schema changes and TRUNCATE, on each cluster
     Nanos shadow_timeout = std::chrono::seconds(2);    ///< how long a write waits for the shadow before it is owed
+    Nanos max_hold = std::chrono::milliseconds(100);   ///< how long a write waits for background work on its partition
     std::uint32_t max_frame_bytes = 16u << 20;
     std::size_t max_in_flight_per_client = 2048;
     std::size_t max_unsent_per_client = 4u << 20;  ///< bytes; past it nothing more is read from that client
@@ -94,6 +98,8 @@ struct ProxyContext {
     TlsContextPtr tls;                          ///< of the listener; null: clients speak in clear
     std::shared_ptr<ClientFiles> client_files;  ///< null: clients may take every descriptor
     std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
+    std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
+    LoginVerifiers* login_verifiers = nullptr;
     std::shared_ptr<RefusedTexts> refused_texts = std::make_shared<RefusedTexts>();
     std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
     std::shared_ptr<AnswerTimes> answer_times = std::make_shared<AnswerTimes>();
@@ -155,6 +161,9 @@ class ProxyShard final : Deferred {
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by);
     void release(routing::ScopeId scope, const sync::PlacePtr& place) { gate(scope).release(place); }
     Traffic traffic() const;
+    /// See DataPlane.
+    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
+    void add_failures(std::map<routing::ScopeId, std::uint64_t>& sum) const;
 
     /// A client whose TLS handshake failed: the operator hears why, since the client's log is elsewhere.
     void client_turned_away(const Error& why);
@@ -168,7 +177,7 @@ class ProxyShard final : Deferred {
     /// Made when first needed.
     LeaderLink& leader();
     /// The cluster that answers what no table decides.
-    routing::Side default_primary() const { return routing::primary_of(router_->default_phase()); }
+    routing::Side default_primary() const { return router_->metadata_side(); }
     cluster::Pool& pool(routing::Side side) { return *pools_[static_cast<std::size_t>(side)]; }
     cluster::Session& session(routing::Side side) { return *sessions_[static_cast<std::size_t>(side)]; }
     Statements& statements() { return statements_; }

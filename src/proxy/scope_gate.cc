@@ -45,13 +45,14 @@ void ScopeGate::release() {
 
 /// One that still has to wait, at another fence, waits again and keeps its place in the order.
 void ScopeGate::start_waiting() {
+    if (expiry_timer_ != 0) Shard::here().cancel(std::exchange(expiry_timer_, 0));
     auto waiting = std::exchange(waiting_, {});
     for (auto* exchange : waiting) exchange->start();
     for (const auto& opening : std::exchange(openings_, {})) opening.set(true);
 }
 
 Task<bool> ScopeGate::opened(Deadline by) {
-    if (!held_) co_return true;
+    if (!is_closed()) co_return true;
     const OneShot<bool> opening;
     openings_.push_back(opening);
     auto& shard = Shard::here();
@@ -61,8 +62,38 @@ Task<bool> ScopeGate::opened(Deadline by) {
     co_return open;
 }
 
-bool ScopeGate::is_held_place_of(const Exchange& exchange) const {
-    return std::ranges::any_of(places_, [&](const auto& place) { return exchange.may_write_to(*place); });
+bool ScopeGate::writes_to_place(const Exchange& exchange, bool is_expired) const {
+    return std::ranges::any_of(
+        places_, [&](const auto& place) { return place->is_expired() == is_expired && exchange.may_write_to(*place); });
+}
+
+void ScopeGate::wait(Exchange& exchange, SteadyTime expiry) {
+    waiting_.push_back(&exchange);
+    ++waited_;
+    if (is_closed() || expiry_timer_ != 0) return;
+    expiry_timer_ = Shard::here().call_at(expiry, [this] {
+        expiry_timer_ = 0;
+        expire_places();
+    });
+}
+
+void ScopeGate::expire_places() {
+    if (is_closed()) return;
+    for (const auto& place : places_) {
+        if (std::ranges::any_of(waiting_, [&](const auto* exchange) { return exchange->may_write_to(*place); }))
+            place->expire();
+    }
+    start_waiting();
+}
+
+void ScopeGate::resume() {
+    paused_ = false;
+    for (const auto& place : places_) place->expire();
+    start_waiting();
+}
+
+ScopeGate::~ScopeGate() {
+    if (expiry_timer_ != 0) Shard::here().cancel(expiry_timer_);
 }
 
 void ScopeGate::release(const sync::PlacePtr& place) {

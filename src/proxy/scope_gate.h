@@ -24,9 +24,27 @@ class ScopeGate {
     /// come.
     using Turn = std::uint8_t;
 
+    ScopeGate() = default;
+    ScopeGate(const ScopeGate&) = delete;
+    ~ScopeGate();
+
     bool is_held() const { return held_; }
+    bool is_paused() const { return paused_; }
+    bool is_closed() const { return held_ || paused_; }
     /// Whether this request has to wait here.
-    bool stops(const Exchange& exchange) const { return held_ || (!places_.empty() && is_held_place_of(exchange)); }
+    bool stops(const Exchange& exchange) const {
+        return is_closed() || (!places_.empty() && writes_to_place(exchange, false));
+    }
+    /// The same for a request that may pass: whether it writes to a place whose hold has expired.
+    bool has_place_of(const Exchange& exchange) const { return !places_.empty() && writes_to_place(exchange, true); }
+
+    /// For a failover. It is independent of the holds, whose owners may be waiting for the lost cluster.
+    void pause() { paused_ = true; }
+    void resume();
+
+    /// A client got a timeout or another error that is not its own fault.
+    void count_failure() { ++failures_; }
+    std::uint64_t failures() const { return failures_; }
     Turn enter() {
         ++in_flight_[turn_];
         return turn_;
@@ -45,10 +63,8 @@ class ScopeGate {
     /// Holds new writes to the place. ProxyShard::hold() waits for those that are under way.
     void hold(sync::PlacePtr place) { places_.push_back(std::move(place)); }
     void release(const sync::PlacePtr& place);
-    void wait(Exchange& exchange) {
-        waiting_.push_back(&exchange);
-        ++waited_;
-    }
+    /// At `expiry`, the holds of places that requests wait for expire.
+    void wait(Exchange& exchange, SteadyTime expiry);
     void forget(Exchange& exchange) { std::erase(waiting_, &exchange); }
     /// For what is no exchange: returns when a fence that is up now has been taken down; false: not by the deadline.
     Task<bool> opened(Deadline by);
@@ -60,18 +76,22 @@ class ScopeGate {
 
   private:
     void last_left(Turn turn);
-    bool is_held_place_of(const Exchange& exchange) const;
+    bool writes_to_place(const Exchange& exchange, bool is_expired) const;
+    void expire_places();
     void start_waiting();
     /// settle() for all who asked before this call.
     Task<Status> settle_once(Deadline by);
 
     bool held_ = false;
+    bool paused_ = false;
     Turn turn_ = 0;
     std::array<std::uint64_t, 2> in_flight_{};
     std::deque<Exchange*> waiting_;
     std::vector<OneShot<bool>> openings_;  ///< told by release()
     std::uint64_t waited_ = 0;
     std::vector<sync::PlacePtr> places_;
+    TimerId expiry_timer_ = 0;
+    std::uint64_t failures_ = 0;
     bool settling_ = false;
     std::uint64_t settles_asked_ = 0;
     std::uint64_t settles_done_ = 0;      ///< of those asked: all up to this one

@@ -43,6 +43,11 @@ constexpr Side primary_of(Phase phase) {
     return Side::source;
 }
 
+/// The phase that uses this cluster alone.
+constexpr Phase only(Side side) {
+    return side == Side::source ? Phase::source_only : Phase::target_only;
+}
+
 /// Whether the other cluster is kept in step.
 constexpr bool is_shadowed(Phase phase) {
     switch (phase) {

@@ -34,6 +34,7 @@ Phase meet(std::span<const Phase> phases) {
 }
 
 Phase Router::of_everything() const {
+    if (const auto retired = input_.availability.retired) return only(other(*retired));
     std::vector<Phase> phases{input_.default_phase};
     for (const auto& migration : input_.migrations) phases.push_back(migration.phase);
     return meet(phases);
@@ -44,8 +45,7 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
     router->input_ = std::move(input);
     const auto& in = router->input_;
     router->default_ = {kDefaultScope, in.default_phase};
-    router->system_ = {kDefaultScope,
-                       primary_of(in.default_phase) == Side::source ? Phase::source_only : Phase::target_only};
+    router->system_ = {kDefaultScope, only(router->metadata_side())};
     router->untouched_.others_ = router->default_;
     router->untouched_.add(router->default_);
     router->system_table_.others_ = router->system_;

@@ -28,6 +28,7 @@ struct ScopeRoute {
     std::string name;
     Phase phase = Phase::source_only;
     Scope scope;
+    bool has_failed_over = false;
 };
 
 /// How the requests for one table find their route.
@@ -60,6 +61,15 @@ class TableRoutes {
     std::vector<Phase> phases_;
 };
 
+/// What the loss of a cluster changes besides the phases.
+struct Availability {
+    /// Answers logins, system tables and schema changes in place of the default phase's primary.
+    std::optional<Side> stand_in = std::nullopt;
+    std::optional<Side> retired = std::nullopt;  ///< gets no schema changes any more
+
+    bool operator==(const Availability&) const = default;
+};
+
 /// The routing of everything under one epoch: immutable, built by the control plane, one pointer per shard, swapped
 /// whole.
 class Router {
@@ -69,7 +79,8 @@ class Router {
         Phase default_phase = Phase::source_only;
         std::string tenant_column;  ///< empty: no tenants by column
         std::vector<ScopeRoute> migrations;
-        cql::SchemaPtr schema;  ///< of the default phase's primary: types of tenant columns
+        cql::SchemaPtr schema;  ///< of metadata_side(): types of tenant columns
+        Availability availability = {};
     };
     /// Tenants whose text is no value of a table's tenant column type do not route there; `warnings` says which.
     static std::shared_ptr<const Router> build(Input input, std::vector<std::string>* warnings = nullptr);
@@ -87,6 +98,11 @@ class Router {
     Phase of_everything() const;
     /// Everything is target_only: nothing of the source is read, written or kept in step any more, and it may be gone.
     bool source_is_done() const;
+    bool is_retired(Side side) const {
+        return input_.availability.retired == side || (side == Side::source && source_is_done());
+    }
+    /// The cluster that answers what no table decides.
+    Side metadata_side() const { return input_.availability.stand_in.value_or(primary_of(input_.default_phase)); }
     /// Whether any scope or the default is shadowed: schema changes then matter to both clusters.
     bool anything_shadowed() const;
 

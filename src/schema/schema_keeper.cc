@@ -66,6 +66,12 @@ Task<void> SchemaKeeper::stop() {
     co_await gate_.drained();
 }
 
+Task<void> SchemaKeeper::forget(Side side) {
+    const auto changes = context_.owed_schema->list(side);
+    for (const auto& change : changes) co_await context_.owed_schema->settle(change.id);
+    seen_[static_cast<std::size_t>(side)].clear();
+}
+
 Task<void> SchemaKeeper::run(SchemaKeeper* self) {
     Nanos pause{0};
     while (!self->stop_.requested()) {
@@ -77,7 +83,11 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
         if (self->stop_.requested()) break;
         const bool owes = self->has_work(Side::source) || self->has_work(Side::target);
         if (!owes && !self->has_changed(Side::source) && !self->has_changed(Side::target)) {
-            pause = Nanos(0);
+            // A cluster that was only silent returns without a new schema, so nothing would wake us.
+            const auto waits = [self](Side side) {
+                return !self->context_.cluster(side).is_connected() && !self->context_.owed_schema->list(side).empty();
+            };
+            pause = std::ranges::any_of(routing::kSides, waits) ? self->options_.gather : Nanos(0);
             continue;
         }
         // Applications make many tables in a row: they are looked at together, and do not wait for us in between.
@@ -96,7 +106,8 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
         }
         const bool watched = co_await self->watch();
         takes = takes && watched;
-        pause = takes ? Nanos(0) : std::clamp(pause * 2, self->options_.first_pause, self->options_.longest_pause);
+        pause = takes ? self->options_.gather
+                      : std::clamp(pause * 2, self->options_.first_pause, self->options_.longest_pause);
     }
 }
 
@@ -186,21 +197,28 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     }
     const auto now = Shard::here().clock().now();
     const Deadline by{now + context_.request_timeout};
-    const auto primary = co_await session(from).schema_as_of(now, by);
+    // A cluster that is down cannot say what has become of a change. Those that it confirmed are applied in order.
+    const bool is_alone = !context_.cluster(from).is_connected();
+    if (is_alone && change.state == State::asked) co_return Paid::not_now;
     const auto there = co_await session(to).schema_as_of(now, by);
+    auto primary = there;
+    if (!is_alone) primary = co_await session(from).schema_as_of(now, by);
+    if (is_alone && schema(from)) primary = schema(from);
     if (!primary || !there) co_return Paid::not_now;
+    const bool knows_primary = primary.value() != there.value();
     const auto is_other = [&](const cql::Schema& schema, const cql::Uuid& before) {
         const auto* table = schema.table(object.keyspace, object.name);
         return table != nullptr && !before.is_nil() && table->id != before;
     };
     const bool drops = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::drop;
-    auto on_primary = cql::ddl::effect_of(*statement, change.keyspace, *primary.value());
+    auto on_primary =
+        knows_primary ? cql::ddl::effect_of(*statement, change.keyspace, *primary.value()) : Effect::there;
     if (drops && is_other(*primary.value(), change.primary_table)) on_primary = Effect::there;  // and was made again
 
     const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     auto text = change.statement;
-    if (drops_columns) text = columns_to_drop(*statement, object, *primary.value(), *there.value());
+    if (drops_columns && knows_primary) text = columns_to_drop(*statement, object, *primary.value(), *there.value());
 
     MadeThere made;
     made.record.statement = change.statement;

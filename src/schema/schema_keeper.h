@@ -48,6 +48,8 @@ class SchemaKeeper {
     Task<void> stop();
     /// A cluster's schema was loaded.
     void look() { wake_.set(Unit{}); }
+    /// The cluster is gone or rebuilt: drops its pending changes and what was seen of its tables.
+    Task<void> forget(routing::Side side);
 
   private:
     using Side = routing::Side;

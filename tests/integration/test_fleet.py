@@ -137,12 +137,6 @@ def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, con
     assert not load.wrong_on(both[1], tenant)
 
 
-class AcknowledgedWritesLost(Exception):
-    """The expected failure. Any other failure of the test stays a failure."""
-
-
-@pytest.mark.xfail(strict=True, raises=AcknowledgedWritesLost,
-                   reason="a lost leader's pending writes are not replayed, and the gates of reverse do not know it")
 def test_the_way_back_after_a_leader_was_lost_with_pending_writes(tmp_path, etcd, made, source, target,
                                                                   connect) -> None:
     with ExitStack() as running:
@@ -177,6 +171,5 @@ def test_the_way_back_after_a_leader_was_lost_with_pending_writes(tmp_path, etcd
         def reversed_() -> bool:
             return successor.http("POST", "/v1/migrations/acme/reverse", {})[0] == 200
 
-        eventually(reversed_, "the gates allow the way back, since the journal's disk has returned", 120)
-        if missing := written - read():
-            raise AcknowledgedWritesLost(f"the application misses {len(missing)} of {len(written)} rows")
+        eventually(reversed_, "the gates allow the way back, once the clusters are compared and repaired", 120)
+        assert read() == written

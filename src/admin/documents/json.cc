@@ -104,6 +104,24 @@ json::object to_json(const control::Migration& migration, const journal::Owed& o
     return out;
 }
 
+json::object to_json(const control::Health& health, const control::Migration& migration) {
+    json::object out{{"served", health.is_served},
+                     {"sync", as_json(control::to_string(health.sync))},
+                     {"unknown_reason", optional_text(health.unknown_reason)},
+                     {"unknown_since", optional_time(health.unknown_since)},
+                     {"rpo_seconds", nullptr},
+                     {"at_risk", health.at_risk},
+                     {"at_risk_listed", health.at_risk_listed},
+                     {"client_errors", health.client_errors},
+                     {"failed_over_at", optional_time(migration.sync.failed_over_at)},
+                     {"severity", as_json(control::to_string(health.severity))},
+                     {"summary", health.summary},
+                     {"next_action", optional_text(health.next_action)},
+                     {"next_command", optional_text(health.next_command)}};
+    if (health.rpo_seconds) out["rpo_seconds"] = *health.rpo_seconds;
+    return out;
+}
+
 json::value failure_of(const control::Migration& migration) {
     const auto failure = [](control::JobKind kind, const std::string& error) {
         return json::object{{"kind", as_json(control::to_string(kind))}, {"error", optional_text(error)}};

@@ -19,6 +19,7 @@ namespace penumbra::admin {
 
 boost::json::object to_json(const control::Migration& migration, const journal::Owed& owed, std::int64_t now);
 boost::json::object to_json(const control::JobView& job);
+boost::json::object to_json(const control::Health& health, const control::Migration& migration);
 boost::json::object to_json(const control::ChangeReport& report);
 boost::json::object to_json(const control::FinishReport& report);
 boost::json::array to_json(const std::vector<control::Remaining>& left);

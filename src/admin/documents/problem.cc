@@ -21,6 +21,7 @@ std::string opens(MoveGate gate, const std::string& migration) {
             return "synchronise the clocks of the clusters and of this machine (chrony, NTP)";
         case MoveGate::copied:
             return fmt::format("penumbra copy {}", migration);
+        case MoveGate::in_step:
         case MoveGate::verified:
             return fmt::format("penumbra verify {} --repair", migration);
         case MoveGate::journal_drained:
@@ -61,6 +62,11 @@ std::string_view remedy_of(Errc code, const std::vector<std::string>& path) {
 
 std::string remedy_of(const control::ChangeReport& report) {
     const auto closed = std::ranges::find(report.gates, false, &control::GateResult::passed);
+    if (closed != report.gates.end() && closed->gate == MoveGate::clusters_reachable &&
+        routing::primary_of(report.from) != routing::primary_of(report.to))
+        return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`",
+                           opens(closed->gate, report.migration), report.migration,
+                           routing::to_string(routing::primary_of(report.to)));
     return closed == report.gates.end() ? std::string() : opens(closed->gate, report.migration);
 }
 

@@ -12,6 +12,7 @@
 #include "admin/documents/listing.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
+#include "admin/handlers/failover.h"
 #include "admin/handlers/undo.h"
 #include "admin/routes/pages.h"
 #include "admin/routes/routes.h"
@@ -275,6 +276,14 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
         auto answer = co_await handle_undo(options_.undo, std::move(request));
         co_return answer;
     }
+    if (path[1] == "failover" || path[1] == "clusters" ||
+        (path[1] == "at-risk" && coordinator_.surroundings().evidence.at_risk)) {
+        const auto handler = path[1] == "failover"   ? handle_failover
+                             : path[1] == "clusters" ? handle_cluster
+                                                     : handle_at_risk;
+        auto answer = co_await handler(&coordinator_, std::move(request));
+        co_return answer;
+    }
     if (get && path[1] == "tenants" && path.size() <= 3) co_return tenants(request);
     if (get && path.size() == 2 && path[1] == "jobs") {
         auto asked =
@@ -317,6 +326,7 @@ json::value job_of(const control::Coordinator& coordinator, const control::Migra
 json::object Api::json_of(const control::Migration& migration, std::int64_t now) const {
     auto out = to_json(migration, coordinator_.owed(migration), now);
     out["job"] = job_of(coordinator_, migration);
+    out["health"] = to_json(coordinator_.health().of(migration), migration);
     out["reads"] = reads_json(options_.reads ? options_.reads(migration.id) : std::nullopt);
     return out;
 }
@@ -473,8 +483,10 @@ Task<json::object> Api::status_json() {
     out["tenant_column"] = coordinator_.options().tenant_column;
     out["default_phase"] = as_json(routing::to_string(coordinator_.options().default_phase));
     out["epoch"] = coordinator_.epoch().value();
+    out["rest_served"] = surroundings.cluster(routing::primary_of(coordinator_.options().default_phase)).is_up();
     const auto cluster = [this](const control::ClusterView& view, routing::Side side) {
         auto one = to_json(view.status());
+        one["state"] = as_json(control::to_string(coordinator_.health().state_of(side)));
         one["latency"] = latency_json(options_.answers ? options_.answers(side) : metrics::HistogramSnapshot());
         return one;
     };
@@ -511,6 +523,7 @@ Task<json::object> Api::status_json() {
         one["oldest_owed_seconds"] = seconds_since(its.oldest_appended_at, now);
         one["job"] = job_of(coordinator_, migration);
         one["failed_job"] = failure_of(migration);
+        one["health"] = to_json(coordinator_.health().of(migration), migration);
         migrations.push_back(std::move(one));
     }
     out["migrations"] = std::move(migrations);

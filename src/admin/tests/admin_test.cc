@@ -540,6 +540,7 @@ TEST_F(AdminTest, EveryRouteHasAHandler) {
     for (const auto& route : routes()) {
         if (absent.contains(route.path) || route.path == "/v1/events") continue;
         if (route.path.find("/undo") != std::string_view::npos) continue;  // requires clusters: see test_bypass.py
+        if (route.path.starts_with("/v1/at-risk")) continue;               // see test_failover.py
         std::string target(route.path);
         for (auto at = target.find('{'); at != std::string::npos; at = target.find('{'))
             target.replace(at, target.find('}') + 1 - at, "7");

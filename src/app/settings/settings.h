@@ -299,6 +299,18 @@ struct Settings {
                                         "Longest that requests wait for a change of phase; it is given up then.",
                                         2s,
                                         {.min = 1ms, .max = 60s, .live = true}};
+    config::Setting<Nanos> failover_after{registry,
+                                          "failover.after",
+                                          "Fail over the migrations that are in step once their primary has been down "
+                                          "this long, at least 5s. 0s turns it off.",
+                                          0s,
+                                          {.live = true}};
+    config::Setting<Nanos> max_hold{registry,
+                                    "background.max-hold",
+                                    "Longest that a write waits while its lists or counters are copied. Requires about "
+                                    "five round trips to the clusters.",
+                                    100ms,
+                                    {.min = 10ms, .max = 10s}};
     config::Setting<config::Size> journal_quota{
         registry, "journal.quota", "Disk for writes that a shadow has not got yet.", 8_GiB, {.min = 1_MiB}};
     config::Setting<std::string> durability{

@@ -50,6 +50,7 @@ struct Jobs::Running {
     std::uint64_t rows_before = 0;  // of the runs that this one goes on from
     NewerValues newer = NewerValues::keep;
     bool stop_requested = false;
+    bool is_abandoned = false;
     bool over = false;
     StopSignal wake_flusher;
     OneShot<Unit> flusher_ended;
@@ -293,6 +294,7 @@ Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
 }
 
 Task<void> Jobs::flush(RunningPtr job) {
+    if (job->is_abandoned) co_return;
     std::vector<sync::Portion> finished;
     const auto now = progress(*job);
     {
@@ -450,6 +452,13 @@ JobView Jobs::view_of(JobRecord ended) {
 void Jobs::request_stop(const RunningPtr& job) {
     job->stop_requested = true;
     background_.post([job] { job->stop.request(); });
+}
+
+void Jobs::request_stop(routing::ScopeId scope) {
+    const auto found = running_.find(scope);
+    if (found == running_.end()) return;
+    found->second->is_abandoned = true;
+    request_stop(found->second);
 }
 
 Task<Status> Jobs::stop(routing::ScopeId scope, Deadline by) {

@@ -65,6 +65,8 @@ class Jobs {
     Task<Status> stop(routing::ScopeId scope, Deadline by);
     /// The same, but lets the job run to its end.
     Task<Status> wait(routing::ScopeId scope, Deadline by);
+    /// Does not wait. The job stores no more progress: the direction of the migration is about to change.
+    void request_stop(routing::ScopeId scope);
     /// The process ends: movers stop, copies stay marked as running.
     Task<void> stop_all();
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -69,6 +70,34 @@ struct LastSwitch {
     bool operator==(const LastSwitch&) const = default;
 };
 
+/// What the journal cannot tell about whether the shadow has everything.
+struct SyncRecord {
+    bool is_partial = false;  ///< the shadow lacks rows until a copy has finished
+    std::string doubt = {};   ///< why the clusters may differ; a clean verify that begins later clears it
+    WallMicros doubt_since = 0;
+    std::optional<WallMicros> failed_over_at = std::nullopt;  ///< until the next ordinary change of phase
+
+    bool operator==(const SyncRecord&) const = default;
+};
+
+/// What operators have decided about one cluster.
+struct ClusterRecord {
+    bool is_retired = false;
+    bool is_rebuilt = false;  ///< adopted, and not a primary since
+    std::vector<std::string> adopted_hosts = {};
+
+    bool operator==(const ClusterRecord&) const = default;
+};
+using ClusterRecords = std::array<ClusterRecord, 2>;  ///< by Side
+
+/// The decision of a failover. It applies to each migration whose own epoch is older.
+struct FailoverRecord {
+    routing::Side to = routing::Side::target;
+    std::vector<routing::ScopeId> scopes = {};
+    WallMicros at = 0;
+    routing::Epoch epoch{0};
+};
+
 /// One migration: what is stored of it, and all that a restart needs.
 struct Migration {
     routing::ScopeId id;
@@ -82,6 +111,7 @@ struct Migration {
     CopyRecord copy;
     VerifyRecord verify;
     std::optional<LastSwitch> last_switch;
+    SyncRecord sync = {};
 };
 
 /// What a cell gets for a write time where the cluster does not tell (see sync::Pair): one second before shadowing
@@ -96,7 +126,15 @@ inline WallMicros unknown_timestamp(const Migration& migration) {
 /// row markers from before is no guess (see sync::RowMarkers).
 inline std::optional<WallMicros> source_known_until(const Migration& migration) {
     if (migration.phase != routing::Phase::target_primary || !migration.last_switch) return std::nullopt;
+    // A source that was refilled from the target knows nothing of its own.
+    if (migration.shadow_since > migration.last_switch->at) return std::nullopt;
     return migration.last_switch->at;
+}
+
+inline bool is_in_doubt(const Migration& migration) {
+    const bool is_cleared =
+        migration.verify.state == VerifyState::clean && migration.verify.started_at >= migration.sync.doubt_since;
+    return !migration.sync.doubt.empty() && !is_cleared;
 }
 
 }  // namespace penumbra::control

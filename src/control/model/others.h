@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -20,6 +21,10 @@ class Others {
     /// With the scope held and nothing owed. Success: the fleet knows the new phase. Until then neither phase is right,
     /// so it takes as long as it takes; an error means that another proxy leads.
     virtual Task<Status> decide(routing::ScopeId scope) = 0;
+    /// As decide(), for shadowed scopes that are paused, in one step.
+    virtual Task<Status> fail_over(std::vector<routing::ScopeId> scopes, routing::Phase to) = 0;
+    /// Whether most proxies cannot reach the cluster either, and none says that it can.
+    virtual bool agree_that_down(routing::Side side) const = 0;
     /// The change will not be: between the two above.
     virtual void withdraw(routing::ScopeId scope) = 0;
     /// What the fleet knows cannot be stored: from now on this proxy serves nothing that moves, and ends.

@@ -28,6 +28,16 @@ std::optional<Nanos> JournalOwed::uncertain_for(routing::ScopeId scope) const {
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
 }
+void JournalOwed::forget(routing::Side side, routing::ScopeId scope) {
+    journal_.forget(stream_of(side), scope.value());
+    ranges_.forget(scope);
+    late_->forget(scope);
+}
+
+void JournalOwed::seal(routing::Side side, routing::ScopeId scope) {
+    journal_.seal(stream_of(side), scope.value());
+}
+
 void JournalOwed::forget(routing::ScopeId scope) {
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.

@@ -37,6 +37,7 @@ struct ClusterStatus {
         std::string why;
     };
     std::vector<Down> down = {};
+    std::vector<std::string> replacement = {};  ///< host ids of another cluster that answers at its addresses
 };
 
 /// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.
@@ -63,6 +64,9 @@ class ClusterView {
     /// The tenant of such a row, as text (empty where any row was asked for); nothing: there is none.
     virtual Task<Result<std::optional<std::string>>> find_row(RowQuestion question, Deadline by) = 0;
     virtual ClusterStatus status() const = 0;
+    virtual bool is_up() const = 0;
+    /// Probes the nodes. Unless one answers within `patience`, is_up() is false until one does.
+    virtual Task<void> check(Nanos patience) = 0;
     /// What its nodes run, each version once and the oldest first; ScyllaDB's own. Without nodes that do not answer.
     virtual Task<std::vector<std::string>> versions(Deadline by) = 0;
     /// What our own user may do there.
@@ -83,6 +87,10 @@ class OwedWrites {
     virtual std::optional<Nanos> uncertain_for(routing::ScopeId) const { return std::nullopt; }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
+    /// Drops what is pending for one cluster.
+    virtual void forget(routing::Side side, routing::ScopeId scope) = 0;
+    /// See journal::Journal::seal().
+    virtual void seal(routing::Side, routing::ScopeId) {}
     virtual void forget(routing::ScopeId scope) = 0;
 };
 
@@ -95,6 +103,8 @@ class JournalOwed final : public OwedWrites {
     std::uint64_t bytes() const override;
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
+    void forget(routing::Side side, routing::ScopeId scope) override;
+    void seal(routing::Side side, routing::ScopeId scope) override;
     void forget(routing::ScopeId scope) override;
 
   private:

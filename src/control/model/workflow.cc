@@ -56,15 +56,14 @@ std::string_view to_string(MoveGate gate) {
             return "reads_mergeable";
         case MoveGate::source_compared:
             return "source_compared";
+        case MoveGate::in_step:
+            return "in_step";
     }
     return "unknown";
 }
 
 std::optional<Side> Move::creditor() const {
-    if (changes_primary()) return routing::primary_of(to);
-    // target_primary → target_only: the target stays alone, so it must not be owed anything (a forced switch can leave
-    // that).
-    if (to == Phase::target_only) return Side::target;
+    if (must_drain()) return routing::primary_of(to);
     if (routing::is_shadowed(to) && routing::waits_for_shadow(to)) return routing::other(routing::primary_of(to));
     return std::nullopt;
 }
@@ -129,10 +128,15 @@ std::vector<MoveGate> gates_of(const Move& move) {
             // Clients are answered by the source before and after, unless the target is the primary: then it is a
             // reverse as well.
             if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable, MoveGate::schemas_agree,   MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside,  MoveGate::journal_drained, MoveGate::ttls_known};
+                return {MoveGate::clusters_reachable,
+                        MoveGate::schemas_agree,
+                        MoveGate::no_job_running,
+                        MoveGate::nothing_set_aside,
+                        MoveGate::journal_drained,
+                        MoveGate::ttls_known,
+                        MoveGate::in_step};
             }
-            return {};
+            return {MoveGate::nothing_set_aside, MoveGate::journal_drained};
         case Phase::shadow_async:
             if (move.from == Phase::source_only)
                 return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::clocks_agree,
@@ -140,8 +144,13 @@ std::vector<MoveGate> gates_of(const Move& move) {
             return {};
         case Phase::shadow_sync:
             if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable, MoveGate::schemas_agree,   MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside,  MoveGate::journal_drained, MoveGate::ttls_known};
+                return {MoveGate::clusters_reachable,
+                        MoveGate::schemas_agree,
+                        MoveGate::no_job_running,
+                        MoveGate::nothing_set_aside,
+                        MoveGate::journal_drained,
+                        MoveGate::ttls_known,
+                        MoveGate::in_step};
             }
             return {MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::copied,
                     MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained};
@@ -151,7 +160,7 @@ std::vector<MoveGate> gates_of(const Move& move) {
                     MoveGate::verified,           MoveGate::no_job_running,
                     MoveGate::nothing_set_aside,  MoveGate::journal_drained,
                     MoveGate::tombstones_kept,    MoveGate::ttls_known,
-                    MoveGate::other_clients};
+                    MoveGate::other_clients,      MoveGate::in_step};
         case Phase::target_only:
             return {MoveGate::target_reachable,  MoveGate::verified,        MoveGate::no_job_running,
                     MoveGate::nothing_set_aside, MoveGate::journal_drained, MoveGate::lifetimes_over,
@@ -188,6 +197,20 @@ GateResult check_clocks(const Facts& facts) {
                   fmt::format("source {:+.0f} ms, target {:+.0f} ms",
                               std::chrono::duration<double, std::milli>(*facts.source_ahead).count(),
                               std::chrono::duration<double, std::milli>(*facts.target_ahead).count()));
+}
+
+GateResult check_in_step(const Move& move, const Facts& facts) {
+    const auto cluster = routing::to_string(routing::primary_of(move.to));
+    // On the way forward the gates `copied` and `verified` report the rest.
+    const bool is_back = move.to != Phase::target_primary;
+    if (is_back && facts.health.sync == SyncState::not_copied)
+        return result(MoveGate::in_step, false,
+                      fmt::format("the {} is not refilled yet; `penumbra copy` does it", cluster));
+    if (facts.health.sync == SyncState::unknown && (is_back || facts.is_in_doubt))
+        return result(MoveGate::in_step, false,
+                      fmt::format("the {} may lack writes: {}; `penumbra verify --repair` compares the clusters",
+                                  cluster, facts.health.unknown_reason));
+    return result(MoveGate::in_step, true, fmt::format("the journal has tracked all writes for the {}", cluster));
 }
 
 GateResult check_verify(const Facts& facts) {
@@ -303,6 +326,8 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
             const auto found = std::ranges::find(facts.decided, gate, &GateResult::gate);
             return found != facts.decided.end() ? *found : result(gate, false, "not checked");
         }
+        case MoveGate::in_step:
+            return check_in_step(move, facts);
         case MoveGate::no_job_running:
             if (!facts.running) return result(gate, true, "no copy or verify is under way");
             return result(gate, false, fmt::format("a {} is under way", to_string(*facts.running)));

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "control/model/health.h"
 #include "control/model/migration.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
@@ -26,14 +27,12 @@ struct Move {
     /// The authority moves: inside the fence nothing may be owed to the side that gets it.
     bool changes_primary() const { return routing::primary_of(from) != routing::primary_of(to); }
     /// Inside the fence exactly nothing may be owed to the creditor: it is about to be the authority, or to be alone.
-    bool must_drain() const { return changes_primary() || to == routing::Phase::target_only; }
-    /// Not even by force: with its shadow a scope loses what it is owed, and the new authority must not lose anything.
-    bool must_drain_always() const { return must_drain() && ends_shadowing(); }
+    bool must_drain() const { return changes_primary() || ends_shadowing(); }
+
     /// The shadow is let go: what it is owed is forgotten.
     bool ends_shadowing() const { return routing::is_shadowed(from) && !routing::is_shadowed(to); }
     bool begins_shadowing() const { return !routing::is_shadowed(from) && routing::is_shadowed(to); }
-    /// Whose owed writes the gates ask about: the side that gets the authority or must be in step. Nothing where the
-    /// move lets the shadow go.
+    /// Whose owed writes the gates ask about: the side that gets the authority or must be in step.
     std::optional<routing::Side> creditor() const;
     bool operator==(const Move&) const = default;
 };
@@ -58,11 +57,11 @@ enum class MoveGate : std::uint8_t {
     other_clients,       ///< always open: lists the clients that bypass the proxy
     reads_mergeable,     ///< no read that applications send will be refused
     source_compared,     ///< a verify after the switch shows that the source has no rows of its own
+    in_step,             ///< nothing suggests that the new primary lacks more than the pending writes
 };
 std::string_view to_string(MoveGate gate);
 
-/// Which gates a move has, in the order in which they are shown. Letting go of a shadow has none: it is always safe for
-/// clients.
+/// Which gates a move has, in the order in which they are shown.
 std::vector<MoveGate> gates_of(const Move& move);
 
 struct GateResult {
@@ -89,6 +88,8 @@ struct Facts {
     journal::Owed owed;                  ///< to the move's creditor
     std::uint64_t owed_allowed = 0;
     std::optional<JobKind> running;
+    Health health;
+    bool is_in_doubt = false;
     std::vector<GateResult> decided;  ///< the gates of data_gates.h
 };
 

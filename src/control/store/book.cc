@@ -30,4 +30,17 @@ Result<Migration> Book::lookup(std::string_view name_or_tenant) const {
     return *only;
 }
 
+Task<Status> Book::store_sync(routing::ScopeId id) {
+    return on_store([id, record = migrations_.at(id).sync](StateStore& store) { return store.set_sync(id, record); });
+}
+
+Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
+    auto next = clusters;
+    next[static_cast<std::size_t>(side)] = std::move(record);
+    auto storing = on_store([next](StateStore& store) { return store.set_clusters(next); });
+    auto stored = co_await std::move(storing);
+    if (stored) clusters = std::move(next);
+    co_return stored;
+}
+
 }  // namespace penumbra::control

@@ -3,6 +3,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -40,7 +41,14 @@ class Book {
     std::map<routing::ScopeId, Migration>& all() { return migrations_; }
     const std::map<routing::ScopeId, Migration>& all() const { return migrations_; }
 
+    /// Stores the migration's SyncRecord as it is in memory.
+    Task<Status> store_sync(routing::ScopeId id);
+    Task<Status> set_cluster(routing::Side side, ClusterRecord record);
+    const ClusterRecord& cluster(routing::Side side) const { return clusters[static_cast<std::size_t>(side)]; }
+
     routing::Epoch epoch{0};
+    ClusterRecords clusters;
+    std::optional<routing::ScopeId> changing;  ///< an ordinary change of its phase is being carried out
 
   private:
     StateStore& store_;
@@ -67,8 +75,22 @@ class ReplayScopes {
         return scopes_;
     }
 
+    void set_failing_over(routing::ScopeId id, bool is_so) {
+        const std::lock_guard lock(mutex_);
+        if (is_so) {
+            failing_over_.insert(id);
+        } else {
+            failing_over_.erase(id);
+        }
+    }
+    bool is_failing_over(routing::ScopeId id) const {
+        const std::lock_guard lock(mutex_);
+        return failing_over_.contains(id);
+    }
+
   private:
     mutable std::mutex mutex_;
+    std::set<routing::ScopeId> failing_over_;
     std::map<routing::ScopeId, sync::ReplayScope> scopes_;
 };
 

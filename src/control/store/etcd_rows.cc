@@ -55,12 +55,11 @@ Result<std::unique_ptr<RowKeeper>> EtcdRows::open(const etcd::Options& options, 
     }
     TRY(note_changes(db));
     TRY(owner->take());
-    return std::unique_ptr<RowKeeper>(
-        new EtcdRows(std::move(db), std::move(owner), found.cut_off || (elsewhere && owes)));
+    return std::unique_ptr<RowKeeper>(new EtcdRows(std::move(db), std::move(owner), found.cut_off, elsewhere && owes));
 }
 
-EtcdRows::EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off)
-    : db_(std::move(db)), owner_(std::move(owner)), cut_off_(cut_off) {
+EtcdRows::EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off, bool elsewhere)
+    : db_(std::move(db)), owner_(std::move(owner)), cut_off_(cut_off), elsewhere_(elsewhere) {
     db_.keep_by([this] { return keep(); });
 }
 

@@ -23,16 +23,18 @@ class EtcdRows final : public RowKeeper {
 
     storage::Database& rows() override { return db_; }
     bool was_cut_off() const override { return cut_off_; }
+    bool was_elsewhere() const override { return elsewhere_; }
     Status clear() override;
     void when_lost(std::function<void(const Error&)> tell) override { owner_->when_lost(std::move(tell)); }
 
   private:
-    EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off);
+    EtcdRows(storage::Database db, std::unique_ptr<EtcdOwner> owner, bool cut_off, bool elsewhere);
     Status keep();
 
     storage::Database db_;
     std::unique_ptr<EtcdOwner> owner_;
     bool cut_off_;
+    bool elsewhere_;
     bool clearing_ = false;
 };
 

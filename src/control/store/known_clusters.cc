@@ -89,14 +89,18 @@ Status KnownClusters::check(routing::Side side, const cluster::Topology& topolog
                                 "change places; name each one's own contact points",
                                 met.name, addresses_of(topology), to_string(routing::other(side))));
     }
-    if (!own.hosts.empty() && !share_a_node(met.hosts, own.hosts)) {
-        return fail(
-            Errc::conflict,
-            fmt::format("this is another cluster than before: '{}' ({}) has none of the nodes that '{}' "
-                        "had. Migrations, finished copies and owed writes in {} belong to that one: give its "
-                        "contact points, or this pair of clusters a --state directory of its own. If it is the "
-                        "same cluster with every node replaced, take its line out of {}",
-                        met.name, addresses_of(topology), own.name, file_.parent_path().native(), file_.native()));
+    const bool is_adopted = std::ranges::any_of(met.hosts, [&](const auto& host) {
+        return std::ranges::count(allowed_[static_cast<std::size_t>(side)], to_string(host)) > 0;
+    });
+    if (!own.hosts.empty() && !share_a_node(met.hosts, own.hosts) && !is_adopted) {
+        return fail(Errc::conflict,
+                    fmt::format("this is another cluster than before: '{}' ({}) has none of the nodes that '{}' "
+                                "had. Migrations, finished copies and owed writes in {} belong to that one: give its "
+                                "contact points, or this pair of clusters a --state directory of its own. If it is the "
+                                "same cluster with every node replaced, take its line out of {}. If it was rebuilt "
+                                "without its data: `penumbra cluster adopt {}`",
+                                met.name, addresses_of(topology), own.name, file_.parent_path().native(),
+                                file_.native(), to_string(side)));
     }
     if (own == met || met.hosts.empty()) return ok();
     auto before = std::exchange(own, std::move(met));
@@ -115,6 +119,10 @@ Status KnownClusters::write() const {
         text += '\n';
     }
     return storage::write_whole(file_, text);
+}
+
+bool KnownClusters::is_of(routing::Side side, const cluster::Topology& topology) const {
+    return share_a_node(hosts_of(topology), sides_[static_cast<std::size_t>(side)].hosts);
 }
 
 }  // namespace penumbra::control

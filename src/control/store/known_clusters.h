@@ -25,6 +25,13 @@ class KnownClusters {
     /// (Errc::conflict), and remembers it.
     Status check(routing::Side side, const cluster::Topology& topology);
 
+    /// A cluster with one of these nodes may replace the known one.
+    void allow(routing::Side side, std::vector<std::string> hosts) {
+        allowed_[static_cast<std::size_t>(side)] = std::move(hosts);
+    }
+    /// Whether the topology has a node of that side's cluster.
+    bool is_of(routing::Side side, const cluster::Topology& topology) const;
+
   private:
     struct Known {
         std::string name;
@@ -36,6 +43,7 @@ class KnownClusters {
     Status write() const;
 
     std::filesystem::path file_;
+    std::array<std::vector<std::string>, 2> allowed_;
     std::array<Known, 2> sides_;  // no hosts: not met yet
 };
 

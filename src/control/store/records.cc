@@ -72,7 +72,8 @@ constexpr std::array kGates{MoveGate::clusters_reachable,
                             MoveGate::ttls_known,
                             MoveGate::other_clients,
                             MoveGate::reads_mergeable,
-                            MoveGate::source_compared};
+                            MoveGate::source_compared,
+                            MoveGate::in_step};
 
 json::string_view view(std::string_view text) {
     return {text.data(), text.size()};

@@ -16,6 +16,8 @@ class RowKeeper {
     virtual storage::Database& rows() = 0;
     /// The last process that had these rows did not end in good order.
     virtual bool was_cut_off() const = 0;
+    /// That process had its journal in another directory.
+    virtual bool was_elsewhere() const { return false; }
     /// Removes every row, but in a file the note that a state is being moved there.
     virtual Status clear() = 0;
     /// `tell` is called once, on another thread, when another process has taken the rows over. A file's lock prevents

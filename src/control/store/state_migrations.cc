@@ -4,6 +4,7 @@
 
 #include "base/inject.h"
 #include "control/store/etcd_rows.h"
+#include "control/store/failover_records.h"
 #include "control/store/records.h"
 #include "control/store/state_parts.h"
 
@@ -42,7 +43,8 @@ constexpr std::string_view kMigrationColumns =
     "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'copy' ORDER BY jobs.id DESC LIMIT 1)), "
     "COALESCE((SELECT value FROM notes WHERE key = 'verify_error:' || migrations.id), "
     "(SELECT error FROM jobs WHERE scope = migrations.id AND kind = 'verify' ORDER BY jobs.id DESC LIMIT 1)), "
-    "(SELECT value FROM notes WHERE key = 'whole_partitions:' || id)";
+    "(SELECT value FROM notes WHERE key = 'whole_partitions:' || id), "
+    "(SELECT value FROM notes WHERE key = 'sync:' || id)";
 
 /// A migration without this note splits partitions, as all did before the note existed.
 std::string whole_partitions_note(ScopeId id) {
@@ -65,6 +67,7 @@ Result<Migration> read_migration(const storage::Database::Query& row) {
     migration.epoch = Epoch(static_cast<std::uint64_t>(row.integer(6)));
     migration.created_at = row.integer(7);
     migration.shadow_since = row.optional_integer(8);
+    TRY(migration.sync, decode_sync(row.text(27)));
     TRY(const auto copy_state, parse_copy_state(row.text(9)));
     migration.copy = {copy_state, static_cast<std::uint64_t>(row.integer(10)), row.optional_integer(11), row.text(22)};
     TRY(const auto verify_state, parse_verify_state(row.text(12)));
@@ -169,9 +172,9 @@ Result<Epoch> StateStore::set_scope(const Migration& migration) {
     return epoch;
 }
 
-Result<Epoch> StateStore::advance(const Migration& migration, Work work) {
+Result<Epoch> StateStore::advance(const Migration& migration, Work work, std::optional<Epoch> decided) {
     TRY(auto transaction, state_->db.begin());
-    TRY(const auto epoch, state_->next_epoch());
+    TRY(const auto epoch, decided ? Result<Epoch>(*decided) : state_->next_epoch());
     {
         auto query = state_->db.query(
             "UPDATE migrations SET phase = ?, epoch = ?, shadow_since = ?, last_from = ?, last_to = ?, last_wait_nanos "
@@ -186,6 +189,7 @@ Result<Epoch> StateStore::advance(const Migration& migration, Work work) {
         if (!known) return fail(Errc::not_found, fmt::format("state store: migration '{}' is gone", migration.name));
         TRY(query.run());
     }
+    TRY(state_->write_note(fmt::format("sync:{}", migration.id.value()), encode_sync(migration.sync)));
     if (work != Work::keep) {
         TRY(state_->run_for("DELETE FROM portions WHERE scope = ?", migration.id));
     }
@@ -199,6 +203,29 @@ Result<Epoch> StateStore::advance(const Migration& migration, Work work) {
     if (INJECT("control.slow_disk")) std::this_thread::sleep_for(Millis(300));
     TRY(transaction.commit());
     return epoch;
+}
+
+Status StateStore::State::doubt_shadows(const std::string& why) {
+    constexpr std::size_t kPerTransaction = 100;  // etcd's limit is 128
+    TRY(auto all, migrations_in(db));
+    std::erase_if(all, [](const Migration& one) { return !routing::is_shadowed(one.phase); });
+    while (!all.empty()) {
+        TRY(auto transaction, db.begin());
+        for (std::size_t n = 0; n < kPerTransaction && !all.empty(); ++n, all.pop_back()) {
+            auto& sync = all.back().sync;
+            sync.doubt = why;
+            sync.doubt_since = Clock::system().wall_micros();
+            TRY(write_note(fmt::format("sync:{}", all.back().id.value()), encode_sync(sync)));
+        }
+        TRY(transaction.commit());
+    }
+    return ok();
+}
+
+Status StateStore::set_sync(ScopeId id, const SyncRecord& record) {
+    TRY(auto transaction, state_->db.begin());
+    TRY(state_->write_note(fmt::format("sync:{}", id.value()), encode_sync(record)));
+    return transaction.commit();
 }
 
 Status StateStore::set_last_switch(ScopeId id, const LastSwitch& last) {

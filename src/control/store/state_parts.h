@@ -28,6 +28,8 @@ struct StateStore::State {
 
     /// Errc::conflict where the state has gone elsewhere, or has not wholly come.
     Status check_not_moved(const StatePlace& place);
+    /// Sets SyncRecord::doubt of every shadowed migration.
+    Status doubt_shadows(const std::string& why);
     /// Empty: there is none.
     Result<std::string> note(std::string_view key);
 

@@ -6,9 +6,12 @@
 #include <fmt/format.h>
 
 #include "control/store/etcd_rows.h"
+#include "control/store/failover_records.h"
 #include "control/store/file_rows.h"
 #include "control/store/records.h"
 #include "control/store/state_parts.h"
+#include "etcd/client.h"
+#include "etcd/json_fields.h"
 
 namespace penumbra::control {
 
@@ -48,7 +51,13 @@ Result<std::unique_ptr<StateStore::State>> StateStore::State::open(std::shared_p
         TRY(keeper, FileRows::open(directory->path() / "state.db"));
     }
     auto state = std::make_unique<State>(std::move(directory), std::move(keeper));
-    if (state->keeper->was_cut_off()) {
+    using enum StatePlace::Succession;
+    const bool lacks_journal =
+        place.succession == taken_over || (place.succession == continued && state->keeper->was_elsewhere());
+    if (lacks_journal) {
+        TRY(state->doubt_shadows("the journal of another proxy may have had pending writes"));
+    }
+    if (lacks_journal || state->keeper->was_cut_off()) {
         TRY(state->in_steps(
             "INSERT INTO notes (key, value) SELECT 'verify_outdated:' || id, 'penumbra did not end in good order, so "
             "that a request may have reached one cluster only' FROM migrations WHERE verify_state <> 'none' AND "
@@ -191,6 +200,39 @@ Status StateStore::set_observations(const sync::Observations::Seen& seen) {
     TRY(auto transaction, state_->db.begin());
     TRY(state_->write_note("observations", encode_observations(seen)));
     return transaction.commit();
+}
+
+Result<ClusterRecords> StateStore::clusters() {
+    TRY(const auto text, state_->note("clusters"));
+    return decode_clusters(text);
+}
+
+Result<ClusterRecords> StateStore::peek_clusters(const etcd::Options& etcd) {
+    etcd::Client client(etcd);
+    TRY(auto addresses, etcd::look_up(etcd));
+    client.set_addresses(std::move(addresses));
+    TRY(const auto row, client.get(fmt::format("/penumbra/{}/rows/notes/clusters", etcd.name)));
+    boost::system::error_code absent;
+    return decode_clusters(etcd::text(boost::json::parse(row.value, absent), "value"));
+}
+
+Status StateStore::set_clusters(const ClusterRecords& records) {
+    TRY(auto transaction, state_->db.begin());
+    TRY(state_->write_note("clusters", encode_clusters(records)));
+    return transaction.commit();
+}
+
+Result<FailoverRecord> StateStore::failover() {
+    TRY(const auto text, state_->note("failover"));
+    return decode_failover(text);
+}
+
+Result<Epoch> StateStore::set_failover(FailoverRecord record) {
+    TRY(auto transaction, state_->db.begin());
+    TRY(record.epoch, state_->next_epoch());
+    TRY(state_->write_note("failover", encode_failover(record)));
+    TRY(transaction.commit());
+    return record.epoch;
 }
 
 }  // namespace penumbra::control

@@ -63,6 +63,12 @@ struct StatePlace {
     std::filesystem::path directory;
     std::optional<etcd::Options> etcd = {};
     bool journal_is_lost = false;  ///< etcd's state may be taken over without the journal that belongs to it
+    /// How this proxy became the leader of its fleet.
+    enum class Succession : std::uint8_t {
+        continued,    ///< it led before, or there is no fleet
+        handed_over,  ///< the former leader had nothing pending
+        taken_over,
+    } succession = Succession::continued;
 };
 std::string to_string(const StatePlace& place);
 
@@ -110,6 +116,15 @@ class StateStore {
     Result<sync::Observations::Seen> observations();
     Status set_observations(const sync::Observations::Seen& seen);
 
+    Result<ClusterRecords> clusters();
+    static Result<ClusterRecords> peek_clusters(const etcd::Options& etcd);
+    Status set_clusters(const ClusterRecords& records);
+    /// The last one.
+    Result<FailoverRecord> failover();
+    /// Stores it under the next epoch.
+    Result<routing::Epoch> set_failover(FailoverRecord record);
+    Status set_sync(routing::ScopeId id, const SyncRecord& record);
+
     Result<std::vector<Migration>> migrations();
     /// Gives it its id, which is never given out again, and the next epoch.
     Result<Migration> create(Migration migration);
@@ -120,7 +135,8 @@ class StateStore {
     enum class Work : std::uint8_t { keep, forget_portions, forget_all };
     /// Moves it to `migration.phase` under the next epoch, with its shadow_since and last_switch. The epoch comes back.
     /// Its copy and verify belong to its jobs and are not written, other than to forget them.
-    Result<routing::Epoch> advance(const Migration& migration, Work work);
+    /// `decided` is the epoch of a failover, which the migration takes in place of the next one.
+    Result<routing::Epoch> advance(const Migration& migration, Work work, std::optional<routing::Epoch> decided = {});
     /// How long the last change was waited for is known only after it.
     Status set_last_switch(routing::ScopeId id, const LastSwitch& last);
     Result<routing::Epoch> remove(routing::ScopeId id);

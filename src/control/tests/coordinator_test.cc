@@ -140,6 +140,8 @@ class Agreeing final : public Others {
   public:
     Task<Status> leave(routing::ScopeId, Phase, Phase, Deadline) override { co_return ok(); }
     Task<Status> decide(routing::ScopeId) override { co_return ok(); }
+    Task<Status> fail_over(std::vector<routing::ScopeId>, Phase) override { co_return ok(); }
+    bool agree_that_down(routing::Side) const override { return true; }
     void withdraw(routing::ScopeId) override {}
     void give_up(const Error&) override {}
     std::optional<Phase> phase_of(routing::ScopeId) const override { return std::nullopt; }
@@ -324,8 +326,8 @@ TEST(Coordinator, TheFenceWaitsForTheJournal) {
             EXPECT_EQ(w.owed.of(Side::source, id).entries, 2u);
             forced.command = Command::reverse;
             report = co_await w.coordinator->change(forced);
-            EXPECT_FALSE(report.refusal) << "reversing keeps it owed";
-            EXPECT_EQ(w.owed.of(Side::source, id).entries, 2u);
+            EXPECT_FALSE(report.refusal) << "it becomes a failover, which applies them";
+            EXPECT_EQ(w.owed.of(Side::source, id).entries, 0u);
         },
         impatient());
 }
@@ -384,7 +386,7 @@ TEST(Coordinator, CancelForgetsTheShadow) {
         EXPECT_TRUE(job);
         auto report = co_await w.command("acme", Command::cancel);
         EXPECT_FALSE(report.refusal);
-        EXPECT_THAT(report.gates, IsEmpty());
+        EXPECT_TRUE(all_passed(report.gates));
         EXPECT_EQ(w.owed.of(Side::target, id).entries, 0u);
         EXPECT_FALSE(w.coordinator->replay_scope(id).has_value());
         auto ended = co_await w.coordinator->job(job.value().record.id);

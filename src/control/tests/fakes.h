@@ -39,6 +39,17 @@ class FakeDataPlane final : public proxy::DataPlane {
         lead = by;
         co_return;
     }
+    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side, Nanos) override {
+        paused.insert(scopes.begin(), scopes.end());
+        co_return ok();
+    }
+    Task<void> resume(routing::ScopeId scope) override {
+        paused.erase(scope);
+        co_return;
+    }
+    Task<std::map<routing::ScopeId, std::uint64_t>> failures() override {
+        co_return std::map<routing::ScopeId, std::uint64_t>();
+    }
     void share_hold(routing::ScopeId scope) override { shared.insert(scope); }
     bool unshare_hold(routing::ScopeId scope) override {
         shared.erase(scope);
@@ -70,7 +81,7 @@ class FakeDataPlane final : public proxy::DataPlane {
     Task<void> release(routing::ScopeId, sync::PlacePtr) override { co_return; }
 
     routing::RouterPtr router;
-    std::set<routing::ScopeId> held;
+    std::set<routing::ScopeId> held, paused;
     std::vector<routing::ScopeId> settled;
     int holds = 0;
     Nanos lead{0};
@@ -101,6 +112,7 @@ class FakeOwed final : public OwedWrites {
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override {
         return scope == uncertain ? std::optional<Nanos>(Seconds(30)) : std::nullopt;
     }
+    void forget(routing::Side side, routing::ScopeId scope) override { set(side, scope, 0); }
     void forget(routing::ScopeId scope) override {
         const std::lock_guard lock(mutex_);
         forgotten.push_back(scope);
@@ -110,12 +122,6 @@ class FakeOwed final : public OwedWrites {
     void set(routing::Side side, routing::ScopeId scope, std::uint64_t entries, std::uint64_t set_aside = 0) {
         const std::lock_guard lock(mutex_);
         owed_[{side, scope}] = {entries, set_aside, entries == 0 ? 0 : 1'700'000'000'000'000};
-    }
-
-    /// One that a replay has not paid since then.
-    void set_waiting(routing::Side side, routing::ScopeId scope, std::int64_t since) {
-        const std::lock_guard lock(mutex_);
-        owed_[{side, scope}] = {1, 0, since, since};
     }
 
     std::vector<routing::ScopeId> forgotten;
@@ -155,13 +161,16 @@ class FakeCluster final : public ClusterView {
         }
         co_return std::optional<std::string>();
     }
-    ClusterStatus status() const override { return {"Test Cluster", version_, 1, down ? 0u : 1u}; }
+    ClusterStatus status() const override { return {"Test Cluster", version_, 1, down ? 0u : 1u, {}, {}, replacement}; }
+    bool is_up() const override { return !down; }
+    Task<void> check(Nanos) override { co_return; }
     Task<std::vector<std::string>> versions(Deadline) override { co_return std::vector{version_}; }
     Task<cluster::OtherClients> other_clients(Nanos, Deadline) override { co_return clients; }
     cluster::OtherClients clients;
     Task<Result<cluster::OwnRights>> rights(Deadline) override { co_return may; }
 
     bool down = false;
+    std::vector<std::string> replacement;
     Micros ahead{0};
     Nanos slow{0};  ///< on its way to it, as in a stall
     cql::SchemaPtr tables;
@@ -319,6 +328,13 @@ struct World {
                                       return std::make_unique<FakeMover>(work, std::move(order));
                                   }};
         surroundings.others = others;
+        surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
+            return promote(scope, primary, std::move(is_wanted));
+        };
+        surroundings.forget_schema = [](routing::Side) -> Task<void> { co_return; };
+        surroundings.copy_schema = [](routing::Side) -> Task<Result<std::vector<std::string>>> {
+            co_return std::vector<std::string>();
+        };
         coordinator = std::make_unique<Coordinator>(options, std::move(surroundings));
         auto started = co_await coordinator->start();
         co_return started;
@@ -328,6 +344,16 @@ struct World {
         coordinator.reset();
         store.reset();
     }
+
+    Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
+                                          std::function<bool()> is_wanted) {
+        while (promotion_waits && is_wanted()) co_await sleep(Millis(1));  // until the test lets it go on
+        if (!is_wanted()) co_return fail(Errc::cancelled, "stopped");
+        const auto rejected = owed.of(primary, scope).set_aside;
+        owed.set(primary, scope, rejected, rejected);
+        co_return sync::Promotion();
+    }
+    bool promotion_waits = false;
 
     // Shorter words for what tests say most.
     /// `tenants`: with commas between them (GCC 12 does not take braced lists beside co_await).

@@ -10,6 +10,7 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/client_version.h"
+#include "proxy/client/login_verifiers.h"
 #include "proxy/client/paging.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
@@ -240,7 +241,11 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
         tells_of_fleet_ = true;
         if (take_mark(said))
             shard_.context().on_message(std::string(text_of(BytesView(said).subspan(cql::kHeaderSize))));
-        respond(stream, [](Bytes& out, const cql::ResponseHead& head) { cql::encode_supported(out, head, {}); });
+        cql::StringLists seen{{kClustersDownOption, {}}};
+        for (const auto side : routing::kSides) {
+            if (!shard_.context().cluster(side).is_connected()) seen.front().second.push_back(routing::to_string(side));
+        }
+        respond(stream, [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_supported(out, head, seen); });
         return true;
     }
     if (opcode == cql::Opcode::options) {
@@ -344,7 +349,8 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
         }
         compression = *known;
     }
-    login_side_ = shard_.default_primary();
+    // A cluster that stands in does not decide whether clients need a password.
+    login_side_ = routing::primary_of(shard_.router()->default_phase());
     const auto authenticator = shard_.context().cluster(login_side_).authenticator();
     state_ = authenticator ? State::authenticating : State::ready;
     const auto answer = [&](Bytes& out, const cql::ResponseHead& head) {
@@ -372,7 +378,30 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
     // The primary itself judges the client's credentials, in its own words.
     auto& shard = self->shard_;
     const auto side = self->login_side_;
-    auto& pool = shard.pool(side);
+    const auto other = routing::other(side);
+    const bool other_asks = shard.context().cluster(other).authenticator().has_value();
+    const auto other_can_check = [&](const std::string& user) {
+        return other_asks && !shard.options().logins.names[static_cast<std::size_t>(other)].contains(user);
+    };
+    auto* verifiers = shard.context().login_verifiers;
+    if (shard.default_primary() != side && !self->login_attempt_ && !other_can_check(cluster::plain_user(token))) {
+        const auto login = std::make_shared<const cluster::Login>(cluster::Login{cluster::plain_user(token), {token}});
+        bool is_known = false;
+        if (verifiers) is_known = co_await verifiers->matches(login);
+        self->state_ = is_known ? State::ready : State::authenticating;
+        if (!is_known) {
+            self->reply_error(
+                stream, cql::ErrorCode::bad_credentials,
+                fmt::format("the {} cluster is down, and this proxy has not seen it accept this user and password",
+                            routing::to_string(side)));
+            co_return;
+        }
+        self->identity_.accepted(side, login, shard.options().logins, other_asks);
+        self->respond(stream,
+                      [](Bytes& out, const cql::ResponseHead& head) { cql::encode_auth_success(out, head, {}); });
+        co_return;
+    }
+    auto& pool = shard.pool(shard.default_primary());
     const auto by = Deadline::in(Shard::here().clock(), shard.options().request_timeout);
     // Ours alone until it has been answered: State::judged lets nobody else begin one or answer meanwhile.
     ASSERT(self->state_ == State::judged);
@@ -399,7 +428,8 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
         co_return;
     }
     if (auto login = attempt->finish()) {
-        const bool other_asks = shard.context().cluster(routing::other(side)).authenticator().has_value();
+        if (verifiers && !other_can_check(login->user) && !shard.router()->is_retired(other))
+            verifiers->remember(login);
         self->identity_.accepted(side, std::move(login), shard.options().logins, other_asks);
         self->state_ = State::ready;
     } else {

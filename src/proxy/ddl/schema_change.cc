@@ -180,8 +180,13 @@ Task<void> Work::see_schemas(const Work* work) {
 Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text,
                          std::string keyspace, cluster::Traced traced) {
     const auto primary = shard->default_primary();
-    const Work work{shard,  client,  cql::OwnedStatement(std::move(text)), std::move(keyspace),
-                    traced, primary, !shard->router()->source_is_done()};
+    const Work work{shard,
+                    client,
+                    cql::OwnedStatement(std::move(text)),
+                    std::move(keyspace),
+                    traced,
+                    primary,
+                    !shard->router()->is_retired(routing::other(primary))};
     const auto turn_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     std::optional<schema::SchemaTurns::Turn> turn;
     std::optional<Result<Bytes>> reply;

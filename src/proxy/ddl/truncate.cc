@@ -26,7 +26,8 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
         phases.clear();
         scopes.clear();
         collect_routes(*plan, {}, phases, scopes);
-        const auto held = std::ranges::find_if(scopes, [&](const auto scope) { return shard->gate(scope).is_held(); });
+        const auto held =
+            std::ranges::find_if(scopes, [&](const auto scope) { return shard->gate(scope).is_closed(); });
         if (held == scopes.end()) break;
         const bool opened = co_await shard->gate(*held).opened(by);
         if (!opened) {

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <ctime>
+#include <string_view>
 
 #include "base/clock.h"
 
@@ -15,6 +16,9 @@ inline SteadyTime lease_clock() {
     ::clock_gettime(CLOCK_BOOTTIME, &now);
     return SteadyTime(Seconds(now.tv_sec) + Nanos(now.tv_nsec));
 }
+
+/// In the reply to a fleet message: the clusters that the receiver cannot reach.
+constexpr std::string_view kClustersDownOption = "PENUMBRA_CLUSTERS_DOWN";
 
 /// Goes with a forwarded request: it is for the leader of that term, and was sent when that round of beats was new.
 struct ForwardMark {

@@ -11,6 +11,7 @@
 #include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/plan/mergeable.h"
+#include "proxy/plan/read_back_plan.h"
 #include "proxy/plan/server_times.h"
 #include "proxy/topology/virtual_tables.h"
 
@@ -21,10 +22,6 @@ namespace {
 using cql::Statement;
 using cql::StatementKind;
 
-bool is_list(const cql::ColumnDef* column) {
-    return column != nullptr && column->type->kind == cql::TypeKind::list && column->type->is_multi_cell();
-}
-
 /// The worst that the statement does to one of its columns decides how it is mirrored.
 Mirroring mirroring_of(const Statement& statement, const cql::Table* table) {
     auto worst = Mirroring::exact;
@@ -34,17 +31,18 @@ Mirroring mirroring_of(const Statement& statement, const cql::Table* table) {
     if (table == nullptr) return worst;
     if (table->is_counter) at_least(Mirroring::once);
     for (const auto& assignment : statement.assignments) {
-        if (!is_list(table->column(assignment.column))) continue;
+        if (!is_unfrozen_list(table->column(assignment.column))) continue;
         const bool by_state = assignment.kind != cql::AssignmentKind::set &&
                               assignment.kind != cql::AssignmentKind::add &&
                               assignment.kind != cql::AssignmentKind::prepend;
         at_least(by_state ? Mirroring::resync : Mirroring::once);
     }
     for (const auto& deletion : statement.deletions) {
-        if (deletion.kind == cql::Deletion::Kind::element && is_list(table->column(deletion.column)))
+        if (deletion.kind == cql::Deletion::Kind::element && is_unfrozen_list(table->column(deletion.column)))
             at_least(Mirroring::resync);
     }
-    if (statement.json && std::ranges::any_of(table->columns, [](const auto& column) { return is_list(&column); }))
+    if (statement.json &&
+        std::ranges::any_of(table->columns, [](const auto& column) { return is_unfrozen_list(&column); }))
         at_least(Mirroring::once);
     return worst;
 }
@@ -101,6 +99,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     if (plan.kind == Plan::Kind::write) {
         const auto times = server_times_of(statement, table);
         if (times.in_text) plan.mirroring = Mirroring::resync;
+        plan.is_volatile |= times.in_text || Volatiles::worth_of(statement, table) != Volatiles::Worth::none;
         // What servers call a marker there differs by version.
         for (const auto& json : times.json) plan.json.push_back({finder.marker(*json.marker, {}), json.row_of});
     }
@@ -117,6 +116,14 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         if (!statement.json || std::ranges::any_of(phases, routing::is_shadowed))
             part.key = finder.columns(statement, table->partition_key());
         if (!part.key.empty() && !table->is_counter) part.clustering = finder.columns(statement, table->clustering());
+        if (!part.key.empty() && table->is_counter)
+            part.counter_clustering = finder.columns(statement, table->clustering());
+        plan.orders_lists |=
+            statement.with.timestamp || std::ranges::any_of(statement.assignments, [&](const auto& one) {
+                return one.kind != cql::AssignmentKind::set && is_unfrozen_list(table->column(one.column));
+            });
+        if (plan.is_conditional && std::ranges::any_of(phases, routing::waits_for_shadow))
+            plan.read_back = plan.parts.empty() ? read_back_of(statement, *table, part, finder) : nullptr;
         part.key_only = key_only_of(statement, finder, *table, part);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
         add_observations(statement, finder, *table, plan);
@@ -165,6 +172,10 @@ Plan::Kind kind_of(const Statement& statement, std::string_view session_keyspace
 
 }  // namespace
 
+bool is_unfrozen_list(const cql::ColumnDef* column) {
+    return column != nullptr && column->type->kind == cql::TypeKind::list && column->type->is_multi_cell();
+}
+
 std::string_view to_string(Mirroring mirroring) {
     switch (mirroring) {
         case Mirroring::exact:
@@ -191,6 +202,7 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
     plan->kind = kind_of(statement, keyspace);
     plan->needs_keyspace = !cql::fully_qualified(statement);
     plan->is_conditional = statement.conditional();
+    plan->orders_lists = static_cast<bool>(statement.with.timestamp);
     plan->is_select = statement.kind == StatementKind::select;
     plan->not_understood = !statement.complete || statement.kind == StatementKind::unknown;
     plan->repeated_names = RepeatedNames::of(statement);
@@ -228,7 +240,10 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
 void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& phases, Scopes& scopes) {
     if (plan.parts.empty()) {
         // No table that we could find: it may touch any. Reads of nothing we know go where everything is.
-        phases.push_back(plan.router->of_everything());
+        const auto side = plan.router->metadata_side();
+        const bool stands_in = plan.kind == Plan::Kind::read && !plan.is_select &&
+                               side != routing::primary_of(plan.router->default_phase());
+        phases.push_back(stands_in ? routing::only(side) : plan.router->of_everything());
         add_scope(routing::kDefaultScope, scopes);
         if (plan.kind != Plan::Kind::read) {
             for (const auto& migration : plan.router->migrations()) add_scope(migration.id, scopes);

@@ -45,6 +45,17 @@ struct CollectionEffect {
 };
 using CollectionEffectPtr = std::shared_ptr<const CollectionEffect>;
 
+/// See read_back_of().
+struct ReadBack {
+    std::string select;  ///< binds the key; returns the value, WRITETIME and TTL of each column
+    std::string write;   ///< an INSERT binds columns, key and TTL; an UPDATE binds TTL, columns and key
+    bool is_insert = false;
+    std::vector<ValueSource> columns;  ///< only markers matter: they may be unset
+};
+using ReadBackPtr = std::shared_ptr<const ReadBack>;
+
+bool is_unfrozen_list(const cql::ColumnDef* column);
+
 /// One table's share of a statement: a DML statement, or one child of a batch.
 struct PlanPart {
     const routing::TableRoutes* routes = nullptr;  ///< lives in the plan's router
@@ -60,6 +71,7 @@ struct PlanPart {
     mutable cluster::TableRoutePtr place[2];
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
     CollectionEffectPtr collection_effect;
+    std::vector<ValueSource> counter_clustering;  ///< in place of `clustering`
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).
@@ -90,6 +102,10 @@ struct Plan {
     bool is_select = false;
     bool is_counter = false;
     bool is_conditional = false;
+    /// The order of list elements depends on when the write arrives. An overwrite at a current timestamp does not.
+    bool orders_lists = false;
+    /// Another cluster may compute other values from it.
+    bool is_volatile = false;
     /// A read of system_traces: the trace is on the cluster that ran the traced request.
     bool reads_traces = false;
     /// A read whose answer may name the cluster or its data centres (ShownNames).
@@ -104,6 +120,7 @@ struct Plan {
     RepeatedNamesPtr repeated_names;  ///< null as a rule
     /// Null unless all that keeps the write from being sent to both is what can become a value.
     VolatilesPtr volatiles;
+    ReadBackPtr read_back;
     routing::RouterPtr router;
     /// Recorded when a cluster has executed the statement. Empty for most.
     std::vector<sync::Observation> observations;

@@ -34,6 +34,9 @@ struct ValueSource {
         return cell.bytes();
     }
 
+    /// For values without names.
+    bool is_unset(const cql::ValuesView& values) const { return is_marker && positional(values).is_unset(); }
+
   private:
     cql::CellView positional(const cql::ValuesView& values) const {
         return values.cell(values.size() == markers ? marker : shared_slot);

@@ -111,6 +111,11 @@ Verdict judge(const cql::Statement& part, const cql::Volatile& call, const cql::
     return fits ? Verdict::valuable : Verdict::opaque;
 }
 
+/// Only the primary evaluates a condition.
+bool is_in_condition(const cql::Statement& part, const cql::Volatile& call) {
+    return !part.conditions.empty() && call.range.begin >= part.conditions.front().range.begin;
+}
+
 }  // namespace
 
 // ---- values
@@ -157,6 +162,7 @@ std::string VolatileValues::next_literal(VolatileKind kind) {
 Volatiles::Worth Volatiles::worth_of(const cql::Statement& part, const cql::Table* table) {
     auto worth = Worth::none;
     for (const auto& call : part.volatiles) {
+        if (is_in_condition(part, call)) continue;
         const auto one = judge(part, call, table);
         if (one == Verdict::opaque) return Worth::opaque;
         if (one == Verdict::valuable) worth = Worth::valuable;
@@ -166,9 +172,9 @@ Volatiles::Worth Volatiles::worth_of(const cql::Statement& part, const cql::Tabl
 
 bool Volatiles::collect(const cql::Statement& whole, const cql::Statement& part, const cql::Table* table,
                         std::vector<Found>& found) {
-    // Of a condition the answer is read back, and the rows with it; what we do not understand we leave alone.
-    if (!part.complete || part.condition != cql::Condition::none) return part.volatiles.empty();
+    if (!part.complete) return part.volatiles.empty();
     for (const auto& call : part.volatiles) {
+        if (is_in_condition(part, call)) continue;
         const auto one = judge(part, call, table);
         if (one == Verdict::opaque) return false;
         if (one == Verdict::harmless) continue;
@@ -181,7 +187,7 @@ bool Volatiles::collect(const cql::Statement& whole, const cql::Statement& part,
 }
 
 std::shared_ptr<const Volatiles> Volatiles::make(const cql::Statement& statement, std::vector<Found> found) {
-    if (found.empty() || statement.conditional()) return nullptr;
+    if (found.empty()) return nullptr;
     std::ranges::sort(found, {}, &Found::index);
     std::vector<std::size_t> indexes;
     for (const auto& one : found) indexes.push_back(one.index);

@@ -11,6 +11,7 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/request/conditional_write.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/split_write.h"
 
@@ -188,12 +189,14 @@ bool Exchange::pass_gates() {
             if (!is_held_) {
                 is_held_ = true;
                 held_since_ = Shard::here().now();
-                held_for_place_ = !gate.is_held();
+                held_for_place_ = !gate.is_closed();
             }
-            gate.wait(*this);
+            gate.wait(*this, held_since_ + shard_.options().max_hold);
             return false;
         }
         entered_.emplace_back(&gate, gate.enter());
+        if (gate.has_place_of(*this)) [[unlikely]]
+            meets_repair_ = true;
     }
     if (is_held_) [[unlikely]]
         count_hold();
@@ -261,6 +264,8 @@ void Exchange::start() {
                                   : routing::meet(phases);
     if (shard_.fleet() && is_elsewhere()) [[unlikely]]
         return;
+    if (mirroring_ == Mirroring::resync && !take_turn()) [[unlikely]]
+        return;
     if (opcode_ != cql::Opcode::prepare && !pass_gates()) return;
     if ((phases.size() > 1 || parameters_.paging_state) && needs_split(phases)) [[unlikely]] {
         if (kind_ == Plan::Kind::write && !evaluate_volatiles()) return;
@@ -269,6 +274,39 @@ void Exchange::start() {
         return;
     }
     dispatch();
+}
+
+bool Exchange::take_turn() {
+    if (conditional_ || kind_ != Plan::Kind::write || !routing::is_shadowed(phase_) || !is_conditional()) return true;
+    find_token();
+    if (!token_) return true;
+    conditional_ = std::make_shared<ConditionalWrite>(shard_, pieces_.front().plan->parts.front(), *token_);
+    return conditional_->take_turn([this] { start(); });
+}
+
+void Exchange::decide_on_row_copy() {
+    shadow_hook_.unlink();
+    if (primary_.outcome != Outcome::ok || nothing_changed_) return conditional_->pass_turn();
+    const auto& piece = pieces_.front();
+    copies_row_ = pieces_.size() == 1 && piece.plan->read_back && !piece.values.named() && !meets_repair_ &&
+                  routing::waits_for_shadow(phase_) && conditional_->is_ordered() &&
+                  shard_.context().cluster(routing::other(primary_.side)).is_connected();
+    if (!copies_row_) conditional_->end_turn();
+}
+
+void Exchange::copy_row() {
+    shadow_.side = routing::other(primary_.side);
+    shadow_.outcome = Outcome::pending;
+    // A read at the level of the commit sees it. Not every server reads at EACH_QUORUM.
+    const auto committed = parameters_.consistency == cql::Consistency::each_quorum ? cql::Consistency::local_quorum
+                                                                                    : parameters_.consistency;
+    conditional_->copy(
+        RowCopy(*pieces_.front().plan, pieces_.front().values), primary_.side,
+        {first_read().value_or(committed), level_on(Role::shadow).value_or(cql::Consistency::local_quorum)},
+        [this](Outcome outcome) {
+            shadow_.outcome = outcome;
+            advance();
+        });
 }
 
 bool Exchange::needs_split(const Phases& phases) const {
@@ -343,6 +381,10 @@ void Exchange::dispatch() {
     // milliseconds, and one client's writes leave on several of ours.
     if (kind_ == Plan::Kind::write && !parameters_.timestamp && !timestamp_) timestamp_ = shard_.next_timestamp();
 
+    if (mirrored_ && mirroring_ != Mirroring::exact) [[unlikely]] {
+        compares_lists_ = adds_to_lists() && !overwrites_lists_only();
+        if (conditional_) shard_.watch_shadow(*this);  // bounds its turn
+    }
     if (mirrored_ && !subrequest_ && append_intents()) return;
     send_legs();
 }
@@ -381,10 +423,18 @@ void Exchange::find_token() {
 }
 
 routing::Phase Exchange::preparing_phase(const Plan& plan) const {
-    if (plan.parts.empty()) return shard_.router()->default_phase();
+    const auto& router = *shard_.router();
     Phases phases;
     for (const auto& part : plan.parts) phases.push_back(routing::meet(part.routes->phases()));
-    return routing::meet(phases);
+    const auto phase = phases.empty() ? router.default_phase() : routing::meet(phases);
+    // Either cluster can prepare it. Applications prepare all their statements when they start.
+    const auto side = routing::primary_of(phase);
+    const auto& cluster = shard_.context().cluster(side);
+    const bool is_replaced = side == routing::primary_of(router.default_phase()) && side != router.metadata_side();
+    const bool is_down = cluster.is_down() || !shard_.pool(side).topology();
+    return is_replaced || (is_down && shard_.context().cluster(routing::other(side)).is_connected())
+               ? routing::only(routing::other(side))
+               : phase;
 }
 
 bool Exchange::refuse_lost_condition() {
@@ -503,7 +553,8 @@ void Exchange::report_strange_pieces() {
 bool Exchange::looks_for_trace(const cql::FrameView* frame) {
     const bool is_trace = pieces_.size() == 1 && pieces_.front().plan->reads_traces && opcode_ != cql::Opcode::prepare;
     const bool late = !request_hook_.is_linked();
-    if (!is_trace || asked_both_ || late || page_side_ || shard_.router()->source_is_done()) return false;
+    if (!is_trace || asked_both_ || late || page_side_ || shard_.router()->is_retired(routing::other(primary_.side)))
+        return false;
     if (frame && frame->header.opcode == cql::Opcode::result) {
         const auto rows = cql::decode_rows(*frame);
         if (!rows || rows.value().row_count() > 0) return false;
@@ -558,6 +609,8 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
     } else {
         failure_ = *error;
     }
+    if (mirrored_ && conditional_) [[unlikely]]
+        decide_on_row_copy();
     advance();
 }
 
@@ -585,8 +638,10 @@ void Exchange::shadow_ended(const cql::FrameView* frame, const Error* error) {
 }
 
 void Exchange::send_to_shadow() {
+    if (copies_row_) [[unlikely]]
+        return copy_row();
     const auto side = routing::other(primary_.side);
-    if (!shard_.breaker(side).allows(Shard::here().now())) {
+    if (shard_.context().cluster(side).is_down() || !shard_.breaker(side).allows(Shard::here().now())) {
         // Owed as soon as the primary has it.
         shadow_.side = side;
         shadow_.outcome = Outcome::refused;
@@ -604,7 +659,13 @@ void Exchange::send_to_shadow() {
 }
 
 bool Exchange::is_strict() const {
-    return shard_.options().on_shadow_failure == OnShadowFailure::strict && phase_ == routing::Phase::shadow_sync;
+    if (shard_.options().on_shadow_failure != OnShadowFailure::strict || phase_ != routing::Phase::shadow_sync)
+        return false;
+    if (shadow_.outcome != Outcome::refused && shadow_.outcome != Outcome::unknown) return true;
+    // A failover is the decision to go on without the other cluster.
+    return std::ranges::none_of(shard_.router()->migrations(), [this](const auto& one) {
+        return one.has_failed_over && std::ranges::count(scopes_, one.id) > 0;
+    });
 }
 
 // ---- what the merge rule says
@@ -616,7 +677,8 @@ MergeState Exchange::merge_state() const {
     state.owing = owed_.state();
     state.mirroring = mirroring_;
     state.answered = answered_;
-    state.adds_to_lists = adds_to_lists();
+    state.adds_to_lists = compares_lists_;
+    state.copies_row = copies_row_;
     state.nothing_changed = nothing_changed_;
     state.shadow_refuses_text = shadow_refused_text_;
     state.waits_for_shadow = routing::waits_for_shadow(phase_);
@@ -698,7 +760,16 @@ void Exchange::on_request_deadline() {
         note_answered();
         return;
     }
+    if (conditional_ && conditional_->is_waiting()) {
+        reply_error(cql::ErrorCode::overloaded,
+                    "the request waited too long for other conditional writes to its partition; it was not executed");
+        note_answered();
+        count_failure();
+        return finish();
+    }
+    if (conditional_ && conditional_->is_copying()) return conditional_->abort_copy();
     if (waiting_at_ || waiting_for_schema_) {
+        count_failure();
         // Nothing was sent anywhere.
         if (is_held_) count_hold();
         if (waiting_at_) waiting_at_->forget(*this);
@@ -730,7 +801,25 @@ void Exchange::on_turn_end() {
     advance();
 }
 
+void Exchange::abandon(routing::Side lost) {
+    const Error why(Errc::timeout,
+                    fmt::format("the {} cluster did not answer before the failover", routing::to_string(lost)));
+    if (conditional_ && conditional_->is_copying()) {
+        conditional_->abort_copy();
+    } else if (primary_.is_pending_outcome() && primary_.side == lost) {
+        shard_.breaker(lost).trip(Shard::here().now());
+        primary_.give_up();
+        primary_ended(nullptr, &why);
+    } else if (shadow_.is_pending_outcome() && shadow_.side == lost) {
+        end_waiting_for_shadow(why);
+    }
+}
+
 void Exchange::on_shadow_deadline() {
+    if (conditional_) {
+        if (primary_.is_pending_outcome()) conditional_->forfeit_turn();
+        return;
+    }
     if (!shadow_.is_pending_outcome()) return;
     end_waiting_for_shadow(
         Error(Errc::timeout, fmt::format("the {} cluster did not answer in time", routing::to_string(shadow_.side))));
@@ -767,6 +856,10 @@ void Exchange::finish() {
         expect_late_writes();
     if (shadow_refused_text_ && primary_.outcome == Outcome::ok) [[unlikely]]
         note_refused_text();
+    if (mirroring_ != Mirroring::exact) [[unlikely]] {
+        if (conditional_) std::exchange(conditional_, nullptr)->cancel();
+        compares_lists_ = copies_row_ = false;
+    }
     primary_.reset();
     leave_gates();
     auto client = std::move(client_);
@@ -783,8 +876,8 @@ void Exchange::finish() {
         turn_ended_ = false;
         failure_ = {};
     }
-    mirrored_ = answered_ = shadow_refused_text_ = nothing_changed_ = refreshed_ = is_held_ = asked_both_ =
-        needs_lease_ = false;
+    meets_repair_ = mirrored_ = answered_ = shadow_refused_text_ = nothing_changed_ = refreshed_ = is_held_ =
+        asked_both_ = needs_lease_ = false;
     if (is_awaited_) [[unlikely]]
         shard_.awaited_ended(*this);
     unprepared_.reset();

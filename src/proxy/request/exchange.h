@@ -23,10 +23,12 @@
 #include "proxy/request/subrequest.h"
 #include "proxy/scope_gate.h"
 #include "proxy/shadow_reads/read_comparison.h"
+#include "sync/pending/effect.h"
 #include "sync/pending/owed_write.h"
 
 namespace penumbra::proxy {
 
+class ConditionalWrite;
 class ProxyShard;
 
 /// One client request in flight on one or two clusters: owns its deadline and the one answer.
@@ -74,6 +76,8 @@ class Exchange {
     /// The request's deadline, or the shadow's, has come.
     void on_request_deadline();
     void on_shadow_deadline();
+    /// A failover: stops waiting for that cluster. Its late answer is dropped.
+    void abandon(routing::Side lost);
     /// Where only the shadow is waited for, whom the journal can stand in for: not any longer, for its memory is
     /// needed. False: something else is waited for, too.
     bool give_up_shadow();
@@ -173,6 +177,13 @@ class Exchange {
     void note_conditions() const;
     void find_token();
     bool pass_gates();
+    /// False while another conditional write has the partition. It waits outside the gates, so no fence waits for it.
+    bool take_turn();
+    void decide_on_row_copy();
+    void copy_row();
+    /// Whether equal lists follow from both clusters taking the write.
+    bool overwrites_lists_only() const;
+    void count_failure();
     /// Where a marker is named more than once: what any cluster understands.
     void settle_repeated_names(cql::FrameEdit& edit) const;
     /// True when the primary would execute the write without its condition, unlike the cluster the client came from:
@@ -212,8 +223,6 @@ class Exchange {
         rows,       ///< orders to resync its rows
     };
     Owed owed_as() const;
-    /// Two such writes that are under way together may reach the clusters in either order, and lists keep the order of
-    /// arrival: its rows are compared afterwards even when both clusters have it.
     bool adds_to_lists() const;
     void owe(Owed what);
     /// What its error means for this request on that cluster.
@@ -235,13 +244,18 @@ class Exchange {
     };
     using OwedOrders = boost::container::small_vector<OwedOrder, 4>;
     /// One for each row that the statements touch.
-    void encode_orders(OwedOrders& orders) const;
+    /// `order_of` gets the index of the order for each part.
+    void encode_orders(OwedOrders& orders, std::vector<std::size_t>* order_of = nullptr) const;
+    /// Of a write that the primary took.
+    sync::Effect effect() const;
+    /// As encode_orders(), each with its share of effect().
+    void encode_orders_with_effects(OwedOrders& orders) const;
     /// Behind what is there. `row`: its clustering columns, or none.
     void encode_order(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
                       std::optional<cql::Consistency> first_read) const;
     /// Appends to the shard's scratch what an applied conditional write did and a resync cannot read: see
     /// KeyOnlyInsert and CollectionEffect.
-    void encode_effects(OwedOrders& effects) const;
+    void encode_hidden_parts(OwedOrders& effects) const;
     void note_key_only_ends() const;
     /// Of so many rows the partitions are owed.
     bool owes_single_rows() const;
@@ -313,9 +327,10 @@ class Exchange {
     bool shadow_refused_text_ = false;  ///< invalid there: sending it again would be refused again
     bool nothing_changed_ = false;      ///< a condition that did not hold
     bool waiting_for_schema_ = false;
-    bool is_held_ = false;      ///< or was, at some fence, since it came
-    bool needs_lease_ = false;  ///< only the leader of the fleet may serve it
-    bool is_awaited_ = false;   ///< ProxyShard::hold() wants to hear of its end
+    bool is_held_ = false;       ///< or was, at some fence, since it came
+    bool needs_lease_ = false;   ///< only the leader of the fleet may serve it
+    bool is_awaited_ = false;    ///< ProxyShard::hold() wants to hear of its end
+    bool meets_repair_ = false;  ///< it passed a hold that had expired
     ScopeGate* waiting_at_ = nullptr;
     SubrequestPtr subrequest_;  ///< null for a request of the client
     boost::container::small_vector<std::pair<ScopeGate*, ScopeGate::Turn>, 2> entered_;
@@ -347,6 +362,11 @@ class Exchange {
     Error failure_;               ///< or why there is none
 
     bool turn_ended_ = false;  ///< since the primary answered and the shadow had not
+    /// Lists keep the order of arrival, which may differ: the rows are compared even if both clusters have the write.
+    bool compares_lists_ = false;
+
+    bool copies_row_ = false;
+    std::shared_ptr<ConditionalWrite> conditional_;
     OwedEntries owed_;
     std::size_t intents_under_way_ = 0;
     Error intent_error_;

@@ -54,6 +54,10 @@ void Exchange::reply_to_split(Bytes frame) {
     subrequest_->response.set(std::move(frame));
 }
 
+void Exchange::count_failure() {
+    for (const auto scope : scopes_) shard_.gate(scope).count_failure();
+}
+
 void Exchange::note_answered() {
     answered_ = true;
     if (subrequest_) [[unlikely]]
@@ -71,7 +75,11 @@ void Exchange::answer_with(const cql::FrameView& frame) {
     if (needs_lease_ && lost_lease()) [[unlikely]]
         return answer_failure(Error(Errc::timeout, "another proxy may lead the fleet by now"), Applied::unknown);
     note_answered();
-    if (frame.header.opcode == cql::Opcode::error && !subrequest_) ++shard_.counters().errors;
+    if (frame.header.opcode == cql::Opcode::error && !subrequest_) {
+        ++shard_.counters().errors;
+        const auto code = cql::peek_error_code(frame);
+        if (!code || code.value() < cql::ErrorCode::syntax_error) count_failure();
+    }
     if (cql::is_unprepared(frame)) {
         // A node that keeps forgetting it. The client knows it by our id alone, and prepares it again by that.
         for (const auto& piece : pieces_) {
@@ -124,6 +132,7 @@ void Exchange::answer_failure(const Error& error, Applied applied) {
     if (answered_) return;
     note_answered();
     if (!subrequest_) ++shard_.counters().errors;
+    if (!unprepared_) count_failure();
     const auto consistency = parameters_.consistency;
     const bool conditional = is_conditional();
     const auto serial = parameters_.serial_consistency.value_or(cql::Consistency::serial);

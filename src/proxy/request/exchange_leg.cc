@@ -163,7 +163,11 @@ void Exchange::Leg::on_failed(const Error& error, Applied applied) {
     // Nothing was done while only a PREPARE was on its way.
     const bool nothing_done = applied == Applied::no || preparing_;
     preparing_.reset();
-    if (nothing_done && sent_again_++ < 2) {
+    // A driver would send a read to the next node, but it sees only this proxy.
+    const bool is_lost_read = exchange_.kind_ == Plan::Kind::read && error.code != Errc::overloaded &&
+                              exchange_.shard_.pool(side).topology()->nodes.size() > 1;
+
+    if ((nothing_done || is_lost_read) && sent_again_++ < 2) {
         send(side);  // to another node, if there is one up
         return;
     }

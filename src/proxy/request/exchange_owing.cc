@@ -6,6 +6,8 @@
 #include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/request/conditional_write.h"
+#include "proxy/request/effect_writes.h"
 #include "proxy/request/exchange.h"
 #include "sync/io/row_stream.h"
 #include "sync/pending/range_orders.h"
@@ -44,17 +46,11 @@ void Exchange::owe(Owed what) {
     owed_.begin();
     // Where its shadow had more time than itself, its own is over: the disk gets as much, and not more.
     if (!answered_ && !request_hook_.is_linked()) shard_.watch_request(*this);
-    if (what == Owed::rows && owed_.has_intents()) {
+    const bool is_applied = primary_.outcome == Outcome::ok;
+    if (what == Owed::rows && owed_.has_intents() && !is_applied) {
         // The same orders, on disk since before anybody was asked.
         owed_.owe_intents();
-        OwedOrders rows;
-        shard_.scratch().clear();
-        encode_effects(rows);
-        if (rows.empty()) {
-            owed_.end();
-        } else {
-            append_all(rows, owing_scopes());
-        }
+        owed_.end();
         return;
     }
     if (shard_.journal_is_full() && touches_rows()) {
@@ -64,14 +60,78 @@ void Exchange::owe(Owed what) {
     const auto scopes = owing_scopes();
     if (what == Owed::rows && touches_rows()) {
         OwedOrders orders;
-        encode_orders(orders);
-        encode_effects(orders);
+        if (is_applied) {
+            encode_orders_with_effects(orders);
+            encode_hidden_parts(orders);
+        } else {
+            encode_orders(orders);
+        }
         append_all(orders, scopes);
     } else {
         owed_.expect(scopes.size());
-        const auto statement = owed_statement(what);
+        auto statement = owed_statement(what);
+        Bytes with_effect;
+        if (what == Owed::lists) {
+            sync::encode_with_effect(statement, effect(), with_effect);
+            statement = with_effect;
+        }
         for (const auto scope : scopes) append(scope, statement);
     }
+}
+
+sync::Effect Exchange::effect() const {
+    using State = sync::Effect::State;
+    sync::Effect made{State::unsent, sync::next_effect_sequence()};
+    if (shadow_.outcome == Outcome::ok) return {State::delivered, made.sequence};
+    auto timestamp = parameters_.timestamp.value_or(timestamp_.value_or(0));
+    if (is_conditional()) timestamp = conditional_ ? conditional_->effect_timestamp() : shard_.next_timestamp();
+    const auto any_plan = [this](bool Plan::*flag) {
+        return std::ranges::any_of(pieces_, [flag](const Piece& piece) { return (*piece.plan).*flag; });
+    };
+    const bool may_have_it =
+        !copies_row_ && (shadow_.outcome == Outcome::pending || shadow_.outcome == Outcome::unknown);
+    if (may_have_it && adds_to_lists() && !any_plan(&Plan::orders_lists)) {
+        ++timestamp;  // a later overwrite removes the elements of the first attempt
+    } else if (may_have_it) {
+        made.state = State::in_doubt;
+    } else if (shadow_refused_text_ || any_plan(&Plan::is_volatile) || (binds_json_ && binds_server_time()) ||
+               (conditional_ && !conditional_->is_ordered())) {
+        made.state = State::approximate;
+    }
+    for (const auto& piece : pieces_) append_effect_writes(piece, timestamp, made.writes);
+    return made;
+}
+
+void Exchange::encode_orders_with_effects(OwedOrders& orders) const {
+    std::vector<std::size_t> order_of;
+    encode_orders(orders, &order_of);
+    auto whole = effect();
+    std::vector<sync::Effect> effects(orders.size());
+    for (auto& one : effects) one = {whole.state, sync::next_effect_sequence()};
+    for (std::size_t part = 0; part < whole.writes.size(); ++part)
+        effects[order_of[part]].writes.push_back(std::move(whole.writes[part]));
+    auto& all = shard_.scratch();
+    const Bytes plain = all;
+    all.clear();
+    for (std::size_t i = 0; i < orders.size(); ++i) {
+        const auto at = all.size();
+        sync::encode_with_effect(BytesView(plain).subspan(orders[i].at, orders[i].size), effects[i], all);
+        orders[i] = {at, all.size() - at};
+    }
+}
+
+bool Exchange::overwrites_lists_only() const {
+    constexpr std::int64_t kRecent = Micros(Seconds(10)).count();
+    const auto timestamp = parameters_.timestamp.value_or(timestamp_.value_or(0));
+    if (meets_repair_ || subrequest_ || timestamp < Shard::here().clock().wall_micros() - kRecent) return false;
+    for (const auto& piece : pieces_) {
+        if (piece.plan->orders_lists) return false;
+        for (const auto& part : piece.plan->parts) {
+            const auto token = token_of(part, piece.values, shard_.scratch());
+            if (!token || timestamp <= shard_.context().partition_order->floor(*token)) return false;
+        }
+    }
+    return true;
 }
 
 /// The statements first: the orders for their rows wait for them.
@@ -145,7 +205,8 @@ bool Exchange::may_be_made_sure() const {
 
 bool Exchange::may_come_late() const {
     if (subrequest_ && subrequest_->is_committed && primary_.outcome != Outcome::ok && !may_be_made_sure()) return true;
-    if (primary_.outcome != Outcome::unknown) return shadow_.outcome == Outcome::unknown && adds_to_lists();
+    if (primary_.outcome != Outcome::unknown)
+        return shadow_.outcome == Outcome::unknown && (adds_to_lists() || copies_row_);
     if (may_be_made_sure()) return owed_.are_ranges();
     // Of these the resync knows the end, unless the node that was asked has yet to begin: a serial read is the last
     // word on a condition, and counters are counted when all replicas have answered.
@@ -223,7 +284,7 @@ void Exchange::encode_order(const Piece& piece, const PlanPart& part, const Clus
     }
 }
 
-void Exchange::encode_orders(OwedOrders& orders) const {
+void Exchange::encode_orders(OwedOrders& orders, std::vector<std::size_t>* order_of) const {
     const auto read_first = first_read();
     const bool single_rows = owes_single_rows();
     auto& all = shard_.scratch();
@@ -234,9 +295,10 @@ void Exchange::encode_orders(OwedOrders& orders) const {
             encode_order(piece, part, single_rows ? clustering_key(part, piece.values) : ClusteringKey(), read_first);
             order.size = all.size() - order.at;
             const auto bytes = [&all](const OwedOrder& one) { return BytesView(all).subspan(one.at, one.size); };
-            const bool known =
-                std::ranges::any_of(orders, [&](const auto& one) { return equal(bytes(one), bytes(order)); });
-            if (known) {
+            const auto known =
+                std::ranges::find_if(orders, [&](const auto& one) { return equal(bytes(one), bytes(order)); });
+            if (order_of) order_of->push_back(static_cast<std::size_t>(known - orders.begin()));
+            if (known != orders.end()) {
                 all.resize(order.at);
             } else {
                 orders.push_back(order);
@@ -245,7 +307,7 @@ void Exchange::encode_orders(OwedOrders& orders) const {
     }
 }
 
-void Exchange::encode_effects(OwedOrders& effects) const {
+void Exchange::encode_hidden_parts(OwedOrders& effects) const {
     // Of unknown fate, the row that is there may be an older one, which lives longer.
     if (primary_.outcome != Outcome::ok || !is_conditional()) return;
     auto& all = shard_.scratch();
@@ -253,7 +315,8 @@ void Exchange::encode_effects(OwedOrders& effects) const {
         for (const auto& part : piece.plan->parts) {
             const auto at = all.size();
             if (part.key_only) {
-                append_key_only_row(part, piece.values, shard_.next_timestamp(), all);
+                append_key_only_row(part, piece.values,
+                                    conditional_ ? conditional_->effect_timestamp() : shard_.next_timestamp(), all);
             } else if (part.collection_effect &&
                        sync::element_times(shard_.session(primary_.side)) == sync::ElementTimes::hidden) {
                 // The timestamp is from before the Paxos round, so that every later write wins.
@@ -386,7 +449,7 @@ void Exchange::settle_or_release() {
     if (owed_.is_empty()) return;
     auto& journal = *shard_.context().journal;
     owed_.settle_intents(journal);
-    const bool shadow_has_it = shadow_.outcome == Outcome::ok && primary_.outcome == Outcome::ok && !adds_to_lists();
+    const bool shadow_has_it = shadow_.outcome == Outcome::ok && primary_.outcome == Outcome::ok && !compares_lists_;
     if (shadow_has_it) {
         owed_.settle(journal);
     } else {

@@ -28,6 +28,7 @@ struct MergeState {
     bool turn_ended = false;           ///< in which the primary answered
     bool may_be_made_sure = false;     ///< the primary may be sent it again
     bool strict = false;               ///< the client is to hear that the shadow has not got it
+    bool copies_row = false;           ///< the cells of a conditional write go to the shadow before the answer
 };
 
 enum class MergeStep : std::uint8_t {

@@ -16,7 +16,6 @@ bool OwedEntries::came(const Status& how) {
 }
 
 void OwedEntries::owe_intents() {
-    error_ = {};
     entries_.insert(entries_.end(), intents_.begin(), intents_.end());
     intents_.clear();
 }

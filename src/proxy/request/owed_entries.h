@@ -33,7 +33,7 @@ class OwedEntries {
     bool is_empty() const { return entries_.empty() && intents_.empty(); }
     bool has_intents() const { return !intents_.empty(); }
     void add_intent(journal::EntryId intent) { intents_.push_back(intent); }
-    /// They are what is owed, whatever went wrong with other entries.
+    /// They become pending. They carry no effect, so they do not make up for an entry that failed.
     void owe_intents();
     /// They are not needed: what is owed is on disk in other words, or nothing is.
     void settle_intents(journal::Journal& journal);

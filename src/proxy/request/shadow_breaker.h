@@ -51,6 +51,12 @@ class ShadowBreaker {
         probing_ = false;
         state_ = State::open;
     }
+    /// Opens the circuit at once.
+    void trip(SteadyTime now) {
+        failures_ = options_.failures;
+        failed(now);
+    }
+
     State state() const { return state_; }
 
   private:

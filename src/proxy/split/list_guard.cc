@@ -5,14 +5,11 @@
 #include "cql/types/elements.h"
 #include "cql/types/value.h"
 #include "proxy/plan/json_key.h"
+#include "proxy/plan/plan.h"
 
 namespace penumbra::proxy {
 
 namespace {
-
-bool is_unfrozen_list(const cql::ColumnDef& column) {
-    return column.type->kind == cql::TypeKind::list && column.type->is_multi_cell();
-}
 
 void add_relation(cql::BoundText& where, const cql::ColumnDef& column, std::string_view op,
                   const cql::BoundText& term) {
@@ -68,7 +65,7 @@ struct ListGuardBuilder {
             const auto* column = table.column(assignment.column);
             if (!column) return false;
             if (is_key(*column)) add_relation(where, *column, " = ", binder.bind(assignment.value.range));
-            return !is_unfrozen_list(*column) || add_list(*column, assignment.value);
+            return !is_unfrozen_list(column) || add_list(*column, assignment.value);
         });
     }
 
@@ -82,7 +79,7 @@ struct ListGuardBuilder {
             const auto member = json_member(object, column.name).value_or("null");
             if (member == "null") continue;
             if (is_key(column)) add_relation(where, column, " = ", with_text("fromJson(?)", member));
-            if (!is_unfrozen_list(column)) continue;
+            if (!is_unfrozen_list(&column)) continue;
             const auto first = json_first_element(member);
             if (!first) return false;
             if (!first->empty()) first_elements.emplace_back(&column, with_text("fromJson(?)", *first));
@@ -98,7 +95,7 @@ struct ListGuardBuilder {
 std::optional<ListGuard> guard_lists(const cql::Statement& write, const cql::Table& table, const Binder& binder,
                                      const std::vector<Binder::Edit>& edits, std::deque<Bytes>& storage) {
     ListGuardBuilder builder{write, table, binder, edits, storage};
-    if (std::ranges::any_of(table.columns, is_unfrozen_list) &&
+    if (std::ranges::any_of(table.columns, [](const auto& column) { return is_unfrozen_list(&column); }) &&
         !(write.json ? builder.add_json() : builder.add_assignments()))
         return std::nullopt;
     ListGuard guard{binder.bind(write.range, std::move(builder.edits)), {}};

@@ -19,7 +19,7 @@ SubrequestPtr SplitRequest::start(Subrequest part) {
 }
 
 SubrequestPtr SplitRequest::send(routing::Side side, Bytes request) {
-    const auto phase = side == routing::Side::source ? routing::Phase::source_only : routing::Phase::target_only;
+    const auto phase = routing::only(side);
     return start({std::move(request), {phase, {}}});
 }
 

@@ -35,8 +35,9 @@ Task<void> answer_virtual(ProxyShard* shard, ClientPtr client, std::int16_t stre
                             fmt::format("the {} cluster has not answered yet", cluster.name()));
         co_return;
     }
-    const auto other = shard->router()->source_is_done() ? cluster::TopologyPtr()
-                                                         : shard->context().cluster(routing::other(side)).topology();
+    const auto other = shard->router()->is_retired(routing::other(side))
+                           ? cluster::TopologyPtr()
+                           : shard->context().cluster(routing::other(side)).topology();
     VirtualSelect::Setting setting{shard->virtual_tables(),
                                    topology,
                                    other,

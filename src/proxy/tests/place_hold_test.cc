@@ -22,6 +22,7 @@ sync::PlacePtr place(std::vector<cql::Token> partitions, const char* table = "ro
 class PlaceHoldTest : public ::testing::Test {
   protected:
     PlaceHoldTest() {
+        world.set_max_hold(1min);
         world.set_phase(Phase::shadow_sync);
         client = world.client();
     }
@@ -72,12 +73,22 @@ TEST_F(PlaceHoldTest, WritesToOtherPartitionsAndTablesGoOn) {
 }
 
 TEST_F(PlaceHoldTest, AWriteThatDoesNotSayItsPartitionWaits) {
-    ASSERT_TRUE(hold(place({partition_of("other")})));
+    const auto other = place({partition_of("other")});
+    ASSERT_TRUE(hold(other));
     const auto write = client->query("DELETE FROM app.rows WHERE tenant IN ('acme', 'other')");
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
     EXPECT_EQ(world.source->applied.size(), 1U);
-    const auto refused = client->wait(write);
-    EXPECT_FALSE(Client::is_result(refused)) << "it waits no longer than any request";
+    EXPECT_FALSE(Client::is_result(client->wait(write))) << "it waits no longer than any request";
+}
+
+TEST_F(PlaceHoldTest, AHoldExpiresOnlyIfAWriteWaitsForIt) {
+    world.set_max_hold(5ms);
+    const auto idle = place({partition_of("idle")});
+    ASSERT_TRUE(hold(idle));
+    ASSERT_TRUE(hold(acme));
+    EXPECT_TRUE(Client::is_result(client->run(kInsert)));
+    EXPECT_TRUE(acme->is_expired());
+    EXPECT_FALSE(idle->is_expired());
 }
 
 TEST_F(PlaceHoldTest, AHoldWaitsForWritesToThePartitionThatAreUnderWay) {

@@ -4,6 +4,7 @@
 
 #include "control/coordinator.h"
 #include "control/tests/fakes.h"
+#include "control/tests/stories.h"
 
 namespace penumbra::control {
 namespace {
@@ -13,27 +14,13 @@ using routing::Phase;
 using routing::Side;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using testing::in_world;
 using ::testing::IsEmpty;
+using testing::live;
 using testing::run_here;
 using ::testing::SizeIs;
 using testing::TempDirectory;
 using testing::World;
-
-void live(const std::filesystem::path& directory, Task<void> (*story)(World&), CoordinatorOptions options = {}) {
-    Shard shard("control");
-    World world(directory, std::move(options));
-    run_here(shard, [](World& w, Task<void> (*told)(World&)) -> Task<void> {
-        const auto started = co_await w.start();
-        EXPECT_TRUE(started) << started.error().what;
-        if (started) co_await told(w);
-        co_await w.stop();
-    }(world, story));
-}
-
-void in_world(Task<void> (*story)(World&), CoordinatorOptions options = {}) {
-    const TempDirectory directory;
-    live(directory.path(), story, std::move(options));
-}
 
 /// "name tenant,tenant pattern !denied": as the command line would say it.
 NewMigration order(const std::string& name, const std::string& tenant, std::initializer_list<const char*> tables) {
@@ -245,35 +232,6 @@ TEST(VerifiedNow, ARepairIsReadAgain) {
         EXPECT_EQ(repaired.value().record.report.repaired, 2u);
         report = co_await w.switch_to("acme", Phase::target_primary);
         EXPECT_FALSE(report.refusal);
-    });
-}
-
-TEST(VerifiedNow, AnOutageOfTheTargetVoidsItAndSurvivesARestart) {
-    const TempDirectory directory;
-    CoordinatorOptions options;
-    options.outage = 20ms;
-    options.watch_interval = 2ms;
-    live(
-        directory.path(),
-        [](World& w) -> Task<void> {
-            auto acme = co_await w.create("acme", "acme-id");
-            EXPECT_TRUE(acme);
-            auto ready = co_await w.take_to("acme", Phase::shadow_sync);
-            EXPECT_TRUE(ready);
-            auto verified = co_await w.finish_job("acme", JobKind::verify);
-            EXPECT_TRUE(verified);
-            const auto id = w.migration("acme").id;
-            w.owed.set_waiting(Side::target, id, Shard::here().clock().wall_micros());
-            while (w.migration("acme").verify.outdated.empty()) co_await sleep(2ms);
-            w.owed.set(Side::target, id, 0);  // paid
-        },
-        options);
-    live(directory.path(), [](World& w) -> Task<void> {
-        auto report = co_await w.switch_to("acme", Phase::target_primary);
-        EXPECT_THAT(verified_gate(report).detail, HasSubstr("the target was away"));
-        auto verified = co_await w.finish_job("acme", JobKind::verify);
-        EXPECT_TRUE(verified);
-        EXPECT_EQ(w.migration("acme").verify.outdated, "");
     });
 }
 

@@ -78,14 +78,14 @@ TEST(Move, WhatEachOneMeans) {
     EXPECT_EQ((Move{tp, so}.creditor()), Side::source);
     EXPECT_EQ((Move{sa, ss}.creditor()), Side::target);
     EXPECT_EQ((Move{tp, to}.creditor()), Side::target);
-    EXPECT_EQ((Move{sa, so}.creditor()), std::nullopt);
+    EXPECT_EQ((Move{sa, so}.creditor()), Side::source);
     EXPECT_EQ((Move{ss, sa}.creditor()), std::nullopt);
     EXPECT_TRUE((Move{ss, tp}.must_drain()));
-    EXPECT_FALSE((Move{ss, tp}.must_drain_always()));
+
     // These forget what is owed, which must then be nothing that the remaining cluster lacks.
-    EXPECT_TRUE((Move{tp, to}.must_drain_always()));
-    EXPECT_TRUE((Move{tp, so}.must_drain_always()));
-    EXPECT_FALSE((Move{sa, so}.must_drain()));
+    EXPECT_TRUE((Move{tp, to}.must_drain()));
+    EXPECT_TRUE((Move{tp, so}.must_drain()));
+    EXPECT_TRUE((Move{sa, so}.must_drain()));
 }
 
 TEST(Gates, OfEveryMove) {
@@ -95,15 +95,17 @@ TEST(Gates, OfEveryMove) {
                                                 nothing_set_aside, journal_drained));
     EXPECT_THAT(gates_of({ss, tp}),
                 ElementsAre(clusters_reachable, schemas_agree, clocks_agree, copied, verified, no_job_running,
-                            nothing_set_aside, journal_drained, tombstones_kept, ttls_known, other_clients));
+                            nothing_set_aside, journal_drained, tombstones_kept, ttls_known, other_clients, in_step));
     EXPECT_THAT(gates_of({tp, to}),
                 ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside, journal_drained,
                             lifetimes_over, reads_mergeable, other_clients, source_compared));
     EXPECT_THAT(gates_of({tp, ss}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known));
+                                                journal_drained, ttls_known, in_step));
     EXPECT_THAT(gates_of({tp, so}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known));
-    for (const auto& move : {Move{sa, so}, Move{ss, so}, Move{ss, sa}}) EXPECT_THAT(gates_of(move), IsEmpty());
+                                                journal_drained, ttls_known, in_step));
+    for (const auto& move : {Move{sa, so}, Move{ss, so}})
+        EXPECT_THAT(gates_of(move), ElementsAre(nothing_set_aside, journal_drained));
+    EXPECT_THAT(gates_of({ss, sa}), IsEmpty());
 }
 
 /// Facts with which every gate is open.

@@ -10,7 +10,6 @@ namespace penumbra::control {
 namespace {
 
 using routing::Side;
-using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
@@ -51,7 +50,7 @@ TEST_F(KnownClustersTest, NodesMayComeAndGoButNotAllAtOnce) {
     EXPECT_THAT(refused.error().what,
                 StartsWith("this is another cluster than before: 'of somebody else' (127.0.0.1:9042, "
                            "127.0.0.2:9042) has none of the nodes that 'old \"main\" one' had."));
-    EXPECT_THAT(refused.error().what, EndsWith("take its line out of " + (directory_ / "clusters").native()));
+    EXPECT_THAT(refused.error().what, HasSubstr("take its line out of " + (directory_ / "clusters").native()));
 }
 
 TEST_F(KnownClustersTest, ALineTakenOutLetsTheNextClusterIn) {

@@ -112,7 +112,7 @@ TEST_F(PlanTest, WhatCanBecomeAValueAndWhatCannot) {
     EXPECT_FALSE(replaced("INSERT INTO app.settings (name, value) VALUES (mine(now()), 'x')")) << "a user's function";
     EXPECT_FALSE(replaced("INSERT INTO app.settings (name, value) VALUES (now(), 'x')")) << "the server refuses it";
     EXPECT_FALSE(replaced("INSERT INTO app.settings JSON '{\"name\": \"now\"}'"));
-    EXPECT_FALSE(replaced("INSERT INTO app.settings (name, value) VALUES (toJson(now()), 'x') IF NOT EXISTS"));
+    EXPECT_TRUE(replaced("INSERT INTO app.settings (name, value) VALUES (toJson(now()), 'x') IF NOT EXISTS"));
     EXPECT_FALSE(replaced("INSERT INTO app.nowhere (name, value) VALUES (toJson(now()), 'x')"));
 }
 

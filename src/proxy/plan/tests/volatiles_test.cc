@@ -112,7 +112,7 @@ TEST(Volatiles, TextsGetValuesInThePlaceOfCalls) {
     EXPECT_THAT(rewritten("DELETE FROM app.events WHERE id = now()"),
                 MatchesRegex("DELETE FROM app.events WHERE id = [-0-9a-f]{36}"));
     EXPECT_EQ(rewritten("INSERT INTO app.events (id, note) VALUES (uuid(), mine(now()))"), "as it is");
-    EXPECT_EQ(rewritten("INSERT INTO app.events (id) VALUES (uuid()) IF NOT EXISTS"), "as it is");
+    EXPECT_NE(rewritten("INSERT INTO app.events (id) VALUES (uuid()) IF NOT EXISTS"), "as it is");
 }
 
 TEST(Volatiles, PreparedTextsGetMarkersAndExecutionsTheirValues) {

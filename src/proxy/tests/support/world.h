@@ -174,6 +174,7 @@ class World {
         return found;
     }
     const std::string& journal_directory() const { return directory_; }
+    void set_max_hold(Nanos longest) { context_.options.max_hold = longest; }
     void set_journal_quota(std::uint64_t bytes) { context_.options.journal_quota = bytes; }
     void set_journal_most_entries(std::uint64_t entries) { context_.options.journal_most_entries = entries; }
     /// How long the tenant's rows are uncertain, in all phases.

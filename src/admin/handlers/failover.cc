@@ -1,0 +1,192 @@
+#include "admin/handlers/failover.h"
+
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "admin/documents/json.h"
+#include "http/problem.h"
+
+namespace penumbra::admin {
+
+namespace json = boost::json;
+
+namespace {
+
+Result<routing::Side> parse_side(std::string_view name, Errc otherwise) {
+    for (const auto side : routing::kSides) {
+        if (name == routing::to_string(side)) return side;
+    }
+    return fail(otherwise, "the cluster must be \"source\" or \"target\"");
+}
+
+Result<std::string> parse_reason(Body& body) {
+    TRY(const auto reason, body.text("reason"));
+    if (reason && reason->size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
+    return reason.value_or("");
+}
+
+Result<control::FailoverOrder> parse_failover(const http::Request& request) {
+    TRY(auto body, Body::parse(request.body));
+    control::FailoverOrder order{.by = request.by};
+    TRY(const auto to, body.text("to"));
+    TRY(order.names, body.texts("migrations"));
+    TRY(const bool all, body.boolean("all"));
+    TRY(order.dry_run, body.boolean("dry_run"));
+    TRY(order.reason, parse_reason(body));
+    TRY(body.finish());
+    TRY(order.to, parse_side(to.value_or(""), Errc::invalid_argument));
+    if (all != order.names.empty()) return fail(Errc::invalid_argument, R"(give either "migrations" or "all": true)");
+    return order;
+}
+
+json::object failover_json(const control::Coordinator& coordinator, const control::FailoverOrder& order,
+                           const control::FailoverReport& report) {
+    const auto survivor = routing::to_string(order.to);
+    json::object out{{"to", as_json(survivor)},
+                     {"dry_run", order.dry_run},
+                     {"epoch", coordinator.epoch().value()},
+                     {"took_ms", std::chrono::duration<double, std::milli>(report.took).count()}};
+    json::array notes;
+    if (const auto state = coordinator.health().state_of(order.to); state != control::ClusterState::up)
+        notes.emplace_back(
+            fmt::format("The {} is {}. A failover requires it to be up.", survivor, control::to_string(state)));
+    if (const auto rest = coordinator.options().default_phase;
+        routing::primary_of(rest) != order.to && order.names.empty()) {
+        notes.emplace_back(
+            routing::is_shadowed(rest)
+                ? fmt::format("Tenants of no migration follow --phase. Restart with --phase {} to fail them over.",
+                              routing::to_string(control::phase_after_failover(order.to)))
+                : fmt::format("Tenants and tables of no migration stay on the {}.",
+                              routing::to_string(routing::other(order.to))));
+    }
+    out["notes"] = std::move(notes);
+    auto& migrations = out["migrations"].emplace_array();
+    for (const auto& item : report.items) {
+        const auto& tenants = item.before.scope.tenants;
+        const auto to = item.can_move() ? control::phase_after_failover(order.to) : item.before.phase;
+        migrations.push_back(json::object{{"name", item.before.name},
+                                          {"tenants", json::array(tenants.begin(), tenants.end())},
+                                          {"from", as_json(routing::to_string(item.before.phase))},
+                                          {"to", as_json(routing::to_string(to))},
+                                          {"verdict", as_json(control::to_string(item.verdict))},
+                                          {"pending", item.pending},
+                                          {"at_risk", item.at_risk},
+                                          {"moved", item.is_moved},
+                                          {"served", item.is_served},
+                                          {"detail", item.detail}});
+    }
+    return out;
+}
+
+struct AtRiskSelection {
+    std::optional<routing::ScopeId> scope;
+    std::string migration;
+    std::uint64_t after = 0;
+};
+
+Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, const http::Request& request) {
+    AtRiskSelection selection;
+    std::optional<std::string> name;
+    for (const auto& [key, text] : request.query) {
+        if (key == "migration") {
+            name = text;
+            continue;
+        }
+        const auto parsed = std::from_chars(text.data(), text.data() + text.size(), selection.after);
+        if (key != "after" || parsed.ec != std::errc() || parsed.ptr != text.data() + text.size())
+            return fail(Errc::invalid_argument,
+                        "the parameters are `migration`, and `after` with the number of an entry");
+    }
+    if (request.method == "POST") {
+        TRY(auto body, Body::parse(request.body));
+        TRY(name, body.text("migration"));
+        TRY(const bool all, body.boolean("all"));
+        TRY(body.finish());
+        if (all == name.has_value()) return fail(Errc::invalid_argument, R"(give either "migration" or "all": true)");
+    }
+    if (!name) return selection;
+    TRY(const auto migration, coordinator.find(*name));
+    return AtRiskSelection{migration.id, migration.name, selection.after};
+}
+
+json::array at_risk_json(const control::Coordinator& coordinator, const std::vector<sync::AtRiskWrite>& writes) {
+    std::map<routing::ScopeId, json::value> names;
+    for (const auto& migration : coordinator.list()) names[migration.id] = migration.name;
+    json::array out;
+    for (const auto& write : writes)
+        out.push_back(json::object{{"entry", write.id},
+                                   {"migration", names[write.scope]},
+                                   {"cluster", as_json(routing::to_string(write.cluster))},
+                                   {"at", control::to_iso(write.written_at)},
+                                   {"table", write.table},
+                                   {"key", write.key},
+                                   {"reason", write.reason},
+                                   {"cql", write.cql}});
+    return out;
+}
+
+Result<control::ClusterOrder> parse_cluster_order(const http::Request& request) {
+    control::ClusterOrder order{.by = request.by};
+    TRY(order.cluster, parse_side(request.path[2], Errc::not_found));
+    TRY(auto body, Body::parse(request.body));
+    TRY(order.dry_run, body.boolean("dry_run"));
+    if (request.path.back() == "adopt") {
+        TRY(order.force, body.boolean("force"));
+    }
+    TRY(order.reason, parse_reason(body));
+    TRY(body.finish());
+    return order;
+}
+
+}  // namespace
+
+Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, http::Request request) {
+    auto parsed = parse_failover(request);
+    CO_TRY(const auto order, std::move(parsed));
+    auto ran = co_await coordinator->failover().run(order);
+    CO_TRY(const auto report, std::move(ran));
+    co_return http::json_response(failover_json(*coordinator, order, report));
+}
+
+Task<Result<http::Response>> handle_at_risk(control::Coordinator* coordinator, http::Request request) {
+    constexpr std::size_t kPage = 1000;
+    auto parsed = parse_at_risk(*coordinator, request);
+    CO_TRY(const auto selection, std::move(parsed));
+    auto* log = coordinator->surroundings().evidence.at_risk;
+    json::object out;
+    if (request.method == "GET") {
+        auto read = [log, selection] { return log->list(selection.scope, selection.after, kPage); };
+        auto listed = co_await call_on(coordinator->surroundings().background, std::move(read));
+        CO_TRY(const auto writes, std::move(listed));
+        out["at_risk"] = at_risk_json(*coordinator, writes);
+        co_return http::json_response(out);
+    }
+    control::AuditEntry entry;
+    entry.at = Shard::here().clock().wall_micros();
+    entry.migration = selection.migration;
+    entry.command = "at-risk drop";
+    entry.by = request.by;
+    entry.outcome = "done";
+    auto noted = co_await coordinator->note_in_audit(std::move(entry));
+    CO_TRY(std::move(noted));
+    out["done"] = log->drop(selection.scope);
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, http::Request request) {
+    auto parsed = parse_cluster_order(request);
+    CO_TRY(const auto order, std::move(parsed));
+    auto running =
+        request.path.back() == "adopt" ? coordinator->lifecycle().adopt(order) : coordinator->lifecycle().retire(order);
+    auto ran = co_await std::move(running);
+    CO_TRY(const auto report, std::move(ran));
+    json::object out;
+    out["cluster"] = request.path[2];
+    out["dry_run"] = order.dry_run;
+    out["migrations"] = json::array(report.migrations.begin(), report.migrations.end());
+    out["notes"] = json::array(report.notes.begin(), report.notes.end());
+    co_return http::json_response(out);
+}
+
+}  // namespace penumbra::admin

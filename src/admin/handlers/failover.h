@@ -1,0 +1,13 @@
+#pragma once
+
+#include "control/coordinator.h"
+#include "http/message.h"
+
+namespace penumbra::admin {
+
+/// The routes below /v1/failover, /v1/at-risk and /v1/clusters.
+Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, http::Request request);
+Task<Result<http::Response>> handle_at_risk(control::Coordinator* coordinator, http::Request request);
+Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, http::Request request);
+
+}  // namespace penumbra::admin

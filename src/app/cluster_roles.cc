@@ -1,0 +1,115 @@
+#include "app/cluster_roles.h"
+
+#include <algorithm>
+#include <fstream>
+
+#include <fmt/format.h>
+
+#include "storage/whole_file.h"
+
+namespace penumbra::app {
+
+namespace {
+
+std::filesystem::path handshake_file(const std::filesystem::path& directory, routing::Side side) {
+    return directory / fmt::format("handshake-{}", routing::to_string(side));
+}
+
+}  // namespace
+
+cluster::Handshake remembered_handshake(const std::filesystem::path& directory, routing::Side side, bool has_login) {
+    cluster::Handshake handshake;
+    std::ifstream in(handshake_file(directory, side));
+    int version = 0;
+    if (!(in >> version)) {
+        if (has_login) handshake.authenticator = "org.apache.cassandra.auth.PasswordAuthenticator";
+        return handshake;
+    }
+    if (version == static_cast<int>(cql::ProtocolVersion::v5)) handshake.newest_version = cql::ProtocolVersion::v5;
+    if (std::string name; in >> name) handshake.authenticator = std::move(name);
+    return handshake;
+}
+
+void ClusterRoles::remember_handshake(routing::Side side) {
+    const auto& cluster = *with_.clusters[static_cast<std::size_t>(side)];
+    if (!cluster.is_connected()) return;
+    const cluster::Handshake now{cluster.newest_version(), cluster.authenticator()};
+    if (std::exchange(remembered_[static_cast<std::size_t>(side)], now) == now) return;
+    const auto written = storage::write_whole(
+        handshake_file(with_.directory, side),
+        fmt::format("{} {}\n", static_cast<int>(now.newest_version), now.authenticator.value_or("")));
+    if (!written) log_.warn("a cluster's protocol version cannot be stored", {kv("error", written.error())});
+}
+
+bool ClusterRoles::needs_stand_in(routing::Side side) const {
+    const auto& cluster = *with_.clusters[static_cast<std::size_t>(side)];
+    if (records_[static_cast<std::size_t>(side)].is_rebuilt || cluster.is_down() || !cluster.schema()) return true;
+    // A cluster that returns gets its role back when it has the schema changes that it missed.
+    using State = schema::OwedSchemaChange::State;
+    return (chosen_.stand_in && !cluster.is_connected()) ||
+           std::ranges::any_of(with_.pending_schema.list(side), [this](const auto& change) {
+               return change.state == State::owed || (chosen_.stand_in && change.state == State::asked);
+           });
+}
+
+routing::Availability ClusterRoles::choose(const std::vector<routing::ScopeRoute>& migrations) {
+    if (const auto* own = with_.own_records()) records_ = *own;
+    routing::Availability next;
+    for (const auto side : routing::kSides) {
+        if (records_[static_cast<std::size_t>(side)].is_retired) next.retired = side;
+    }
+    const auto usual = routing::primary_of(with_.default_phase);
+    const auto other = routing::other(usual);
+    const auto& candidate = *with_.clusters[static_cast<std::size_t>(other)];
+    const auto is_its_primary = [other](const auto& one) { return routing::primary_of(one.phase) == other; };
+    if (next.retired == usual || (needs_stand_in(usual) && candidate.schema() && !candidate.is_down() &&
+                                  std::ranges::any_of(migrations, is_its_primary)))
+        next.stand_in = other;
+    if (next.stand_in != chosen_.stand_in)
+        log_.info("logins, system tables and schema changes go to another cluster",
+                  {kv("cluster", next.stand_in.value_or(usual))});
+    return chosen_ = next;
+}
+
+void ClusterRoles::start() {
+    for (auto* cluster : with_.clusters) cluster->on_down([this] { gate_.spawn(update()); });
+    gate_.spawn(run());
+    gate_.spawn(follow_records());
+}
+
+Task<void> ClusterRoles::update() {
+    const auto before = chosen_;
+    const auto router = with_.router();
+    const bool has_changed = choose(router->migrations()) != before;
+    for (const auto side : routing::kSides) {
+        with_.known.allow(side, records_[static_cast<std::size_t>(side)].adopted_hosts);
+        with_.clusters[static_cast<std::size_t>(side)]->set_retired(router->is_retired(side));
+        remember_handshake(side);
+    }
+    if (has_changed) co_await with_.publish();
+}
+
+Task<void> ClusterRoles::run() {
+    while (!stop_.requested()) {
+        co_await update();
+        co_await sleep(Millis(100), &stop_);
+    }
+}
+
+Task<void> ClusterRoles::follow_records() {
+    while (!stop_.requested()) {
+        if (!with_.own_records()) {
+            auto read = co_await with_.read_records();
+            if (read) records_ = std::move(read).value();  // the membership reports an etcd that is down
+        }
+        co_await sleep(Seconds(2), &stop_);
+    }
+}
+
+Task<void> ClusterRoles::stop() {
+    gate_.close();
+    stop_.request();
+    co_await gate_.drained();
+}
+
+}  // namespace penumbra::app

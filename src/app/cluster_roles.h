@@ -1,0 +1,60 @@
+#pragma once
+
+#include <array>
+#include <filesystem>
+#include <functional>
+
+#include "cluster/cluster.h"
+#include "control/model/migration.h"
+#include "control/store/known_clusters.h"
+#include "routing/router.h"
+#include "schema/owed_schema.h"
+
+namespace penumbra::app {
+
+/// What clients were told about a cluster when this state directory last reached it. Drivers reconnect with the
+/// protocol version that they had, and the need for a password must not end with the cluster that asked for it.
+cluster::Handshake remembered_handshake(const std::filesystem::path& directory, routing::Side side, bool has_login);
+
+/// Decides which cluster answers logins, system tables and schema changes, and applies the operators' decisions about
+/// clusters. Every proxy of a fleet has its own. Lives on the control shard.
+class ClusterRoles {
+  public:
+    struct Dependencies {
+        std::array<cluster::Cluster*, 2> clusters;
+        control::KnownClusters& known;
+        const schema::OwedSchema& pending_schema;
+        std::filesystem::path directory;
+        routing::Phase default_phase;
+        /// Null on a follower.
+        std::function<const control::ClusterRecords*()> own_records;
+        std::function<Task<Result<control::ClusterRecords>>()> read_records;
+        std::function<routing::RouterPtr()> router;
+        std::function<Task<void>()> publish;
+    };
+
+    ClusterRoles(Dependencies with, control::ClusterRecords records)
+        : with_(std::move(with)), records_(std::move(records)) {}
+
+    /// For the next router.
+    routing::Availability choose(const std::vector<routing::ScopeRoute>& migrations);
+    void start();
+    Task<void> stop();
+
+  private:
+    Task<void> run();
+    Task<void> update();
+    Task<void> follow_records();
+    void remember_handshake(routing::Side side);
+    bool needs_stand_in(routing::Side side) const;
+
+    const Dependencies with_;
+    control::ClusterRecords records_;
+    routing::Availability chosen_;
+    std::array<std::optional<cluster::Handshake>, 2> remembered_;
+    Log log_{"penumbra"};
+    Gate gate_;
+    StopSignal stop_;
+};
+
+}  // namespace penumbra::app

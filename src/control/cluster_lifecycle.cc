@@ -1,0 +1,258 @@
+#include "control/cluster_lifecycle.h"
+
+#include <fmt/format.h>
+
+#include "control/coordinator.h"
+#include "control/model/refusals.h"
+
+namespace penumbra::control {
+
+using routing::Side;
+
+namespace {
+
+std::string some_of(const std::vector<std::string>& names) {
+    return names.size() == 1 ? names.front() : fmt::format("{} and {} more", names.front(), names.size() - 1);
+}
+
+}  // namespace
+
+std::vector<std::string> ClusterLifecycle::with_primary(Side side) const {
+    std::vector<std::string> names;
+    for (const auto& [id, migration] : book_.all()) {
+        if (routing::primary_of(migration.phase) == side) names.push_back(migration.name);
+    }
+    return names;
+}
+
+std::vector<std::string> ClusterLifecycle::with_shadow(Side side) const {
+    std::vector<std::string> names;
+    for (const auto& [id, migration] : book_.all()) {
+        if (routing::is_shadowed(migration.phase) && routing::primary_of(migration.phase) != side)
+            names.push_back(migration.name);
+    }
+    return names;
+}
+
+Task<Status> ClusterLifecycle::audit(const ClusterOrder* order, std::string command) {
+    AuditEntry entry;
+    entry.at = Shard::here().clock().wall_micros();
+    entry.command = std::move(command.append(" ").append(routing::to_string(order->cluster)));
+    entry.forced = order->force;
+    entry.reason = order->reason;
+    entry.by = order->by;
+    entry.outcome = "done";
+    return coordinator_.note_in_audit(std::move(entry));
+}
+
+Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
+    const auto turn = co_await commands_.take();
+    if (!turn) co_return too_many();
+    const auto side = order.cluster;
+    const auto name = routing::to_string(side);
+    const auto& with = coordinator_.surroundings();
+    auto hosts = with.cluster(side).status().replacement;
+    auto record = book_.cluster(side);
+    if (hosts.empty() && !with.cluster(side).is_up())
+        co_return fail(
+            Errc::conflict,
+            fmt::format(
+                "no new cluster answers at the addresses of --{}; start it, or restart Penumbra with its addresses",
+                name));
+    if (hosts.empty() && !record.is_retired && !record.is_rebuilt)
+        co_return fail(Errc::conflict,
+                       fmt::format("the {} is the same cluster as before, and catches up by itself", name));
+    if (order.force && order.reason.empty())
+        co_return fail(Errc::invalid_argument, "--force requires a --reason for the audit log");
+
+    ClusterReport report{with_shadow(side), {}};
+    if (!hosts.empty()) {
+        // An empty primary would make a repair delete the rows of its shadow.
+        if (const auto shadowed = with_shadow(routing::other(side)); !shadowed.empty())
+            co_return fail(Errc::conflict,
+                           fmt::format("the {} is the primary of {}: run `penumbra failover --all --to {}` first, and "
+                                       "cancel what is not copied",
+                                       name, some_of(shadowed), routing::to_string(routing::other(side))));
+        if (routing::is_shadowed(coordinator_.options().default_phase))
+            co_return fail(Errc::conflict, fmt::format("only migrations can be refilled: restart with --phase {} first",
+                                                       routing::to_string(routing::only(routing::other(side)))));
+        if (const auto lost = with_primary(side); !lost.empty() && !order.force)
+            co_return fail(Errc::conflict,
+                           fmt::format("only the lost {} had the rows of {}, whose clients would read empty tables. "
+                                       "Restore them from a backup, then repeat with --force and a --reason",
+                                       name, some_of(lost)));
+        if (routing::primary_of(coordinator_.options().default_phase) == side)
+            report.notes.push_back(fmt::format(
+                "Tenants and tables of no migration use the new {}. It lacks their rows unless you restore them.",
+                name));
+        report.notes.push_back(
+            fmt::format("Create the applications' roles on the new {} before you switch back.", name));
+    }
+    if (order.dry_run) co_return report;
+
+    auto done = co_await audit(&order, "adopt");
+    record.is_retired = false;
+    if (done && hosts.empty()) done = co_await book_.set_cluster(side, record);
+    if (done && !hosts.empty()) done = co_await replace(side, std::move(hosts));
+    CO_TRY(std::move(done));
+    auto copied = co_await with.copy_schema(side);
+    if (!copied)
+        co_return fail(std::move(copied).error().in("the cluster is adopted but lacks the schema; repeat the command"));
+    for (const auto& left : copied.value()) report.notes.push_back("Fix by hand: " + left);
+    co_return report;
+}
+
+/// The migrations are marked first: from the moment that the cluster is accepted, none may fail over to it.
+Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts) {
+    const auto turn = co_await changes_.take(SIZE_MAX);
+    const auto& with = coordinator_.surroundings();
+    for (auto& [id, migration] : book_.all()) {
+        if (!routing::is_shadowed(migration.phase)) continue;
+        auto stopped =
+            co_await jobs_.stop(id, Deadline::in(Shard::here().clock(), coordinator_.options().job_stop_timeout));
+        CO_TRY(std::move(stopped));
+        const auto now = Shard::here().clock().wall_micros();
+        auto after = migration;
+        after.shadow_since = now;
+        after.copy = {};
+        after.verify = {};
+        after.sync = {true, fmt::format("the {} was rebuilt", routing::to_string(side)), now,
+                      migration.sync.failed_over_at};
+        auto storing =
+            book_.on_store([after](StateStore& store) { return store.advance(after, StateStore::Work::forget_all); });
+        auto stored = co_await std::move(storing);
+        CO_TRY(after.epoch, std::move(stored));
+        book_.epoch = after.epoch;
+        migration = std::move(after);
+        with.owed.forget(side, id);
+    }
+    co_await coordinator_.on_schema();
+    co_await with.forget_schema(side);
+    const ClusterRecord record{.is_rebuilt = true, .adopted_hosts = std::move(hosts)};
+    auto stored = co_await book_.set_cluster(side, record);
+    co_return stored;
+}
+
+Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
+    const auto turn = co_await commands_.take();
+    if (!turn) co_return too_many();
+    const auto side = order.cluster;
+    const auto name = routing::to_string(side);
+    const auto survivor = routing::other(side);
+    const auto& with = coordinator_.surroundings();
+    const auto default_phase = coordinator_.options().default_phase;
+    if (coordinator_.health().state_of(survivor) != ClusterState::up)
+        co_return fail(Errc::conflict,
+                       fmt::format("the {} is not up, so the {} is still needed", routing::to_string(survivor), name));
+    if (const auto shadowed = with_shadow(survivor); !shadowed.empty())
+        co_return fail(Errc::conflict, fmt::format("the {} is the primary of {}: run `penumbra failover --all --to {}` "
+                                                   "first, and cancel what is not copied",
+                                                   name, some_of(shadowed), routing::to_string(survivor)));
+    if (routing::is_shadowed(default_phase))
+        co_return fail(Errc::conflict,
+                       fmt::format("--phase {} uses both clusters: restart with --phase {} first",
+                                   routing::to_string(default_phase), routing::to_string(routing::only(survivor))));
+    const bool serves_rest = routing::primary_of(default_phase) == side;
+    const auto lost = with_primary(side);
+    if (with.cluster(side).is_up() && (serves_rest || !lost.empty()))
+        co_return fail(
+            Errc::conflict,
+            fmt::format("the {} is up and serves {}; move that first", name,
+                        serves_rest ? "all that no migration names (`penumbra finish` lists it)" : some_of(lost)));
+
+    ClusterReport report{with_shadow(side), {}};
+    if (!lost.empty())
+        report.notes.push_back(
+            fmt::format("Only the {} had the rows of {}. Their clients keep getting errors.", name, some_of(lost)));
+    if (serves_rest)
+        report.notes.push_back(
+            fmt::format("Tenants and tables of no migration get errors until you restart with --phase {}.",
+                        routing::to_string(routing::only(survivor))));
+    if (order.dry_run) co_return report;
+
+    auto done = co_await audit(&order, "retire");
+    CO_TRY(done);
+    for (const auto& migration : report.migrations) {
+        const ChangeOrder change{.migration = migration,
+                                 .command = side == Side::source ? Command::complete : Command::cancel,
+                                 .force = true,
+                                 .reason = fmt::format("the {} is retired", name),
+                                 .by = order.by};
+        const auto changed = co_await coordinator_.change(change);
+        if (changed.refusal) co_return fail(changed.refusal->in(migration));
+    }
+    auto record = book_.cluster(side);
+    record.is_retired = true;
+    done = co_await book_.set_cluster(side, record);
+    CO_TRY(done);
+    co_await coordinator_.on_schema();
+    co_await with.forget_schema(side);
+    with.owed.forget(routing::kDefaultScope);  // logged batches over both clusters, none of them acknowledged
+    co_return report;
+}
+
+Task<void> ClusterLifecycle::clear_finished(routing::ScopeId scope) {
+    auto* migration = book_.find(scope);
+    if (!migration || book_.changing == scope) co_return;
+    const auto before = migration->sync;
+    if (migration->copy.state == CopyState::done) migration->sync.is_partial = false;
+    if (!is_in_doubt(*migration))
+        migration->sync = {.is_partial = migration->sync.is_partial, .failed_over_at = before.failed_over_at};
+    if (migration->sync == before) co_return;
+    const auto stored = co_await book_.store_sync(scope);
+    if (!stored) log_.error("the state of a shadow cannot be stored", {kv("error", stored.error())});
+}
+
+std::optional<JobKind> ClusterLifecycle::job_due(const Migration& migration) const {
+    constexpr WallMicros kRetryAfter = Micros(Seconds(30)).count();
+    if (!is_in_doubt(migration)) return std::nullopt;
+    const auto may_retry = [](const auto& record) {
+        return record.error != "stopped" &&
+               record.finished_at.value_or(0) + kRetryAfter < Shard::here().clock().wall_micros();
+    };
+    if (migration.sync.is_partial) return may_retry(migration.copy) ? std::optional(JobKind::copy) : std::nullopt;
+    const auto health = coordinator_.health().of(migration);
+    if (health.sync != SyncState::unknown || !health.is_served || health.pending > coordinator_.options().owed_allowed)
+        return std::nullopt;
+    const auto& verify = migration.verify;
+    const bool is_due =
+        verify.started_at < migration.sync.doubt_since || (verify.state == VerifyState::failed && may_retry(verify));
+    return is_due ? std::optional(JobKind::verify) : std::nullopt;
+}
+
+Task<void> ClusterLifecycle::poll() {
+    constexpr std::size_t kJobsAtOnce = 4;
+    const auto turn = co_await commands_.take(0);
+    if (!turn) co_return;
+    std::vector<routing::ScopeId> open;
+    std::size_t running = 0;
+    for (const auto& [id, migration] : book_.all()) {
+        if (!migration.sync.is_partial && migration.sync.doubt.empty()) continue;
+        open.push_back(id);
+        running += jobs_.running(id) ? 1 : 0;
+    }
+    const auto& with = coordinator_.surroundings();
+    for (const auto id : open) {
+        co_await clear_finished(id);
+        const auto* migration = book_.find(id);
+        if (!migration || running >= kJobsAtOnce || jobs_.running(id) || !with.source.is_up() || !with.target.is_up())
+            continue;
+        const auto kind = job_due(*migration);
+        if (!kind) continue;
+        ++running;
+        const PaceChange pace;
+        const std::string by = "penumbra";
+        const auto started = co_await coordinator_.start_job(migration->name, *kind, kind == JobKind::verify, pace, by);
+        if (started) started_[id] = started.value().record.id;
+        if (!started)
+            log_.warn("a job that brings a shadow back in step did not start", {kv("error", started.error())});
+    }
+    for (const auto side : routing::kSides) {
+        auto record = book_.cluster(side);
+        if (!std::exchange(record.is_rebuilt, false) || with_shadow(routing::other(side)).empty()) continue;
+        const auto stored = co_await book_.set_cluster(side, record);
+        if (!stored) log_.error("the state of a cluster cannot be stored", {kv("error", stored.error())});
+    }
+}
+
+}  // namespace penumbra::control

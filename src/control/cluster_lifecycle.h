@@ -1,0 +1,58 @@
+#pragma once
+
+#include "control/failover/health_monitor.h"
+#include "runtime/turnstile.h"
+
+namespace penumbra::control {
+
+class Coordinator;
+
+struct ClusterOrder {
+    routing::Side cluster = routing::Side::source;
+    bool dry_run = false;
+    bool force = false;
+    std::string reason = {};
+    std::string by = {};
+};
+
+struct ClusterReport {
+    std::vector<std::string> migrations;
+    std::vector<std::string> notes;
+};
+
+/// Adopts a rebuilt cluster, retires a lost one, and brings shadows back in step. Lives on the control shard.
+class ClusterLifecycle {
+  public:
+    /// `changes` is the turnstile of the coordinator's commands.
+    ClusterLifecycle(Coordinator& coordinator, Book& book, Jobs& jobs, Turnstile& changes)
+        : coordinator_(coordinator), book_(book), jobs_(jobs), changes_(changes) {}
+
+    /// Can be repeated after an error or a restart.
+    Task<Result<ClusterReport>> adopt(ClusterOrder order);
+    Task<Result<ClusterReport>> retire(ClusterOrder order);
+    /// Starts the copies that refill an adopted cluster, and the verifies that clear a doubt.
+    Task<void> poll();
+    /// Such a job gives way to an operator's.
+    bool has_started(const JobRecord& job) const {
+        return started_.contains(job.scope) && started_.at(job.scope) == job.id;
+    }
+
+  private:
+    /// The names of the migrations for which the cluster has that role.
+    std::vector<std::string> with_primary(routing::Side side) const;
+    std::vector<std::string> with_shadow(routing::Side side) const;
+    Task<Status> audit(const ClusterOrder* order, std::string command);
+    Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
+    Task<void> clear_finished(routing::ScopeId scope);
+    std::optional<JobKind> job_due(const Migration& migration) const;
+
+    Coordinator& coordinator_;
+    Book& book_;
+    Jobs& jobs_;
+    Turnstile& changes_;
+    Turnstile commands_;
+    std::map<routing::ScopeId, JobId> started_;
+    Log log_{"control"};
+};
+
+}  // namespace penumbra::control

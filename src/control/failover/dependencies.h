@@ -1,0 +1,40 @@
+#pragma once
+
+#include <functional>
+
+#include "control/model/others.h"
+#include "control/model/surroundings.h"
+#include "control/store/state_store.h"
+#include "proxy/data_plane.h"
+#include "sync/replay/promoter.h"
+
+namespace penumbra::control {
+
+/// The rest of the process; outlives the coordinator.
+struct Surroundings {
+    StateStore& store;
+    proxy::DataPlane& data_plane;
+    OwedWrites& owed;
+    ClusterView& source;
+    ClusterView& target;
+    Shard& background;
+    MakeMover make_mover;
+    /// A sentence for each schema change that concerns the scope and that a cluster has not got. May be empty.
+    std::function<std::vector<std::string>(const routing::Scope&)> owed_schema = {};
+    Others* others = nullptr;  ///< of the fleet that this process leads
+    sync::Evidence evidence = {};
+    /// Interrupts the scope's replay and runs the sync::Promoter. `is_wanted` is called on the background shard.
+    std::function<Task<Result<sync::Promotion>>(routing::ScopeId, routing::Side primary,
+                                                std::function<bool()> is_wanted)>
+        promote = {};
+    /// Drops the schema changes that are pending for a cluster.
+    std::function<Task<void>(routing::Side)> forget_schema = {};
+    /// Gives a cluster the schema of the other one, and returns what is left to do by hand.
+    std::function<Task<Result<std::vector<std::string>>>(routing::Side to)> copy_schema = {};
+    /// For each router. May be empty.
+    std::function<routing::Availability(const std::vector<routing::ScopeRoute>&)> availability = {};
+
+    ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
+};
+
+}  // namespace penumbra::control

@@ -1,0 +1,357 @@
+#include "control/failover/failover.h"
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/format.h>
+#include <fnmatch.h>
+
+#include "control/model/refusals.h"
+
+namespace penumbra::control {
+
+using routing::ScopeId;
+using routing::Side;
+
+namespace {
+
+/// A cluster that is silent for this long gets no shadow writes until it answers again.
+constexpr Nanos kProbePatience = Millis(150);
+/// Requests to a primary that still answers, as in a drill, get this long to end.
+constexpr Nanos kDrainGrace = Millis(300);
+
+AuditEntry failover_audit(std::string reason, std::string by) {
+    AuditEntry entry;
+    entry.at = Shard::here().clock().wall_micros();
+    entry.command = "failover";
+    entry.outcome = "done";
+    entry.reason = std::move(reason);
+    entry.by = std::move(by);
+    return entry;
+}
+
+}  // namespace
+
+std::string_view to_string(FailoverReport::Verdict verdict) {
+    constexpr std::array kNames{"safe", "pending", "at_risk", "unknown", "not_copied", "already"};
+    return kNames[static_cast<std::size_t>(verdict)];
+}
+
+Task<Status> Failover::load() {
+    auto reading = book_.on_store([](StateStore& store) { return store.failover(); });
+    auto read = co_await std::move(reading);
+    CO_TRY(auto record, std::move(read));
+    // In a fleet the decision is the fleet's record, which is written second.
+    if (with_.others)
+        std::erase_if(record.scopes,
+                      [&](ScopeId id) { return with_.others->phase_of(id) != phase_after_failover(record.to); });
+    auto stored = co_await store(apply(record), failover_audit("continued after a restart", {}));
+    co_return stored;
+}
+
+Task<Status> Failover::start(routing::Phase default_phase) {
+    std::map<ScopeId, Side> unfinished;
+    const auto look = [&](ScopeId id, routing::Phase phase, bool has_failed_over) {
+        const auto pending = with_.owed.of(routing::primary_of(phase), id);
+        if (routing::is_shadowed(phase) && pending.entries > pending.set_aside &&
+            (has_failed_over || pending.tagged(sync::tag::kEffect) > 0))
+            unfinished[id] = routing::primary_of(phase);
+    };
+    look(routing::kDefaultScope, default_phase, false);
+    for (const auto& [id, migration] : book_.all())
+        look(id, migration.phase, migration.sync.failed_over_at.has_value());
+    for (const auto& [id, primary] : unfinished) {
+        replay_.set_failing_over(id, true);
+        auto paused = co_await with_.data_plane.pause(Scopes(1, id), routing::other(primary), kDrainGrace);
+        CO_TRY(std::move(paused));
+        gate_.spawn(promote(id, primary));
+    }
+    co_return ok();
+}
+
+Task<void> Failover::stop() {
+    gate_.close();
+    for (const auto& [scope, is_wanted] : promoting_) *is_wanted = false;
+    co_await gate_.drained();
+}
+
+Result<Failover::Scopes> Failover::select(const std::vector<std::string>& names) const {
+    std::set<ScopeId> chosen;
+    if (names.empty()) {
+        for (const auto& [id, migration] : book_.all()) chosen.insert(id);
+    }
+    for (const auto& name : names) {
+        const auto add_if = [&](const auto& matches) {
+            bool any = false;
+            for (const auto& one : book_.all()) {
+                if (!matches(one.second)) continue;
+                chosen.insert(one.first);
+                any = true;
+            }
+            return any;
+        };
+        const auto fits = [&](const std::string& text) {
+            return text == name || ::fnmatch(name.c_str(), text.c_str(), 0) == 0;
+        };
+        if (!add_if([&](const Migration& one) { return fits(one.name); }) &&
+            !add_if([&](const Migration& one) { return std::ranges::any_of(one.scope.tenants, fits); }))
+            return fail(Errc::not_found, fmt::format("'{}' matches no migration and no tenant; nothing changed", name));
+    }
+    return Scopes(chosen.begin(), chosen.end());
+}
+
+FailoverReport::Item Failover::assess(const Migration& migration, Side to) const {
+    using enum FailoverReport::Verdict;
+    const auto health = health_.of(migration);
+    const auto survivor = routing::to_string(to);
+    const auto item = [&](FailoverReport::Verdict verdict, std::string detail) {
+        const bool counts = verdict != already;
+        return FailoverReport::Item{
+            migration, verdict,         counts ? health.pending : 0, counts ? health.at_risk : 0, std::move(detail),
+            false,     health.is_served};
+    };
+    if (routing::primary_of(migration.phase) == to)
+        return item(already, fmt::format("the {} is its primary", survivor));
+    if (health.sync == SyncState::none || health.sync == SyncState::not_copied)
+        return item(not_copied, fmt::format("the {} does not have all its rows, so it stays on the {}", survivor,
+                                            routing::to_string(routing::other(to))));
+    if (health.sync == SyncState::unknown)
+        return item(unknown, fmt::format("the {} may lack writes: {}", survivor, health.unknown_reason));
+    if (health.at_risk > 0) return item(at_risk, "some pending writes cannot be applied exactly");
+    if (health.pending > 0) return item(pending, "its pending writes are applied before it is served");
+    return item(safe, fmt::format("the {} has every acknowledged write", survivor));
+}
+
+Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return stopping();
+    const auto began = Shard::here().clock().now();
+    if (health_.state_of(order.to) == ClusterState::down) co_await with_.cluster(order.to).check(Seconds(1));
+    if (const auto state = health_.state_of(order.to); state != ClusterState::up && !order.dry_run)
+        co_return fail(Errc::unavailable, fmt::format("the {} is {}, so it cannot become the primary; nothing changed",
+                                                      routing::to_string(order.to), to_string(state)));
+    auto selected = select(order.names);
+    CO_TRY(const auto chosen, std::move(selected));
+    FailoverReport report;
+    Scopes moving;
+    std::map<ScopeId, std::uint64_t> listed_before;
+    for (const auto id : chosen) {
+        report.items.push_back(assess(*book_.find(id), order.to));
+        if (report.items.back().can_move()) moving.push_back(id);
+        listed_before[id] = health_.of(*book_.find(id)).at_risk_listed;
+    }
+    if (order.dry_run || moving.empty()) co_return report;
+
+    auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by));
+    CO_TRY(std::move(moved));
+    ++by_operator_;
+    co_await wait_until_served(moving);
+    for (auto& item : report.items) {
+        const auto* after = book_.find(item.before.id);
+        if (!after) continue;
+        const auto health = health_.of(*after);
+        item.is_moved = item.can_move() && routing::primary_of(after->phase) == order.to;
+        item.is_served = health.is_served;
+        if (!item.is_moved || !item.is_served) continue;
+        item.at_risk = health.at_risk_listed - std::min(health.at_risk_listed, listed_before[after->id]);
+        if (item.verdict == FailoverReport::Verdict::unknown || (item.at_risk == 0 && item.pending == 0)) continue;
+        item.verdict = item.at_risk > 0 ? FailoverReport::Verdict::at_risk : FailoverReport::Verdict::pending;
+        item.detail =
+            item.at_risk > 0 ? "some pending writes were not applied exactly" : "its pending writes were applied";
+    }
+    report.took = Shard::here().clock().now() - began;
+    co_return report;
+}
+
+Task<Status> Failover::force(ScopeId scope, Side to) {
+    const Scopes one{scope};
+    auto moved = co_await move(one, to, std::nullopt);
+    if (moved) co_await wait_until_served(one);
+    co_return moved;
+}
+
+Task<void> Failover::wait_until_served(Scopes scopes) {
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(5));
+    for (const auto scope : scopes) {
+        while (promoting_.contains(scope) && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(2));
+    }
+}
+
+Task<void> Failover::poll(Nanos after) {
+    for (const auto lost : routing::kSides) {
+        auto& since = down_since_[static_cast<std::size_t>(lost)];
+        const auto to = routing::other(lost);
+        // If both clusters are unreachable, the fault is most likely here.
+        if (with_.cluster(lost).is_up() || health_.state_of(to) != ClusterState::up ||
+            (with_.others && !with_.others->agree_that_down(lost))) {
+            since.reset();
+            continue;
+        }
+        if (!since) since = Shard::here().now();
+        if (after == Nanos(0) || Shard::here().now() - *since < after) continue;
+        Scopes scopes;
+        for (const auto& [id, migration] : book_.all()) {
+            if (!routing::waits_for_shadow(migration.phase) || migration.sync.failed_over_at) continue;
+            if (assess(migration, to).verdict <= FailoverReport::Verdict::pending) scopes.push_back(id);
+        }
+        if (scopes.empty()) continue;
+        since.reset();
+        auto audit = failover_audit(
+            fmt::format("automatic: the {} was down for {} s", routing::to_string(lost), after / Seconds(1)), {});
+        const auto moved = co_await move(std::move(scopes), to, std::move(audit));
+        if (moved) {
+            ++automatic_;
+        } else {
+            log_.error("an automatic failover failed", {kv("error", moved.error())});
+        }
+    }
+}
+
+Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> audit) {
+    const auto turn = co_await turns_.take(SIZE_MAX);
+    auto& lost = with_.cluster(routing::other(to));
+    if (lost.is_up()) co_await lost.check(kProbePatience);
+    while (!scopes.empty()) {
+        FailoverRecord record{to, std::exchange(scopes, {}), Shard::here().clock().wall_micros()};
+        // A migration in the middle of an ordinary change follows when that has ended.
+        if (const auto changing = book_.changing; changing && std::erase(record.scopes, *changing) > 0)
+            scopes.push_back(*changing);
+        std::erase_if(record.scopes, [&](ScopeId id) {
+            const auto* migration = book_.find(id);
+            return !migration || !routing::is_shadowed(migration->phase) || routing::primary_of(migration->phase) == to;
+        });
+        if (record.scopes.empty()) {
+            co_await sleep(Millis(10));
+            continue;
+        }
+        auto decided = co_await decide(&record);
+        CO_TRY(std::move(decided));
+        const auto moved = apply(record);
+        co_await publish_();
+        log_.warn("failover", {kv("to", to), kv("migrations", moved.size()), kv("epoch", record.epoch)});
+        for (const auto id : moved) gate_.spawn(promote(id, to));
+        auto stored = co_await store(moved, audit);
+        if (!stored)
+            co_return fail(std::move(stored).error().in("the failover is in effect, but its details are not stored"));
+    }
+    co_return ok();
+}
+
+Task<Status> Failover::decide(FailoverRecord* record) {
+    const auto lost = routing::other(record->to);
+    Scopes interrupted;
+    for (const auto id : record->scopes) {
+        replay_.set_failing_over(id, true);
+        jobs_.request_stop(id);
+        if (const auto earlier = promoting_.extract(id)) {
+            *earlier.mapped() = false;
+            interrupted.push_back(id);
+        }
+    }
+    auto done =
+        co_await with_.data_plane.pause(record->scopes, lost, with_.cluster(lost).is_up() ? kDrainGrace : Nanos(0));
+    // The record before this one may not be applied to its migrations yet.
+    if (done) done = co_await store(std::exchange(unstored_, {}), std::nullopt);
+    if (done) {
+        auto storing = book_.on_store([decision = *record](StateStore& store) { return store.set_failover(decision); });
+        const auto epoch = co_await std::move(storing);
+        if (epoch) {
+            book_.epoch = record->epoch = epoch.value();
+        } else {
+            done = fail(epoch.error());
+            // A commit that failed may still be found by a restart.
+            auto clearing = book_.on_store([](StateStore& store) { return store.set_failover({}); });
+            const auto cleared = co_await std::move(clearing);
+            if (!cleared)
+                log_.error("the state store takes no writes; fix it before a restart", {kv("error", cleared.error())});
+        }
+    }
+    if (done && with_.others) done = co_await with_.others->fail_over(record->scopes, phase_after_failover(record->to));
+    if (done) co_return done;
+    for (const auto id : record->scopes) {
+        if (std::ranges::count(interrupted, id) > 0) {
+            gate_.spawn(promote(id, lost));
+            continue;
+        }
+        replay_.set_failing_over(id, false);
+        co_await with_.data_plane.resume(id);
+    }
+    co_return fail(std::move(done).error().in("the failover was not made"));
+}
+
+Failover::Scopes Failover::apply(const FailoverRecord& record) {
+    Scopes changed;
+    for (const auto id : record.scopes) {
+        auto* migration = book_.find(id);
+        if (!migration || migration->epoch >= record.epoch) continue;
+        const auto phase = phase_after_failover(record.to);
+        migration->last_switch = LastSwitch{migration->phase, phase, Nanos(0), 0, record.at};
+        migration->phase = phase;
+        migration->epoch = record.epoch;
+        migration->sync.failed_over_at = record.at;
+        migration->sync.is_partial = false;
+        changed.push_back(id);
+    }
+    return changed;
+}
+
+Task<Status> Failover::store(Scopes scopes, std::optional<AuditEntry> audit) {
+    for (; !scopes.empty(); scopes.pop_back()) {
+        while (book_.changing == scopes.back()) co_await sleep(Millis(10));
+        const auto* migration = book_.find(scopes.back());
+        // A later change of phase stores the migration itself.
+        if (!migration || !migration->sync.failed_over_at) continue;
+
+        auto storing = book_.on_store([after = *migration, audit](StateStore& store) mutable -> Result<routing::Epoch> {
+            if (audit && after.last_switch) {
+                audit->migration = after.name;
+                audit->from = after.last_switch->from;
+                audit->to = after.phase;
+                TRY(store.begin_audit(*audit));
+            }
+            return store.advance(after, StateStore::Work::forget_portions, after.epoch);
+        });
+        const auto epoch = co_await std::move(storing);
+        if (!epoch) {
+            unstored_ = std::move(scopes);
+            co_return fail(epoch.error());
+        }
+    }
+    co_return ok();
+}
+
+Task<void> Failover::promote(ScopeId scope, Side primary) {
+    const auto is_wanted = promoting_[scope] = std::make_shared<std::atomic<bool>>(true);
+    const std::function<bool()> ask = [is_wanted] { return is_wanted->load(); };
+    auto promoted = co_await with_.promote(scope, primary, ask);
+    while (!promoted && *is_wanted) {
+        log_.error("pending writes cannot be applied to the new primary; retrying", {kv("error", promoted.error())});
+        co_await sleep(Seconds(1));
+        promoted = co_await with_.promote(scope, primary, ask);
+    }
+    if (!*is_wanted) co_return;
+    promoting_.erase(scope);
+    replay_.set_failing_over(scope, false);
+    auto* migration = book_.find(scope);
+    const bool has_gaps = migration && promoted.value().has_gaps;
+    if (promoted.value().at_risk > 0)
+        log_.warn(
+            "writes are at risk; `penumbra at-risk list` shows them",
+            {kv("migration", migration ? migration->name : "all others"), kv("writes", promoted.value().at_risk)});
+    if (has_gaps) {
+        migration->sync.doubt = "ranges of tables were pending at a failover";
+        migration->sync.doubt_since = Shard::here().clock().wall_micros();
+    }
+    co_await with_.data_plane.resume(scope);
+    if (!has_gaps) co_return;
+    const auto stored = co_await book_.store_sync(scope);
+    if (!stored) log_.error("the state of a shadow cannot be stored", {kv("error", stored.error())});
+}
+
+void Failover::collect(metrics::MetricWriter& out) const {
+    constexpr std::string_view kHelp = "Failovers, each of any number of migrations.";
+    out.counter("penumbra_failovers_total", kHelp, by_operator_, {{"trigger", "operator"}});
+    out.counter("penumbra_failovers_total", kHelp, automatic_, {{"trigger", "automatic"}});
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,100 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "control/failover/health_monitor.h"
+#include "runtime/turnstile.h"
+
+namespace penumbra::control {
+
+struct FailoverOrder {
+    routing::Side to = routing::Side::target;
+    std::vector<std::string> names = {};  ///< of migrations or tenants, or shell patterns; empty: all
+    bool dry_run = false;
+    std::string reason = {};
+    std::string by = {};
+};
+
+struct FailoverReport {
+    enum class Verdict : std::uint8_t { safe, pending, at_risk, unknown, not_copied, already };
+    struct Item {
+        Migration before;
+        Verdict verdict = Verdict::safe;
+        std::uint64_t pending = 0;
+        std::uint64_t at_risk = 0;
+        std::string detail = {};
+        bool is_moved = false;
+        bool is_served = false;
+
+        bool can_move() const { return verdict != Verdict::not_copied && verdict != Verdict::already; }
+    };
+
+    std::vector<Item> items;
+    Nanos took{0};
+};
+
+std::string_view to_string(FailoverReport::Verdict verdict);
+
+/// The shadowed phase in which that cluster is the primary.
+constexpr routing::Phase phase_after_failover(routing::Side to) {
+    return to == routing::Side::target ? routing::Phase::target_primary : routing::Phase::shadow_sync;
+}
+
+/// Changes the primary of many migrations without the current one. Lives on the control shard.
+///
+///     pause the scopes and abandon their requests to the lost cluster → store one record → publish the routes
+///     → for each scope: apply its pending writes (sync::Promoter) → resume it
+///
+/// A process that restarts after the record is stored continues from there.
+class Failover {
+  public:
+    Failover(Book& book, Jobs& jobs, ReplayScopes& replay, const HealthMonitor& health, const Surroundings& with,
+             std::function<Task<void>()> publish)
+        : book_(book), jobs_(jobs), replay_(replay), health_(health), with_(with), publish_(std::move(publish)) {}
+
+    /// Applies the last record to the migrations that were loaded.
+    Task<Status> load();
+    /// Continues with the scopes whose primary lacks writes. Requires a published router.
+    Task<Status> start(routing::Phase default_phase);
+    Task<void> stop();
+
+    Task<Result<FailoverReport>> run(FailoverOrder order);
+    /// For a forced change of the primary, which has an audit entry of its own and may go to a partial copy.
+    Task<Status> force(routing::ScopeId scope, routing::Side to);
+    /// Fails over the migrations that are in step once their primary has been down for `after`. 0 is never.
+    Task<void> poll(Nanos after);
+
+    void collect(metrics::MetricWriter& out) const;
+
+  private:
+    using Scopes = std::vector<routing::ScopeId>;
+
+    Result<Scopes> select(const std::vector<std::string>& names) const;
+    FailoverReport::Item assess(const Migration& migration, routing::Side to) const;
+    /// `audit` is the template of each migration's entry.
+    Task<Status> move(Scopes scopes, routing::Side to, std::optional<AuditEntry> audit);
+    Task<Status> decide(FailoverRecord* record);
+    /// Changes the migrations in memory, and returns those that have changed.
+    Scopes apply(const FailoverRecord& record);
+    Task<Status> store(Scopes scopes, std::optional<AuditEntry> audit);
+    Task<void> promote(routing::ScopeId scope, routing::Side primary);
+    Task<void> wait_until_served(Scopes scopes);
+
+    Book& book_;
+    Jobs& jobs_;
+    ReplayScopes& replay_;
+    const HealthMonitor& health_;
+    const Surroundings& with_;
+    const std::function<Task<void>()> publish_;
+    Log log_{"control"};
+    Gate gate_;
+    Turnstile turns_;  ///< not the one of ordinary commands, which may be waiting for the lost cluster
+    std::map<routing::ScopeId, std::shared_ptr<std::atomic<bool>>> promoting_;  ///< false cancels it
+    std::array<std::optional<SteadyTime>, 2> down_since_;
+    Scopes unstored_;
+    std::uint64_t by_operator_ = 0;
+    std::uint64_t automatic_ = 0;
+};
+
+}  // namespace penumbra::control

@@ -1,0 +1,86 @@
+#include "control/failover/health_monitor.h"
+
+#include <algorithm>
+
+namespace penumbra::control {
+
+namespace {
+
+std::uint64_t failures_of(const std::map<routing::ScopeId, std::uint64_t>& all, routing::ScopeId scope) {
+    const auto found = all.find(scope);
+    return found == all.end() ? 0 : found->second;
+}
+
+}  // namespace
+
+ClusterState HealthMonitor::observed(routing::Side side) const {
+    if (book_.cluster(side).is_retired) return ClusterState::retired;
+    if (with_.cluster(side).is_up()) return ClusterState::up;
+    return with_.cluster(side).status().replacement.empty() ? ClusterState::down : ClusterState::replaced;
+}
+
+ClusterState HealthMonitor::state_of(routing::Side side) const {
+    const auto is_complete = [](const auto& one) { return one.second.phase == routing::Phase::target_only; };
+    const bool is_done = side == routing::Side::source && default_phase_ == routing::Phase::target_only &&
+                         std::ranges::all_of(book_.all(), is_complete);
+    return is_done ? ClusterState::retired : observed(side);
+}
+
+Health HealthMonitor::of(const Migration& migration) const {
+    HealthFacts facts{Shard::here().clock().wall_micros()};
+    for (const auto side : routing::kSides) {
+        facts.clusters[static_cast<std::size_t>(side)] = observed(side);
+        facts.pending[static_cast<std::size_t>(side)] = with_.owed.of(side, migration.id);
+    }
+    facts.is_failing_over = replay_.is_failing_over(migration.id);
+    if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);
+    if (!history_.empty())
+        facts.client_errors =
+            failures_of(failures_, migration.id) -
+            std::min(failures_of(failures_, migration.id), failures_of(history_.front(), migration.id));
+    if (const auto job = jobs_.at_work(migration.id))
+        facts.job = HealthFacts::Job{job->record.kind, job->pace.paused, job->progress.waits};
+    return health_of(migration, facts);
+}
+
+Task<void> HealthMonitor::poll() {
+    constexpr Nanos kSampleInterval = Seconds(10);
+    constexpr std::size_t kSamples = 6;
+    if (Shard::here().now() >= sampled_at_ + kSampleInterval) {
+        sampled_at_ = Shard::here().now();
+        history_.push_back(failures_);
+        if (history_.size() > kSamples) history_.pop_front();
+    }
+    failures_ = co_await with_.data_plane.failures();
+}
+
+void HealthMonitor::collect(metrics::MetricWriter& out) const {
+    for (const auto& [id, migration] : book_.all()) {
+        const auto health = of(migration);
+        const metrics::Labels labels{{"migration", migration.name}};
+        out.gauge("penumbra_migration_served", "1 while the migration's primary is up.", health.is_served ? 1 : 0,
+                  labels);
+        out.gauge("penumbra_migration_sync", "1 for the state of the migration's shadow.", 1,
+                  {{"migration", migration.name}, {"state", to_string(health.sync)}});
+        if (health.rpo_seconds)
+            out.gauge("penumbra_migration_rpo_seconds", "Age of the oldest acknowledged write that the shadow lacks.",
+                      *health.rpo_seconds, labels);
+        out.gauge("penumbra_migration_at_risk", "Pending writes that a failover cannot apply exactly.",
+                  static_cast<double>(health.at_risk), labels);
+        out.gauge("penumbra_migration_at_risk_listed", "Writes that a failover could not apply exactly.",
+                  static_cast<double>(health.at_risk_listed), labels);
+        out.counter("penumbra_migration_client_errors_total",
+                    "Timeouts and other server errors that the migration's clients got.", failures_of(failures_, id),
+                    labels);
+    }
+    for (const auto side : routing::kSides) {
+        const auto state = state_of(side);
+        const metrics::Labels labels{{"cluster", routing::to_string(side)}};
+        out.gauge("penumbra_cluster_retired", "1 if the cluster is no longer needed.",
+                  state == ClusterState::retired ? 1 : 0, labels);
+        out.gauge("penumbra_cluster_replaced", "1 while another cluster answers at its addresses.",
+                  state == ClusterState::replaced ? 1 : 0, labels);
+    }
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "control/failover/dependencies.h"
+#include "control/jobs/jobs.h"
+#include "control/model/health.h"
+#include "control/store/book.h"
+#include "metrics/exposition.h"
+
+namespace penumbra::control {
+
+/// Collects the facts for health_of(). Lives on the control shard.
+class HealthMonitor {
+  public:
+    HealthMonitor(const Book& book, const Jobs& jobs, const ReplayScopes& replay, const Surroundings& with,
+                  routing::Phase default_phase)
+        : book_(book), jobs_(jobs), replay_(replay), with_(with), default_phase_(default_phase) {}
+
+    Health of(const Migration& migration) const;
+    ClusterState state_of(routing::Side side) const;
+    /// Samples the clients' errors.
+    Task<void> poll();
+    void collect(metrics::MetricWriter& out) const;
+
+  private:
+    using Failures = std::map<routing::ScopeId, std::uint64_t>;
+
+    /// As state_of(), without a pass over all migrations.
+    ClusterState observed(routing::Side side) const;
+
+    const Book& book_;
+    const Jobs& jobs_;
+    const ReplayScopes& replay_;
+    const Surroundings& with_;
+    const routing::Phase default_phase_;
+    Failures failures_;
+    std::deque<Failures> history_;  ///< of the last minute, oldest first
+    SteadyTime sampled_at_{};
+};
+
+}  // namespace penumbra::control

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <array>
+#include <optional>
+#include <string>
+
+#include "control/model/migration.h"
+#include "journal/journal.h"
+
+namespace penumbra::control {
+
+/// Whether the shadow has every acknowledged write.
+enum class SyncState : std::uint8_t { none, not_copied, in_step, behind, unknown };
+/// The worst first.
+enum class Severity : std::uint8_t { down, trouble, busy, ok, done };
+enum class ClusterState : std::uint8_t { up, down, replaced, retired };
+
+std::string_view to_string(SyncState state);
+std::string_view to_string(Severity severity);
+std::string_view to_string(ClusterState state);
+
+struct HealthFacts {
+    struct Job {
+        JobKind kind = JobKind::copy;
+        bool is_paused = false;
+        std::string waits = {};
+    };
+
+    WallMicros now = 0;
+    std::array<ClusterState, 2> clusters = {};  ///< by Side
+    std::array<journal::Owed, 2> pending = {};  ///< by Side
+    bool is_failing_over = false;
+    std::uint64_t at_risk_listed = 0;
+    std::uint64_t client_errors = 0;
+    std::optional<Job> job = std::nullopt;
+};
+
+/// The one answer about a migration. Gates, failover, status, metrics and the dashboard all read it.
+struct Health {
+    bool is_served = true;
+    SyncState sync = SyncState::none;
+    std::string unknown_reason;
+    std::optional<WallMicros> unknown_since;
+    std::optional<double> rpo_seconds;  ///< age of the oldest acknowledged write that the shadow lacks
+    std::uint64_t pending = 0;          ///< for the shadow
+    std::uint64_t at_risk = 0;          ///< of these: a failover cannot apply them exactly
+    std::uint64_t at_risk_listed = 0;
+    std::uint64_t client_errors = 0;
+    Severity severity = Severity::ok;
+    std::string summary;
+    std::string next_action;  ///< empty, as `next_command`, if there is nothing to do
+    std::string next_command;
+};
+
+Health health_of(const Migration& migration, const HealthFacts& facts);
+
+}  // namespace penumbra::control

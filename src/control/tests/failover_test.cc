@@ -1,0 +1,111 @@
+#include <gmock/gmock.h>
+
+#include "control/tests/stories.h"
+
+namespace penumbra::control {
+
+namespace {
+
+using routing::Phase;
+using routing::Side;
+using testing::World;
+
+Task<void> add_migration(World* w, std::string name, Phase phase) {
+    const auto created = co_await w->create(name, name + "-id");
+    EXPECT_TRUE(created);
+    const auto ready = co_await w->take_to(name, phase);
+    EXPECT_TRUE(ready);
+}
+
+/// The verdicts, or the error.
+Task<std::string> fail_over(World* w, Side to, std::string pattern = "*", bool dry_run = false) {
+    const FailoverOrder order{to, {std::move(pattern)}, dry_run};
+    const auto report = co_await w->coordinator->failover().run(order);
+    if (!report) co_return report.error().what;
+    std::string verdicts;
+    for (const auto& item : report.value().items) verdicts.append(to_string(item.verdict)).append(" ");
+    co_return verdicts;
+}
+
+Task<void> moves_only_whole_tenants(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    co_await add_migration(&w, "b", Phase::shadow_async);
+    co_await add_migration(&w, "c", Phase::target_primary);
+    w.owed.set(Side::target, w.migration("a").id, 3);
+    w.source.down = w.data_plane.stuck = true;
+    EXPECT_EQ(w.coordinator->health().of(w.migration("a")).next_command, "penumbra failover a --to target");
+    EXPECT_EQ(w.coordinator->health().of(w.migration("b")).severity, Severity::down);
+    auto verdicts = co_await fail_over(&w, Side::source);
+    EXPECT_THAT(verdicts, ::testing::HasSubstr("the source is down"));
+    verdicts = co_await fail_over(&w, Side::target, "x*");
+    EXPECT_THAT(verdicts, ::testing::HasSubstr("matches no migration"));
+    verdicts = co_await fail_over(&w, Side::target, "a-id", true);
+    EXPECT_EQ(verdicts, "pending ");
+    EXPECT_EQ(w.migration("a").phase, Phase::shadow_sync);
+    verdicts = co_await fail_over(&w, Side::target);
+    EXPECT_EQ(verdicts, "pending not_copied already ");
+    EXPECT_EQ(w.migration("a").phase, Phase::target_primary);
+    EXPECT_EQ(w.migration("b").phase, Phase::shadow_async);
+    EXPECT_TRUE(w.data_plane.paused.empty());
+}
+
+TEST(Failover, MovesOnlyTenantsThatTheSurvivorHoldsWhole) {
+    testing::in_world(moves_only_whole_tenants);
+}
+
+Task<void> dies_after_the_decision(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    const auto id = w.migration("a").id;
+    co_await w.stop();
+    EXPECT_TRUE(StateStore::open(w.place).value().set_failover({Side::target, {id}, 1}));
+    w.owed.set(Side::target, id, 3);
+    w.promotion_waits = true;
+    auto started = co_await w.start();
+    EXPECT_TRUE(started);
+    EXPECT_EQ(w.migration("a").phase, Phase::target_primary);
+    EXPECT_TRUE(w.data_plane.paused.contains(id));
+    EXPECT_FALSE(w.coordinator->health().of(w.migration("a")).is_served);
+    w.promotion_waits = false;
+    while (!w.data_plane.paused.empty()) co_await yield();
+    const auto back = co_await w.command("a", Command::reverse);
+    EXPECT_FALSE(back.refusal);
+    co_await w.stop();
+    started = co_await w.start();
+    EXPECT_TRUE(started);
+    EXPECT_EQ(w.migration("a").phase, Phase::shadow_sync) << "the record applies once";
+}
+
+TEST(Failover, ContinuesAfterARestart) {
+    testing::in_world(dies_after_the_decision);
+}
+
+Task<void> refills_a_rebuilt_source(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    w.source.down = true;
+    w.source.replacement.emplace_back("new");
+    const ClusterOrder order{Side::source};
+    auto adopted = co_await w.coordinator->lifecycle().adopt(order);
+    EXPECT_FALSE(adopted) << "it is still a primary";
+    co_await fail_over(&w, Side::target);
+    w.work.waits = true;
+    adopted = co_await w.coordinator->lifecycle().adopt(order);
+    EXPECT_TRUE(adopted);
+    w.source.down = false;
+    EXPECT_FALSE(source_known_until(w.migration("a")));
+    const auto verdicts = co_await fail_over(&w, Side::source);
+    EXPECT_EQ(verdicts, "not_copied ");
+    auto back = co_await w.command("a", Command::reverse);
+    EXPECT_TRUE(back.refusal);
+    w.work.waits = false;
+    while (!w.migration("a").sync.doubt.empty()) co_await yield();
+    back = co_await w.command("a", Command::reverse);
+    EXPECT_FALSE(back.refusal);
+}
+
+TEST(Failover, ARebuiltClusterIsNoPrimaryUntilItIsRefilled) {
+    testing::in_world(refills_a_rebuilt_source);
+}
+
+}  // namespace
+
+}  // namespace penumbra::control

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "proxy/plan/plan.h"
+
+namespace penumbra::proxy {
+
+/// A conditional write gets its timestamp from Paxos. These statements read its cells from the primary and write them
+/// to the shadow at that timestamp. Null unless the statement only sets single-cell regular columns of one row.
+ReadBackPtr read_back_of(const cql::Statement& statement, const cql::Table& table, const PlanPart& part,
+                         const ValueFinder& finder);
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,91 @@
+#include "proxy/request/conditional_write.h"
+
+#include "proxy/proxy_shard.h"
+#include "sync/io/requester.h"
+
+namespace penumbra::proxy {
+
+ConditionalWrite::ConditionalWrite(ProxyShard& shard, const PlanPart& part, cql::Token token)
+    : shard_(shard),
+      order_(shard.context().partition_order),
+      key_{std::hash<std::string>()(part.keyspace) * 31 + std::hash<std::string>()(part.table), token} {}
+
+bool ConditionalWrite::take_turn(Job granted) {
+    const bool has_turn = order_->acquire(key_, [self = shared_from_this(), granted = std::move(granted)]() mutable {
+        if (self->state_ == State::over) return self->order_->release(self->key_);
+        self->state_ = State::has_turn;
+        granted();
+    });
+    if (has_turn) state_ = State::has_turn;
+    return has_turn;
+}
+
+void ConditionalWrite::pass_turn() {
+    if (std::exchange(state_, State::over) == State::has_turn) order_->release(key_);
+}
+
+void ConditionalWrite::end_turn(std::optional<std::int64_t> ballot) {
+    if (state_ != State::has_turn) return;
+    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(shard_.next_timestamp()));
+    pass_turn();
+}
+
+void ConditionalWrite::forfeit_turn() {
+    is_ordered_ = false;
+    end_turn();
+}
+
+void ConditionalWrite::cancel() {
+    copy_ended_ = nullptr;
+    pass_turn();
+}
+
+void ConditionalWrite::copy(RowCopy row, routing::Side primary, Levels levels, std::function<void(LegOutcome)> ended) {
+    copy_ended_ = std::move(ended);
+    shard_.tasks().spawn(run_copy(shared_from_this(), std::move(row), primary, levels));
+}
+
+void ConditionalWrite::abort_copy() {
+    end_copy(is_sent_ ? LegOutcome::unknown : LegOutcome::refused);
+}
+
+void ConditionalWrite::end_copy(LegOutcome outcome) {
+    end_turn();
+    if (const auto ended = std::exchange(copy_ended_, nullptr)) ended(outcome);
+}
+
+Task<void> ConditionalWrite::run_copy(std::shared_ptr<ConditionalWrite> self, RowCopy row, routing::Side primary,
+                                      Levels levels) {
+    constexpr std::int64_t kMaxSkew = Micros(Seconds(1)).count();
+    auto& shard = self->shard_;
+    const auto shadow = routing::other(primary);
+    const auto soon = [&shard] { return Deadline{Shard::here().now() + shard.options().shadow_timeout}; };
+    auto ballot = co_await row.read(&shard.session(primary), levels.read, soon());
+    if (!self->is_copying()) co_return;
+    // A cell from the future is a client's, and hides this write.
+    if (ballot && *ballot > shard.next_timestamp() + kMaxSkew) ballot.reset();
+    self->end_turn(ballot);
+    // Below the floor, a pending effect or a repair could win over the copy.
+    if (ballot != self->effect_timestamp_ || !shard.breaker(shadow).allows(Shard::here().now())) {
+        self->end_copy(LegOutcome::refused);
+        co_return;
+    }
+    self->is_sent_ = true;
+    ++shard.counters().shadow_writes;
+    const auto written = co_await row.write(&shard.session(shadow), levels.write, soon());
+    const bool is_unwell = !written && sync::classify(written.error()) == sync::Failure::passing;
+    if (is_unwell) {
+        shard.breaker(shadow).failed(Shard::here().now());
+    } else {
+        shard.breaker(shadow).answered();
+    }
+    if (written) {
+        self->end_copy(LegOutcome::ok);
+        co_return;
+    }
+    ++shard.counters().shadow_failures;
+    const bool may_arrive = sync::is_late(written.error()) || written.error().code == Errc::closed;
+    self->end_copy(may_arrive ? LegOutcome::unknown : LegOutcome::refused);
+}
+
+}  // namespace penumbra::proxy
