@@ -45,6 +45,8 @@ std::string overview(const Surroundings& around) {
     section("While a copy or verify runs",
             {Verb::jobs, Verb::job_watch, Verb::job_pause, Verb::job_resume, Verb::job_stop, Verb::job_pace});
     section("Finish, or go back", {Verb::complete, Verb::finish, Verb::reverse, Verb::cancel});
+    section("When a cluster is lost",
+            {Verb::failover, Verb::at_risk_list, Verb::at_risk_drop, Verb::cluster_adopt, Verb::cluster_retire});
     section("Writes that a cluster rejected", {Verb::set_aside_list, Verb::set_aside_export, Verb::set_aside_retry,
                                                Verb::set_aside_resync, Verb::set_aside_drop});
     section("Values that a repair removed", {Verb::undo_list, Verb::undo_export, Verb::undo_restore, Verb::undo_drop});
@@ -140,7 +142,8 @@ class Parser {
         if (!tenants_file_.empty()) {
             auto tenants = read_tenants(tenants_file_);
             if (!tenants) return complain("--tenants-file: " + tenants.error().what);
-            auto& into = command_.verb == Verb::run ? command_.names : command_.tenants;
+            auto& into =
+                command_.verb == Verb::run || command_.verb == Verb::failover ? command_.names : command_.tenants;
             into.insert(into.end(), tenants.value().begin(), tenants.value().end());
         }
         if (dwell_) command_.dwell = *dwell_;
@@ -158,6 +161,14 @@ class Parser {
             if (one && tenants_file_.empty() && command_.wave == 0 && !command_.soak && !command_.create)
                 command_.name = command_.names[0];
         }
+        if (command_.verb == Verb::failover) {
+            if (command_.cluster.empty()) return complain("name the surviving cluster: --to target or --to source");
+            if (command_.all != command_.names.empty())
+                return complain("give either names, patterns and --tenants-file, or --all");
+            if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
+        }
+        if (command_.verb == Verb::at_risk_drop && command_.all != command_.name.empty())
+            return complain("give either NAME or --all");
         if (command_.verb == Verb::migration_edit && changes_nothing(command_))
             return complain("nothing to change: name tenants or tables");
         if (command_.force && command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
@@ -191,7 +202,8 @@ class Parser {
                 app = app->get_subcommand(std::string(words.substr(at, end - at)));
                 at = end + 1;
             }
-            const bool names = wants_name(help.verb) || is_set_aside(help.verb);
+            const bool names = wants_name(help.verb) || is_set_aside(help.verb) || is_at_risk(help.verb) ||
+                               help.verb == Verb::failover;
             DeclaredVerb verb{help.words,
                               help.arguments,
                               help.summary,
@@ -200,6 +212,7 @@ class Parser {
                               help.verb == Verb::tenant_show        ? DeclaredVerb::Names::tenants
                               : help.verb == Verb::debug_bundle     ? DeclaredVerb::Names::files
                               : help.verb == Verb::migration_create ? DeclaredVerb::Names::none
+                              : is_cluster_verb(help.verb)          ? DeclaredVerb::Names::clusters
                               : names                               ? DeclaredVerb::Names::migrations
                                                                     : DeclaredVerb::Names::none};
             verbs.push_back(std::move(verb));
@@ -243,7 +256,8 @@ class Parser {
         return verb != Verb::status && verb != Verb::top && verb != Verb::check && verb != Verb::rehearse &&
                verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
                verb != Verb::journal_status && verb != Verb::finish && !is_set_aside(verb) &&
-               verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man;
+               verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
+               !is_at_risk(verb) && !is_cluster_verb(verb);
     }
     static bool is_schema(Verb verb) {
         return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
@@ -258,6 +272,8 @@ class Parser {
         if (group == "journal") return "Writes that a cluster has not got yet";
         if (group == "debug") return "What a support ticket wants to know";
         if (group == "job") return "Watch, pause, resume and stop a copy or verify, or change its pace";
+        if (group == "at-risk") return "Writes that a failover could not apply exactly";
+        if (group == "cluster") return "Adopt a rebuilt cluster, or retire a lost one";
         if (group == "undo") return "Values that a repair removed";
         if (group == "rejected") return "Writes that a cluster rejected";
         return "The schemas of both clusters, and what became of schema changes";
@@ -332,7 +348,7 @@ class Parser {
                 ->required()
                 ->option_text(" ");
         }
-        if (is_set_aside(help.verb)) {
+        if (is_set_aside(help.verb) || help.verb == Verb::at_risk_list) {
             verb->add_option("NAME", command_.name, "The migration, or a tenant that only it moves; without, all")
                 ->option_text(" ");
         }
@@ -366,7 +382,27 @@ class Parser {
             case Verb::undo_list:
             case Verb::undo_export:
             case Verb::set_aside_export:
+            case Verb::at_risk_list:
             case Verb::man:
+                return;
+            case Verb::failover:
+                add_failover(app);
+                return;
+            case Verb::at_risk_drop:
+                app.add_option("NAME", command_.name, "The migration")->option_text(" ");
+                app.add_flag("--all", command_.all, "The entries of all migrations");
+                return;
+            case Verb::cluster_adopt:
+                app.add_flag("--force", command_.force,
+                             "Adopt it although it is a migration's primary; needs --reason");
+                [[fallthrough]];
+            case Verb::cluster_retire:
+                app.add_option("SIDE", command_.cluster, "source or target")
+                    ->required()
+                    ->option_text(" ")
+                    ->check(CLI::IsMember({"source", "target"}));
+                app.add_flag("--dry-run", command_.dry_run, "Show the affected migrations and change nothing");
+                app.add_option("--reason", command_.reason, "Why, for the audit trail")->option_text("TEXT");
                 return;
             case Verb::undo_restore:
             case Verb::undo_drop:
@@ -502,6 +538,18 @@ class Parser {
             into = parsed.value();
         };
         app.add_option_function<std::string>(flag, take, help)->option_text("DURATION");
+    }
+    void add_failover(CLI::App& app) {
+        app.add_option("NAME", command_.names, "A migration, a tenant, or a pattern such as 'shop-*'")
+            ->option_text(" ");
+        app.add_option("--tenants-file", tenants_file_, "The same as NAME for each line of a file")
+            ->option_text("FILE");
+        app.add_flag("--all", command_.all, "All migrations");
+        app.add_option("--to", command_.cluster, "The surviving cluster")
+            ->option_text("target|source")
+            ->check(CLI::IsMember({"target", "source"}));
+        app.add_flag("--dry-run", command_.dry_run, "Show the verdicts and change nothing");
+        app.add_option("--reason", command_.reason, "Why, for the audit trail")->option_text("TEXT");
     }
     void add_repair(CLI::App& app) {
         app.add_flag("--repair", command_.repair, "Make the shadow equal to the primary where they differ");

@@ -55,6 +55,11 @@ enum class Verb : std::uint8_t {
     undo_export,
     undo_restore,
     undo_drop,
+    failover,
+    at_risk_list,
+    at_risk_drop,
+    cluster_adopt,
+    cluster_retire,
     debug_bundle,
     completion,
     man,
@@ -74,9 +79,10 @@ struct Command {
     std::vector<std::string> remove_tenants;
     std::vector<std::string> tables;
     std::vector<std::string> excluded_tables;
-    std::string to;  ///< the phase of switch_ and run
-    /// Of run, where there may be many: names, tenants and patterns, with those of --tenants-file. `name` is set where
-    /// it is about one alone.
+    std::string to;       ///< the phase of switch_ and run
+    std::string cluster;  ///< "source" or "target": the survivor of a failover, or the cluster to adopt or retire
+    /// Of run and failover, where there may be many: names, tenants and patterns, with those of --tenants-file. `name`
+    /// is set where it is about one alone.
     std::vector<std::string> names;
     std::size_t wave = 0;  ///< 0: not said
     std::optional<Nanos> soak;
@@ -109,6 +115,14 @@ struct Command {
 constexpr bool is_undo(Verb verb) {
     return verb == Verb::undo_list || verb == Verb::undo_export || verb == Verb::undo_restore ||
            verb == Verb::undo_drop;
+}
+
+constexpr bool is_at_risk(Verb verb) {
+    return verb == Verb::at_risk_list || verb == Verb::at_risk_drop;
+}
+
+constexpr bool is_cluster_verb(Verb verb) {
+    return verb == Verb::cluster_adopt || verb == Verb::cluster_retire;
 }
 
 constexpr bool is_job_order(Verb verb) {

@@ -135,18 +135,22 @@ std::string complete(std::span<const std::string> typed, std::span<const Declare
         }
         return told();
     }
-    // Its own argument comes once.
+    // Its own argument comes once, unless it is a list.
     bool named = false;
     for (auto i = taken; i < before.size(); ++i) {
         const auto* option = option_of(*verb, before[i]);
         if (option && !option->value.empty()) {
             ++i;
         } else if (!before[i].starts_with('-')) {
-            named = true;
+            named = !verb->arguments.ends_with("...");
         }
     }
     if (named || verb->names == DeclaredVerb::Names::none) return "";
     if (verb->names == DeclaredVerb::Names::files) return ":files\n";
+    if (verb->names == DeclaredVerb::Names::clusters) {
+        for (const auto* side : {"source", "target"}) offer(side, "cluster");
+        return told();
+    }
     const bool tenants = verb->names == DeclaredVerb::Names::tenants;
     for (const auto& name : names_of(verb->names)) offer(name, tenants ? "tenant" : "migration");
     return told();

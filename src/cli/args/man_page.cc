@@ -67,7 +67,7 @@ std::string man_page(std::span<const DeclaredVerb> verbs, std::string_view versi
         ".SH ENVIRONMENT\n"
         ".TP\n.B PENUMBRA_ADMIN\nThe admin address where \\-\\-admin does not say it; by default 127.0.0.1:8080.\n"
         ".TP\n.B PENUMBRA_TOKEN\nThe token of an operator or viewer, where the server wants one.\n"
-        ".TP\n.B NO_COLOR\nIf it is set, \\fBpenumbra top\\fR uses no colours.\n"
+        ".TP\n.B NO_COLOR\nIf it is set, \\fBpenumbra\\fR uses no colours.\n"
         ".SH EXIT STATUS\n0: done. 1: refused, failed, or differences left. 2: wrong usage. 3: the admin address did "
         "not answer.\n"
         ".SH FILES\n"

@@ -157,6 +157,32 @@ constexpr VerbHelp kVerbs[] = {
     {Verb::cancel, "cancel", "NAME", "Give up: back to source_only, the target is let go",
      "Clients notice nothing. Rows already on the target stay there; copy and verify start over next time.\n\n"
      "Examples:\n  penumbra cancel acme --dry-run\n  penumbra cancel acme"},
+    {Verb::failover, "failover", "[NAME]...", "Make the surviving cluster the primary, in one step",
+     "It works from any shadowed phase, never waits for the lost cluster, and asks no question.\n"
+     "--to target ends in target_primary, --to source in shadow_sync. Each migration gets a verdict:\n"
+     "  safe        the survivor has every acknowledged write\n"
+     "  pending     the survivor gets the missing writes from the journal first\n"
+     "  at risk     some writes cannot be applied exactly; `penumbra at-risk list` has their keys afterwards\n"
+     "  unknown     Penumbra cannot tell whether the survivor has every write\n"
+     "  not copied  the survivor has no whole copy; the migration is not moved\n"
+     "Exit status 1: the server refused, or a migration is not copied. A dry run has the same exit status.\n\n"
+     "Examples:\n  penumbra failover --all --to target --dry-run\n"
+     "  penumbra failover --all --to target --reason 'INC-42: the source is lost'\n"
+     "  penumbra failover acme 'shop-*' --to source"},
+    {Verb::at_risk_list, "at-risk list", "[NAME]", "List the writes that a failover could not apply exactly",
+     "Each entry has the table, the key, the reason and, if it is known, the statement.\n\n"
+     "Examples:\n  penumbra at-risk list\n  penumbra at-risk list acme -o json | jq -r '.at_risk[].key'"},
+    {Verb::at_risk_drop, "at-risk drop", "[NAME]", "Clear that list after you have checked the rows",
+     "The entries are deleted for good. The clusters do not change.\n\n"
+     "Examples:\n  penumbra at-risk drop acme\n  penumbra at-risk drop --all"},
+    {Verb::cluster_adopt, "cluster adopt", "SIDE", "Accept a rebuilt source or target, and refill it",
+     "Penumbra copies the schema, which may take minutes. The server then copies and verifies every migration\n"
+     "whose shadow this cluster is. The command also takes a retired cluster back. On a terminal it asks first.\n\n"
+     "Examples:\n  penumbra cluster adopt source --dry-run\n  penumbra cluster adopt source"},
+    {Verb::cluster_retire, "cluster retire", "SIDE", "Let a lost source or target go, and stop its alarms",
+     "Penumbra completes (source) or cancels (target) every migration whose shadow this cluster is, and drops the\n"
+     "writes that are pending for it. Fail over first: a primary is refused. On a terminal it asks first.\n\n"
+     "Examples:\n  penumbra cluster retire source --dry-run\n  penumbra cluster retire source --reason INC-42"},
     {Verb::debug_bundle, "debug bundle", "FILE", "Write down for a support ticket how everything stands",
      "An archive with the version, settings, status, migrations, jobs, audit log, metrics and facts of this machine. "
      "There are\nno passwords, tokens, keys or values of rows in it.\n\n"

@@ -44,6 +44,8 @@ struct Reply {
     boost::json::value document;
 
     bool refused() const { return status >= 400; }
+    /// The text without trailing white space, as `-o json` prints it.
+    std::string_view trimmed() const { return std::string_view(text).substr(0, text.find_last_not_of(" \t\r\n") + 1); }
 };
 
 /// One request after the other, a connection for each, blocking. Any HTTP status is a Reply. Errors: Errc::unavailable

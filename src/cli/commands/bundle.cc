@@ -34,8 +34,9 @@ void replace_all(std::string& text, std::string_view what, std::string_view with
 
 /// Text that a server, an operator or a program wrote: whatever it quotes may be a value.
 bool is_free_text(std::string_view member) {
-    constexpr std::array<std::string_view, 9> kMembers{"error", "message", "reason", "detail",   "outdated",
-                                                       "waits", "why",     "remedy", "statement"};
+    constexpr std::array<std::string_view, 11> kMembers{"error",     "message", "reason",        "detail",
+                                                        "outdated",  "waits",   "why",           "remedy",
+                                                        "statement", "summary", "unknown_reason"};
     return std::ranges::find(kMembers, member) != kMembers.end();
 }
 

@@ -7,6 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/at_risk.h"
+#include "cli/commands/cluster.h"
+#include "cli/commands/failover.h"
 #include "cli/commands/undo.h"
 #include "cli/render/progress.h"
 #include "cli/render/remedy.h"
@@ -78,6 +81,11 @@ Request request_of(const Command& command) {
         case Verb::undo_export:
         case Verb::undo_restore:
         case Verb::undo_drop:
+        case Verb::failover:
+        case Verb::at_risk_list:
+        case Verb::at_risk_drop:
+        case Verb::cluster_adopt:
+        case Verb::cluster_retire:
         case Verb::completion:
         case Verb::man:
             return {Method::get, "/v1/status"};
@@ -165,7 +173,9 @@ Session::Session(Command command, AdminAddress address, const Surroundings& arou
                  std::ostream& err)
     : command_(std::move(command)),
       // One statement after another, each as long as a server takes for it.
-      client_(std::move(address), around.answer_timeout * (command_.verb == Verb::schema_copy ? 20 : 1), around.token),
+      client_(std::move(address),
+              around.answer_timeout * (command_.verb == Verb::schema_copy || is_cluster_verb(command_.verb) ? 20 : 1),
+              around.token),
       around_(around),
       out_(out),
       err_(err) {}
@@ -175,9 +185,11 @@ Exit Session::run() {
     if (command_.verb == Verb::run) return command_.name.empty() ? run_waves() : run_one();
     if (command_.verb == Verb::rehearse) return rehearse();
     if (command_.verb == Verb::top) return top();
-    if (is_undo(command_.verb))
-        return run_undo(
-            command_, [this](const Request& request) { return ask(request); }, out_);
+    const Ask send = [this](const Request& request) { return ask(request); };
+    if (is_undo(command_.verb)) return run_undo(command_, send, out_);
+    if (command_.verb == Verb::failover) return run_failover(command_, send, around_.terminal, out_);
+    if (is_at_risk(command_.verb)) return run_at_risk(command_, send, out_);
+    if (is_cluster_verb(command_.verb)) return run_cluster(command_, send, around_, out_, err_);
     if (command_.verb == Verb::debug_bundle) return bundle();
     if (command_.verb == Verb::complete && !command_.dry_run && around_.terminal.input_is_terminal && around_.input) {
         if (const auto end = confirm()) return *end;
@@ -228,8 +240,7 @@ void Session::print(const Reply& reply, const std::string& for_people) {
     if (command_.format != Format::json) {
         out_ << for_people;
     } else {
-        const auto end = reply.text.find_last_not_of(" \t\r\n");
-        out_ << std::string_view(reply.text).substr(0, end + 1) << '\n';
+        out_ << reply.trimmed() << '\n';
     }
     out_ << std::flush;
 }
@@ -248,9 +259,14 @@ std::string Session::rendered(const json::value& document) const {
         case Verb::undo_export:
         case Verb::undo_restore:
         case Verb::undo_drop:
+        case Verb::failover:
+        case Verb::at_risk_list:
+        case Verb::at_risk_drop:
+        case Verb::cluster_adopt:
+        case Verb::cluster_retire:
         case Verb::completion:
         case Verb::man:
-            return render_status(document);
+            return render_status(document, around_.terminal);
         case Verb::check:
             return command_.format == Format::html ? render_check_page(document) : render_check(document);
         case Verb::migration_create:
@@ -262,9 +278,9 @@ std::string Session::rendered(const json::value& document) const {
             return fmt::format("{} is deleted\n", text(document, "name"));
         case Verb::run:
         case Verb::migration_show:
-            return render_migration(document, glyphs_);
+            return render_migration(document, glyphs_, around_.terminal);
         case Verb::migration_list:
-            return render_migrations(document);
+            return render_migrations(document, around_.terminal);
         case Verb::tenant_list:
             return render_tenants(document);
         case Verb::tenant_show:

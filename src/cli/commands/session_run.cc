@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/commands/session.h"
+#include "cli/render/health.h"
 #include "cli/render/remedy.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
@@ -33,11 +34,6 @@ bool lacks_comparison(const json::value& change) {
     return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
         return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
     });
-}
-
-/// The job whose success opens a gate; empty: none does.
-std::string_view job_for(std::string_view gate) {
-    return gate == "copied" ? "copy" : gate == "verified" ? "verify" : "";
 }
 
 /// The server works on these by itself: it replays what is owed, and compares rows again whose write may still come.
@@ -129,7 +125,7 @@ Result<Reply> Session::change_phase(const Request& request) {
 Exit Session::run_until() {
     const auto path = fmt::format("/v1/migrations/{}", path_segment(command_.name));
     const auto& clock = Clock::system();
-    std::set<std::string> tried;  // gates of the next phase that a job was to open
+    std::set<std::string> tried;  // jobs that ran to open a gate of the next phase
     std::optional<SteadyTime> waits_until;
     for (;;) {
         if (is_late()) return Exit::refused;
@@ -140,8 +136,9 @@ Exit Session::run_until() {
         const auto name = text(migration, "name");
         const auto phase = text(migration, "phase");
         if (phase == command_.to) {
+            const auto step = next_command(migration);
             if (!part_of_more_)
-                print(now, fmt::format("{} is in {}; next: {}\n", name, phase, next_command(migration)));
+                print(now, fmt::format("{} is in {}{}\n", name, phase, step.empty() ? "" : "; next: " + step));
             return Exit::done;
         }
         if (place_of(phase) > place_of(command_.to)) {
@@ -158,8 +155,8 @@ Exit Session::run_until() {
         auto looked = ask({Method::post, path + "/switch", {{"to", next}, {"dry_run", true}}});
         if (const auto* end = std::get_if<Exit>(&looked)) return *end;
         if (const auto gate = first_closed(std::get<Reply>(looked).document)) {
-            const auto kind = job_for(gate->name);
-            if (!kind.empty() && tried.insert(gate->name).second) {
+            const auto kind = job_for(gate->name, gate->detail);
+            if (!kind.empty() && tried.emplace(kind).second) {
                 if (const auto end = do_job(kind)) return *end;
                 continue;
             }

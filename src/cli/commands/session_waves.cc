@@ -15,6 +15,7 @@
 #include "cli/commands/session.h"
 #include "cli/commands/soak.h"
 #include "cli/commands/waves.h"
+#include "cli/render/health.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -184,15 +185,13 @@ class Session::Run {
     }
 
     void tell_progress(const std::vector<std::string>& names) {
-        const auto status = self_.client_.send({Method::get, "/v1/status"});
         for (const auto& name : names) {
             const auto look = self_.client_.send({Method::get, migration(name)});
-            if (!status || !look || look.value().refused()) continue;
+            if (!look || look.value().refused()) continue;
             const auto& document = look.value().document;
             if (text(document, "phase") == command_.to) continue;
             const std::lock_guard lock(printing_);
-            self_.err_ << fmt::format("{}: {}, {}\n", name, text(document, "phase"),
-                                      standing_of(document, status.value().document).why)
+            self_.err_ << fmt::format("{}: {}, {}\n", name, text(document, "phase"), summary_or_next(document))
                        << std::flush;
         }
     }

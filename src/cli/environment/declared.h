@@ -15,7 +15,7 @@ struct DeclaredOption {
 };
 
 struct DeclaredVerb {
-    enum class Names : std::uint8_t { none, migrations, tenants, files };  ///< what its own argument is
+    enum class Names : std::uint8_t { none, migrations, tenants, clusters, files };  ///< what its own argument is
 
     std::string words;      ///< "migration show"
     std::string arguments;  ///< "NAME"

@@ -2,11 +2,30 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 
-namespace json = boost::json;
+namespace {
+
+/// Empty unless the refused move changes the primary.
+std::string failover_remedy(const boost::json::value& refusal, std::string_view migration) {
+    const auto from = text(refusal, "from");
+    const auto to = text(refusal, "to");
+    if (primary_of(from) == primary_of(to)) return {};
+    return fmt::format(
+        "If the {} is lost: penumbra failover {} --to {}\n"
+        "Your command with --force --reason TEXT fails over too.\n",
+        primary_of(from), migration, primary_of(to));
+}
+
+}  // namespace
+
+std::string_view job_for(std::string_view gate, std::string_view detail) {
+    if (gate == "in_step") return detail.find("penumbra copy ") != std::string_view::npos ? "copy" : "verify";
+    return gate == "copied" ? "copy" : gate == "verified" ? "verify" : "";
+}
 
 std::string opens(std::string_view gate, std::string_view detail, std::string_view migration) {
     if (gate == "copied") {
@@ -17,6 +36,11 @@ std::string opens(std::string_view gate, std::string_view detail, std::string_vi
         if (detail.find("under way") != std::string_view::npos) return fmt::format("penumbra job watch {}", migration);
         const bool differ = detail.find("differences found") != std::string_view::npos;
         return fmt::format("penumbra verify {}{}", migration, differ ? " --repair" : "");
+    }
+    if (gate == "in_step") {
+        const auto job = job_for(gate, detail);
+        const bool repairs = job == "verify" && detail.find("--repair") != std::string_view::npos;
+        return fmt::format("penumbra {} {}{}", job, migration, repairs ? " --repair" : "");
     }
     if (gate == "no_job_running") return fmt::format("penumbra job watch {}", migration);
     if (gate == "nothing_set_aside") return fmt::format("penumbra rejected list {}", migration);
@@ -37,13 +61,15 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
     const auto named = text(refusal, "name");
     const auto name = named == "-" ? printable(command.name) : named;
     std::string steps;
+    std::string failover;
     for (const auto& gate : list(refusal, "gates")) {
         if (truth(gate, "passed")) continue;
+        if (text(gate, "gate") == "clusters_reachable") failover = failover_remedy(refusal, name);
         const auto step = opens(text(gate, "gate"), text(gate, "detail"), name);
         // Two gates may ask for the same.
         if (!step.empty() && steps.find(step + "\n") == std::string::npos) steps += fmt::format("  {}\n", step);
     }
-    if (!steps.empty()) return "To open what is closed:\n" + steps;
+    if (!steps.empty()) return "To open what is closed:\n" + steps + failover;
 
     const auto code = text(refusal, "error/code");
     if (code == "not_found") {
@@ -60,39 +86,6 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
     // Of a request that is wrong in itself the server's sentence names the mistake, and its remedy is for programs.
     const auto remedy = text(refusal, "remedy");
     return remedy == "-" || remedy.empty() || count(refusal, "status") == 400 ? "" : "What to do: " + remedy + "\n";
-}
-
-std::string next_command(const json::value& migration) {
-    const auto name = text(migration, "name");
-    const auto phase = text(migration, "phase");
-    const auto next = text(migration, "next");
-    if (const auto* job = find(migration, "job"); job && job->is_object())
-        return fmt::format("penumbra job {} {}", truth(*job, "paused") ? "resume" : "watch", name);
-    if (next == "-") return "";
-    const bool shadowed = phase != "source_only";
-    if (shadowed && count(migration, "set_aside") > 0) return fmt::format("penumbra rejected list {}", name);
-    const auto counts = [&](std::string_view what, std::string_view good) {
-        return text(migration, fmt::format("{}/state", what)) == good &&
-               text(migration, fmt::format("{}/outdated", what)) == "-";
-    };
-    if ((phase == "shadow_async" || phase == "shadow_sync") && !counts("copy", "done"))
-        return fmt::format("penumbra copy {}", name);
-    if ((phase == "shadow_sync" || phase == "target_primary") && !counts("verify", "clean")) {
-        const bool differ = text(migration, "verify/state") == "differences";
-        return fmt::format("penumbra verify {}{}", name, differ ? " --repair" : "");
-    }
-    if (next == "target_only") return fmt::format("penumbra complete {}", name);
-    return fmt::format("penumbra switch {} --to {}", name, next);
-}
-
-std::string next_step(const json::value& migration) {
-    constexpr std::string_view kProgram = "penumbra ";
-    auto command = next_command(migration);
-    if (command.empty()) return "-";
-    command.erase(0, kProgram.size());
-    const auto name = " " + text(migration, "name");
-    if (const auto at = command.find(name); at != std::string::npos) command.erase(at, name.size());
-    return command;
 }
 
 }  // namespace penumbra::cli

@@ -16,9 +16,7 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
 /// The command that opens a gate of this migration, or a few words where waiting does.
 std::string opens(std::string_view gate, std::string_view detail, std::string_view migration);
 
-/// The command that takes a migration on from where it stands; empty at the end of the way.
-std::string next_command(const boost::json::value& migration);
-/// The same for a column: without `penumbra` and the migration's name.
-std::string next_step(const boost::json::value& migration);
+/// The job whose success opens a gate: "copy", "verify", or empty.
+std::string_view job_for(std::string_view gate, std::string_view detail);
 
 }  // namespace penumbra::cli

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/health.h"
 #include "cli/render/progress.h"
-#include "cli/render/remedy.h"
 #include "cli/render/render_reads.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -133,25 +133,30 @@ std::string render_other_counts(const json::value& job) {
     return out.empty() ? out : out + "\n";
 }
 
-}  // namespace
-
-namespace {
-
-/// The first `most` of them, where something happens or went wrong first.
-std::vector<const json::value*> first_to_see(const json::array& migrations, std::size_t most) {
-    std::vector<const json::value*> found;
-    for (const auto& one : migrations) found.push_back(&one);
-    if (found.size() <= most) return found;
-    const auto is_quiet = [](const json::value* one) {
-        const auto has = [&](std::string_view what) {
-            const auto* job = find(*one, what);
-            return job && job->is_object();
-        };
-        return !has("job") && !has("failed_job") && count(*one, "set_aside") == 0 && count(*one, "owed") == 0;
-    };
-    std::ranges::stable_sort(found, {}, is_quiet);
-    found.resize(most);
-    return found;
+/// The migrations of `status`, worst first.
+std::string render_worst(const json::array& migrations, const Terminal& terminal) {
+    auto shown = worst_first(migrations);
+    shown.resize(std::min(shown.size(), kMigrationsShown));
+    Table table({{"MIGRATION"},
+                 {"PHASE"},
+                 {"SYNC"},
+                 {"RPO", Align::right},
+                 {"PENDING", Align::right},
+                 {"AT RISK", Align::right},
+                 {"ERRORS", Align::right},
+                 {"STATE"}});
+    for (const auto* one : shown) {
+        table.add({cut_middle(text(*one, "name"), kNameWidth), text(*one, "phase"), sync_of(*one), rpo_of(*one),
+                   pending_short(*one), at_risk_of(*one), client_errors_of(*one), summary_or_next(*one)});
+        if (terminal.colours && severity_of(*one) == Severity::down) table.make_last_red();
+    }
+    auto out = table.str();
+    if (migrations.size() > shown.size())
+        out += fmt::format("and {} more: penumbra migration list\n", grouped(migrations.size() - shown.size()));
+    if (const auto next = next_command(*shown.front());
+        !next.empty() && severity_of(*shown.front()) == Severity::trouble)
+        out += fmt::format("Next: {}\n", next);
+    return out;
 }
 
 }  // namespace
@@ -164,16 +169,22 @@ std::string server_of(const json::value& cluster) {
     return find(cluster, "scylla_version") && release != "-" ? "Cassandra " + release : release;
 }
 
-std::string render_status(const json::value& status) {
-    std::string out = fmt::format("Penumbra {}, up {}, clients at {}\n\n", text(status, "version"),
-                                  duration(number(status, "uptime_seconds")), text(status, "listen"));
+std::string render_status(const json::value& status, const Terminal& terminal) {
+    std::string out;
+    for (const auto& alarm : alarms_of(status)) out += (terminal.colours ? red(alarm) : alarm) + "\n";
+    if (!out.empty()) out += "\n";
+    out += fmt::format("Penumbra {}, up {}, clients at {}\n\n", text(status, "version"),
+                       duration(number(status, "uptime_seconds")), text(status, "listen"));
     std::string down;
-    Table clusters({{"CLUSTER"}, {"NAME"}, {"VERSION"}, {"NODES UP", Align::right}});
+    Table clusters({{"CLUSTER"}, {"NAME"}, {"VERSION"}, {"NODES UP", Align::right}, {""}});
     for (const auto* side : {"source", "target"}) {
         const auto* cluster = find(status, fmt::format("clusters/{}", side));
         if (!cluster) continue;
+        const auto state = said(*cluster, "state");
         clusters.add({side, text(*cluster, "name"), server_of(*cluster),
-                      fmt::format("{} of {}", count(*cluster, "nodes_up"), count(*cluster, "nodes"))});
+                      fmt::format("{} of {}", count(*cluster, "nodes_up"), count(*cluster, "nodes")),
+                      state == "up" ? "" : state});
+        if (is_retired(*cluster)) continue;
         for (const auto& one : list(*cluster, "down"))
             down += fmt::format("{} {} is down: {}\n", side, text(one, "node"), text(one, "why"));
         for (const auto& one : list(*cluster, "other_clients/connected")) {
@@ -205,13 +216,7 @@ std::string render_status(const json::value& status) {
     out += numbers.str() + "\n";
     const auto& migrations = list(status, "migrations");
     if (migrations.empty()) return out + "No migrations yet: penumbra migration create NAME --tenant T\n";
-    Table table({{"MIGRATION"}, {"PHASE"}, {"PENDING", Align::right}});
-    for (const auto* one : first_to_see(migrations, kMigrationsShown))
-        table.add({cut_middle(text(*one, "name"), kNameWidth), text(*one, "phase"), pending_short(*one)});
-    out += table.str();
-    if (migrations.size() > kMigrationsShown) {
-        out += fmt::format("and {} more: penumbra migration list\n", grouped(migrations.size() - kMigrationsShown));
-    }
+    out += render_worst(migrations, terminal);
     std::string jobs;
     for (const auto& one : migrations) {
         const auto* job = find(one, "job");
@@ -230,7 +235,7 @@ std::string render_status(const json::value& status) {
     return out + (jobs.empty() ? "" : "\n" + jobs);
 }
 
-std::string render_migrations(const json::value& document) {
+std::string render_migrations(const json::value& document, const Terminal& terminal) {
     const auto& migrations = list(document, "migrations");
     if (migrations.empty()) return "No migrations yet: penumbra migration create NAME --tenant T\n";
     Table table({{"MIGRATION"},
@@ -239,18 +244,28 @@ std::string render_migrations(const json::value& document) {
                  {"COPY"},
                  {"VERIFY"},
                  {"PENDING", Align::right},
-                 {"NEXT"}});
-    for (const auto& one : migrations) {
+                 {"SYNC"},
+                 {"RPO", Align::right},
+                 {"AT RISK", Align::right},
+                 {"ERRORS", Align::right},
+                 {"NEXT"},
+                 {"STATE"}});
+    for (const auto* migration : worst_first(migrations)) {
+        const auto& one = *migration;
         const auto tenants = list(one, "tenants").size();
         table.add({text(one, "name"), text(one, "phase"), tenants ? grouped(tenants) : "all", text(one, "copy/state"),
-                   text(one, "verify/state"), grouped(count(one, "owed")), next_step(one)});
+                   text(one, "verify/state"), grouped(count(one, "owed")), sync_of(one), rpo_of(one), at_risk_of(one),
+                   client_errors_of(one), next_step(one), summary_of(one)});
+        if (terminal.colours && severity_of(one) == Severity::down) table.make_last_red();
     }
     return table.str();
 }
 
-std::string render_migration(const json::value& migration, const Glyphs& glyphs) {
+std::string render_migration(const json::value& migration, const Glyphs& glyphs, const Terminal& terminal) {
     Table table({{""}, {""}});
     table.add({"migration", text(migration, "name")});
+    if (const auto summary = summary_of(migration); !summary.empty()) table.add({"state", summary});
+    if (terminal.colours && severity_of(migration) == Severity::down) table.make_last_red();
     table.add({"phase", fmt::format("{}, epoch {}", text(migration, "phase"), text(migration, "epoch"))});
     table.add({"tenants", joined(list(migration, "tenants"), "all")});
     const auto denied = joined(list(migration, "tables/deny"), "");
@@ -263,6 +278,7 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs)
     if (const auto* job = find(migration, "job"); job && job->is_object())
         table.add({"under way", progress_line(*job)});
     table.add({"pending", pending(migration)});
+    add_health(table, migration);
     add_reads(table, migration);
     if (const auto* last = find(migration, "last_switch"); last && last->is_object()) {
         table.add({"last switch", fmt::format("{} {} {}, requests waited {} ({} held){}", text(*last, "from"),

@@ -4,6 +4,8 @@
 
 #include <boost/json.hpp>
 
+#include "cli/environment/surroundings.h"
+
 namespace penumbra::cli {
 
 /// What stands for "open" and "closed" and "to", depending on what the terminal can show.
@@ -19,9 +21,9 @@ struct Glyphs {
 std::string server_of(const boost::json::value& cluster);
 
 // The documents of docs/admin-api.md for people.
-std::string render_status(const boost::json::value& status);
-std::string render_migrations(const boost::json::value& document);
-std::string render_migration(const boost::json::value& migration, const Glyphs& glyphs);
+std::string render_status(const boost::json::value& status, const Terminal& terminal);
+std::string render_migrations(const boost::json::value& document, const Terminal& terminal);
+std::string render_migration(const boost::json::value& migration, const Glyphs& glyphs, const Terminal& terminal = {});
 std::string render_tenants(const boost::json::value& document);
 std::string render_tenant(const boost::json::value& tenant);
 std::string render_audit(const boost::json::value& document, const Glyphs& glyphs);

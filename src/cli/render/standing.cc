@@ -9,9 +9,7 @@
 #include <fmt/format.h>
 
 #include "cli/render/progress.h"
-#include "cli/render/remedy.h"
 #include "cli/text/json_view.h"
-#include "cli/text/table.h"
 
 namespace penumbra::cli {
 
@@ -21,24 +19,6 @@ namespace {
 
 constexpr std::array<std::string_view, 5> kPhases = {"source_only", "shadow_async", "shadow_sync", "target_primary",
                                                      "target_only"};
-constexpr std::uint64_t kManyPending = 1000;
-constexpr double kLagSeconds = 5;  ///< as the server's log has it
-
-/// The side that gets this migration's writes second; empty where none does.
-std::string_view shadow_of(std::string_view phase) {
-    if (phase == "shadow_async" || phase == "shadow_sync") return "target";
-    return phase == "target_primary" ? "source" : "";
-}
-
-std::string about_job(const json::value& job) {
-    const auto kind = text(job, "kind");
-    if (truth(job, "paused")) return kind + " is paused";
-    const auto waits = text(job, "progress/waits");
-    if (waits != "-") return fmt::format("{} waits: {}", kind, waits);
-    const auto* left = find(job, "progress/seconds_left");
-    return left && left->is_number() ? fmt::format("{}, {} left", kind, duration(number(job, "progress/seconds_left")))
-                                     : kind + " runs";
-}
 
 }  // namespace
 
@@ -50,36 +30,8 @@ std::string_view phase_at(std::ptrdiff_t place) {
     return kPhases.at(static_cast<std::size_t>(place));
 }
 
-Standing standing_of(const json::value& migration, const json::value& status) {
-    const auto phase = text(migration, "phase");
-    const auto pending = count(migration, "owed");
-    if (const auto rejected = count(migration, "set_aside"); rejected > 0)
-        return {Mood::trouble, fmt::format("{} rejected", counted(rejected, "write"))};
-    const auto* job = find(migration, "job");
-    if (job && job->is_object()) return {Mood::busy, about_job(*job)};
-    for (const auto* kind : {"copy", "verify"}) {
-        if (text(migration, fmt::format("{}/state", kind)) != "failed") continue;
-        const auto error = text(migration, fmt::format("{}/error", kind));
-        return {Mood::trouble, fmt::format("{} failed{}", kind, error == "-" ? "" : ": " + error)};
-    }
-    if (text(migration, "verify/state") == "differences")
-        return {Mood::trouble, counted(count(migration, "verify/differences"), "difference")};
-    if (const auto shadow = shadow_of(phase); !shadow.empty() && pending > 0) {
-        const auto* cluster = find(status, fmt::format("clusters/{}", shadow));
-        if (cluster && count(*cluster, "nodes_up") == 0)
-            return {Mood::trouble, fmt::format("the {} does not answer", shadow)};
-        if (number(migration, "oldest_owed_seconds") > kLagSeconds)
-            return {Mood::busy, fmt::format("the {} is behind", shadow)};
-    }
-    if (pending > kManyPending) return {Mood::busy, "writes are being replayed"};
-    for (const auto* kind : {"copy", "verify"}) {
-        const auto why = text(migration, fmt::format("{}/outdated", kind));
-        if (why != "-" && phase != "target_only") return {Mood::busy, fmt::format("{} again: {}", kind, why)};
-    }
-    if (phase == "target_only") return {Mood::done, "moved"};
-    const auto next = next_command(migration);
-    const auto verb = next.substr(next.find(' ') + 1);
-    return {Mood::calm, next.empty() ? "" : "next: " + verb.substr(0, verb.find(' '))};
+std::string_view primary_of(std::string_view phase) {
+    return phase.starts_with("target") ? "target" : "source";
 }
 
 double copied_share(const json::value& migration) {

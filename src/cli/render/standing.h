@@ -11,16 +11,8 @@
 /// What a migration's document means for a person.
 namespace penumbra::cli {
 
-enum class Mood : std::uint8_t { trouble, busy, calm, done };
-
-/// Why a migration is where it is, the worst first.
-struct Standing {
-    Mood mood = Mood::calm;
-    std::string why;
-};
-/// `status` tells which clusters are up.
-Standing standing_of(const boost::json::value& migration, const boost::json::value& status);
-
+/// "source" or "target": the cluster that answers clients in a phase.
+std::string_view primary_of(std::string_view phase);
 /// Of a phase on the way from source_only (0) to target_only (4); 5 for what is none.
 std::ptrdiff_t place_of(std::string_view phase);
 /// The phase at a place.

@@ -40,8 +40,8 @@ TEST(Cli, StatusShowsClustersNumbersAndMigrations) {
               "pending     nothing\n"
               "all others  source_only (tenants by column system_domain_id)\n"
               "\n"
-              "MIGRATION  PHASE         PENDING\n"
-              "acme       shadow_async        0\n");
+              "MIGRATION  PHASE         SYNC  RPO  PENDING  AT RISK  ERRORS  STATE\n"
+              "acme       shadow_async  -       -        0        -       -\n");
     EXPECT_THAT(ran.err, IsEmpty());
     EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/status"));
 }
@@ -57,7 +57,8 @@ TEST(Cli, StatusFitsOnOneScreenAndSaysWhyNodesAreDown) {
     for (int i = 0; i < 500; ++i)
         migrations.push_back({{"name", fmt::format("quiet-{:03}", i)}, {"phase", "source_only"}, {"owed", 0}});
     migrations.push_back(boost::json::parse(
-        R"({"name": "hurt", "phase": "shadow_sync", "owed": 0, "failed_job": {"kind": "copy", "error": "no node is up"}})"));
+        R"({"name": "hurt", "phase": "shadow_sync", "owed": 0, "failed_job": {"kind": "copy", "error": "no node is up"},
+            "health": {"severity": "trouble"}})"));
     FakeServer server(always(boost::json::serialize(status)));
     const auto out = run_at(server, {"status"}).out;
     EXPECT_THAT(out, HasSubstr("Cassandra 4.1.9"));
@@ -76,14 +77,14 @@ TEST(Cli, JsonIsTheServersDocumentAndNothingElse) {
 }
 
 TEST(Cli, MigrationShowTellsWhatBothClustersSayToTheSameReads) {
-    FakeServer server(always(R"({"name": "acme", "phase": "shadow_sync", "reads": {"compared": 1201, "equal": 1200, "late": 0,
+    FakeServer server(
+        always(R"({"name": "acme", "phase": "shadow_sync", "reads": {"compared": 1201, "equal": 1200, "late": 0,
  "different": 1, "unlike": 0, "refused": 0, "unanswered": 0, "undecided": 0,
  "source": {"latency": {"p50_ms": 1.23, "p99_ms": 9.4}, "pauses": 4, "longest_pause_ms": 412.2},
  "target": {"latency": {"p50_ms": 0.6, "p99_ms": 2.1}, "pauses": 0, "longest_pause_ms": 0.0}}})"));
     const auto ran = run_at(server, {"migration", "show", "acme"});
     EXPECT_THAT(ran.out, HasSubstr("1,200 equal, 1 with rows that differed and are resynced\n"));
-    EXPECT_THAT(ran.out,
-                HasSubstr("half of them in 1.2 ms, 99% in 9.4 ms, 4 pauses over 100 ms (longest 412 ms)\n"));
+    EXPECT_THAT(ran.out, HasSubstr("half of them in 1.2 ms, 99% in 9.4 ms, 4 pauses over 100 ms (longest 412 ms)\n"));
     EXPECT_THAT(ran.out, HasSubstr("half of them in 0.6 ms, 99% in 2.1 ms, no pause over 100 ms\n"));
 }
 
@@ -167,6 +168,10 @@ TEST(Cli, MigrationShowEndsWithWhatToTypeNext) {
               "copy            done, 1,200 rows at 2026-11-22T17:02:00Z\n"
               "verify          not yet\n"
               "pending         nothing\n"
+              "sync            in step\n"
+              "RPO             0 s\n"
+              "at risk         0 writes\n"
+              "client errors   0 in the last minute\n"
               "last switch     source_only → shadow_async, requests waited 1.9 ms (3 held) at 2026-11-22T17:01:00Z\n"
               "next            penumbra switch acme --to shadow_sync\n");
 }
@@ -177,8 +182,10 @@ TEST(Cli, ListsHaveOneLineEach) {
         return Answered{200, fmt::format(R"({{"migrations": [{}]}})", kMigration)};
     });
     EXPECT_EQ(run_at(server, {"migration", "list"}).out,
-              "MIGRATION  PHASE         TENANTS  COPY  VERIFY  PENDING  NEXT\n"
-              "acme       shadow_async        1  done  none          0  switch --to shadow_sync\n");
+              "MIGRATION  PHASE         TENANTS  COPY  VERIFY  PENDING  SYNC     RPO  AT RISK  ERRORS  "
+              "NEXT                     STATE\n"
+              "acme       shadow_async        1  done  none          0  in step  0 s        0       0  "
+              "switch --to shadow_sync\n");
     EXPECT_EQ(run_at(server, {"tenant", "list"}).out,
               "TENANT                                MIGRATION  PHASE         PENDING\n"
               "5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10  acme       shadow_async    1,234\n");

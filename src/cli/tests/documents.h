@@ -21,6 +21,8 @@ inline constexpr const char* kMigration =
  "verify": {"state": "none", "rows": 0, "differences": 0, "finished_at": null},
  "owed": 0, "oldest_owed_seconds": 0,
  "last_switch": {"from": "source_only", "to": "shadow_async", "wait_ms": 1.9, "held_requests": 3, "at": "2026-11-22T17:01:00Z"},
+ "health": {"served": true, "sync": "in_step", "rpo_seconds": 0, "at_risk": 0, "client_errors": 0, "severity": "ok",
+            "summary": "", "next_action": "switch", "next_command": "penumbra switch acme --to shadow_sync"},
  "next": "shadow_sync"})";
 
 inline constexpr const char* kChange =

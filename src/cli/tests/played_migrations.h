@@ -24,13 +24,14 @@ struct OneMigration {
     std::string switched_at{};
     std::uint64_t rejected = 0;
     bool copies_forever = false;
+    bool sync_unknown = false;  ///< until a verify is clean
 
     std::string document() const {
         return fmt::format(R"({{"name": "{}", "tenants": ["{}-id"], "phase": "{}", "next": "{}", "job": {},
                                 "copy": {{"state": "{}"}}, "verify": {{"state": "{}"}}, "set_aside": {},
-                                "last_switch": {{"at": "{}"}}}})",
+                                "last_switch": {{"at": "{}"}}, "health": {{"next_command": "penumbra {} {}"}}}})",
                            name, name, phase, next(), copy == "running" ? kCopyRunning : "null", copy, verify, rejected,
-                           switched_at);
+                           switched_at, phase == "target_primary" ? "complete" : "copy", name);
     }
 
     std::string next() const {
@@ -49,6 +50,7 @@ struct OneMigration {
         };
         add("schemas_agree", true);
         if (phase != "source_only") add("copied", copy == "done");
+        if (sync_unknown) add("in_step", verify == "clean");
         if (phase == "shadow_sync") add("verified", verify == "clean");
         add("journal_drained", true);
         return boost::json::serialize(gates);

@@ -61,7 +61,7 @@ std::string Table::str(std::string_view indent) const {
             widths[i] = std::max(widths[i], display_width(row[i]));
     }
     std::string out;
-    const auto print = [&](const std::vector<std::string>& row) {
+    const auto line_of = [&](const std::vector<std::string>& row) {
         std::string line(indent);
         for (std::size_t i = 0; i < row.size() && i < columns_.size(); ++i) {
             const std::string padding(widths[i] - display_width(row[i]), ' ');
@@ -69,15 +69,20 @@ std::string Table::str(std::string_view indent) const {
             line += columns_[i].align == Align::right ? padding + row[i] : row[i] + padding;
         }
         line.erase(line.find_last_not_of(' ') + 1);
-        out += line + "\n";
+        return line;
     };
     if (std::any_of(columns_.begin(), columns_.end(), [](const Column& column) { return !column.title.empty(); })) {
         std::vector<std::string> titles;
         for (const auto& column : columns_) titles.push_back(column.title);
-        print(titles);
+        out += line_of(titles) + "\n";
     }
-    for (const auto& row : rows_) print(row);
+    for (std::size_t i = 0; i < rows_.size(); ++i)
+        out += (red_rows_.contains(i) ? red(line_of(rows_[i])) : line_of(rows_[i])) + "\n";
     return out;
+}
+
+std::string red(std::string_view text) {
+    return fmt::format("\x1b[1;31m{}\x1b[0m", text);
 }
 
 std::string grouped(std::uint64_t number) {

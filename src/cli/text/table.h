@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,8 @@ class Table {
   public:
     explicit Table(std::vector<Column> columns) : columns_(std::move(columns)) {}
     void add(std::vector<std::string> row) { rows_.push_back(std::move(row)); }
+    /// For a terminal with colours only.
+    void make_last_red() { red_rows_.insert(rows_.size() - 1); }
     bool empty() const { return rows_.empty(); }
     /// Every line begins with `indent` and ends with a line feed.
     std::string str(std::string_view indent = "") const;
@@ -26,7 +29,11 @@ class Table {
   private:
     std::vector<Column> columns_;
     std::vector<std::vector<std::string>> rows_;
+    std::set<std::size_t> red_rows_;
 };
+
+/// Wraps `text` in the escape sequences for red.
+std::string red(std::string_view text);
 
 /// How many places a terminal gives to UTF-8 text.
 std::size_t display_width(std::string_view text);

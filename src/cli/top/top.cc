@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "cli/render/remedy.h"
+#include "cli/render/health.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -66,6 +66,10 @@ Lines clusters(const TopData& data) {
     for (const auto* side : {"source", "target"}) {
         const auto* cluster = find(data.status, fmt::format("clusters/{}", side));
         if (!cluster) continue;
+        if (is_retired(*cluster)) {
+            lines.push_back({fmt::format("{:<8}{:>8}", side, "retired"), Tone::faint});
+            continue;
+        }
         const auto nodes = count(*cluster, "nodes"), up = count(*cluster, "nodes_up");
         auto server = server_of(*cluster);
         for (const auto& one : list(*cluster, "down"))
@@ -80,7 +84,7 @@ Lines clusters(const TopData& data) {
 TopLine pending(const TopData& data) {
     const auto writes = count(data.status, "journal/owed");
     const auto rejected = count(data.status, "journal/set_aside");
-    auto line = writes == 0 ? std::string("pending no write, both clusters are in step")
+    auto line = writes == 0 ? std::string("pending no write")
                             : fmt::format("pending {}, the oldest for {}", counted(writes, "write"),
                                           duration(number(data.status, "journal/oldest_owed_seconds")));
     if (rejected > 0) line += fmt::format("; {} rejected", grouped(rejected));
@@ -112,15 +116,16 @@ Lines phases(const TopData& data) {
     return {{names, Tone::faint}, {tenants}, {copies}};
 }
 
-Tone tone_of(Mood mood) {
-    switch (mood) {
-        case Mood::trouble:
+Tone tone_of(Severity severity) {
+    switch (severity) {
+        case Severity::down:
+        case Severity::trouble:
             return Tone::trouble;
-        case Mood::busy:
+        case Severity::busy:
             return Tone::busy;
-        case Mood::calm:
+        case Severity::ok:
             return Tone::plain;
-        case Mood::done:
+        case Severity::done:
             return Tone::faint;
     }
     return Tone::plain;
@@ -143,17 +148,24 @@ std::size_t first_shown(std::size_t chosen, std::size_t all, std::size_t room) {
 }
 
 Lines migrations(const TopData& data, const TopView& view, std::size_t width, std::size_t room) {
-    constexpr std::size_t kBesides = 14 + 7 + 8 + 9 + 8 + 2;  // phase, copy, verified, pending, oldest, a gap
+    constexpr std::size_t kBesides = 14 + 7 + 8 + 9 + 8 + 2;  // phase, copy, verified, pending, RPO, a gap
+    // A narrow terminal has these columns on the page of one migration.
+    constexpr std::size_t kWide = 120;
+    const auto if_wide = [&](std::string_view sync, std::string_view at_risk, std::string_view errors) {
+        return width < kWide ? "" : left(sync, 10) + right(at_risk, 8) + right(errors, 8) + "  ";
+    };
     const auto rows = view.rows(data);
     std::size_t longest = 9;
     for (const auto* one : rows) longest = std::max(longest, display_width(text(*one, "name")));
     const auto name_width = std::min(longest, std::max<std::size_t>(12, (width - std::min(width, kBesides)) / 3)) + 1;
     const auto line = [&](std::string_view name, std::string_view phase, std::string_view copy, std::string_view verify,
-                          std::string_view writes, std::string_view oldest, std::string_view why) {
+                          std::string_view writes, std::string_view rpo, std::string_view why) {
         return left(name, name_width) + left(phase, 14) + right(copy, 7) + right(verify, 8) + right(writes, 9) +
-               right(oldest, 8) + "  " + std::string(why);
+               right(rpo, 8) + "  " + std::string(why);
     };
-    Lines lines{{line("MIGRATION", "PHASE", "COPY", "VERIFY", "PENDING", "OLDEST", "WHY"), Tone::faint}};
+    Lines lines{
+        {line("MIGRATION", "PHASE", "COPY", "VERIFY", "PENDING", "RPO", if_wide("SYNC", "AT RISK", "ERRORS") + "WHY"),
+         Tone::faint}};
     if (rows.empty()) {
         lines.push_back({view.filter().empty() ? "No migrations yet: penumbra migration create NAME --tenant T"
                                                : "No migration has '" + printable(view.filter()) + "'"});
@@ -164,11 +176,11 @@ Lines migrations(const TopData& data, const TopView& view, std::size_t width, st
     for (auto i = first; i < std::min(rows.size(), first + room); ++i) {
         const auto& one = *rows[i];
         const auto writes = count(one, "owed");
-        const auto standing = standing_of(one, data.status);
+        const auto highlight = severity_of(one) == Severity::down ? Tone::chosen_down : Tone::chosen;
         lines.push_back({line(cut_middle(text(one, "name"), name_width - 1), text(one, "phase"), copied(one),
-                              verified(one, data.now), grouped(writes),
-                              writes ? short_age(number(one, "oldest_owed_seconds")) : "-", standing.why),
-                         i == chosen ? Tone::chosen : tone_of(standing.mood)});
+                              verified(one, data.now), grouped(writes), rpo_of(one),
+                              if_wide(sync_of(one), at_risk_of(one), client_errors_of(one)) + summary_or_next(one)),
+                         i == chosen ? highlight : tone_of(severity_of(one))});
     }
     return lines;
 }
@@ -180,11 +192,10 @@ TopLine footnote(const TopData& data, const TopView& view) {
     const auto at = view.selected(rows);
     const auto& one = *rows[at];
     const auto next = next_command(one);
-    const auto standing = standing_of(one, data.status);
+    const auto summary = summary_of(one);
     return {fmt::format("{}/{} {}: {}{}", at + 1, rows.size(), cut_middle(text(one, "name"), 20),
-                        standing.why.starts_with("next: ") ? "" : standing.why + (next.empty() ? "" : "; "),
-                        next.empty() ? "" : "next: " + next),
-            tone_of(standing.mood)};
+                        summary + (summary.empty() || next.empty() ? "" : "; "), next.empty() ? "" : "next: " + next),
+            tone_of(severity_of(one))};
 }
 
 std::string_view name_of(TopView::Sort sort) {
@@ -217,8 +228,7 @@ Lines page_of_one(const TopData& data, const TopView& view, const Glyphs& glyphs
     const auto rows = view.rows(data);
     if (rows.empty()) return {{"This migration is there no more."}};
     const auto& one = *rows[view.selected(rows)];
-    const auto standing = standing_of(one, data.status);
-    lines.push_back({fmt::format("{}: {}", text(one, "name"), standing.why), tone_of(standing.mood)});
+    lines.push_back({fmt::format("{}: {}", text(one, "name"), summary_or_next(one)), tone_of(severity_of(one))});
     add_lines(lines, render_migration(one, glyphs));
     return lines;
 }
@@ -241,6 +251,7 @@ std::vector<TopLine> render_top(const TopData& data, const TopView& view, std::s
     const auto add = [&](Lines more) {
         if (fits(more.size())) lines.insert(lines.end(), more.begin(), more.end());
     };
+    for (auto& alarm : alarms_of(data.status)) add({TopLine{std::move(alarm), Tone::trouble}});
     add(clusters(data));
     add({pending(data)});
     if (view.page() == TopView::Page::migrations) add(phases(data));

@@ -77,7 +77,7 @@ class TopView {
     std::size_t scroll_ = 0;  ///< of the page of one migration
 };
 
-enum class Tone : std::uint8_t { plain, faint, title, chosen, busy, trouble };
+enum class Tone : std::uint8_t { plain, faint, title, chosen, chosen_down, busy, trouble };
 struct TopLine {
     std::string text;
     Tone tone = Tone::plain;

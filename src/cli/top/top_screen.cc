@@ -39,6 +39,8 @@ std::string_view begin_of(Tone tone, bool colours) {
             return "\x1b[1m";
         case Tone::chosen:
             return "\x1b[7m";
+        case Tone::chosen_down:
+            return colours ? "\x1b[1;7;31m" : "\x1b[1;7m";
         case Tone::busy:
             return colours ? "\x1b[33m" : "";
         case Tone::trouble:

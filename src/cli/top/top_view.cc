@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/utf8.h"
+#include "cli/render/health.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/top/top.h"
@@ -120,7 +121,7 @@ std::vector<const json::value*> TopView::rows(const TopData& data) const {
         double rank = 0;
         switch (sort_) {
             case Sort::urgency:
-                rank = static_cast<double>(standing_of(one, data.status).mood);
+                rank = static_cast<double>(severity_of(one));
                 break;
             case Sort::name:
                 break;

@@ -2,7 +2,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cli/render/remedy.h"
 #include "cli/tests/documents.h"
 #include "cli/tests/ran.h"
 
@@ -122,6 +121,7 @@ TEST(Jobs, AFailureIsToldByShowAndByStatus) {
                          "failed_job": {"kind": "copy", "error": "no node of the target is up"}}]})"};
         }
         return {200, R"({"name": "acme", "phase": "shadow_async", "next": "shadow_sync", "job": null,
+                     "health": {"next_command": "penumbra copy acme"},
                      "copy": {"state": "failed", "rows": 7, "error": "no node of the target is up"}})"};
     });
     const auto shown = run_at(server, {"migration", "show", "acme"}).out;
@@ -129,27 +129,6 @@ TEST(Jobs, AFailureIsToldByShowAndByStatus) {
     EXPECT_THAT(shown, HasSubstr("penumbra copy acme\n"));
     EXPECT_THAT(run_at(server, {"status"}).out,
                 HasSubstr("copy acme: failed: no node of the target is up; again with `penumbra copy acme`\n"));
-}
-
-TEST(NextCommand, IsOneThatIsPossibleNow) {
-    const auto next = [](std::string_view members) {
-        return next_command(boost::json::parse(fmt::format(R"({{"name": "acme", {}}})", members)));
-    };
-    EXPECT_EQ(next(R"("phase": "source_only", "next": "shadow_async")"), "penumbra switch acme --to shadow_async");
-    EXPECT_EQ(next(R"("phase": "shadow_async", "next": "shadow_sync", "job": {"paused": false})"),
-              "penumbra job watch acme");
-    EXPECT_EQ(next(R"("phase": "shadow_async", "next": "shadow_sync", "job": {"paused": true})"),
-              "penumbra job resume acme");
-    EXPECT_EQ(next(R"("phase": "shadow_async", "next": "shadow_sync", "set_aside": 2)"), "penumbra rejected list acme");
-    const std::string copied = R"("copy": {"state": "done"}, )";
-    EXPECT_EQ(next(copied + R"("phase": "shadow_sync", "next": "target_primary", "verify": {"state": "differences"})"),
-              "penumbra verify acme --repair");
-    EXPECT_EQ(next(R"("phase": "target_primary", "next": "target_only", "verify": {"state": "clean"})"),
-              "penumbra complete acme");
-    EXPECT_EQ(next(R"("phase": "target_primary", "next": "target_only",
-                      "verify": {"state": "clean", "outdated": "the source was away"})"),
-              "penumbra verify acme");
-    EXPECT_EQ(next(R"("phase": "target_only", "next": null)"), "");
 }
 
 }  // namespace

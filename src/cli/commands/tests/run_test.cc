@@ -48,6 +48,12 @@ TEST(Run, EndsInThePhaseThatWasAskedFor) {
     EXPECT_EQ(run_at(server, {"run", "acme", "--until", "target_only"}).exit, Exit::usage) << "there is no way back";
 }
 
+TEST(Run, VerifiesAShadowOfUnknownState) {
+    FakeServer server(OneMigration{.phase = "shadow_sync", .copy = "done", .sync_unknown = true});
+    EXPECT_EQ(run_at(server, {"run", "acme"}).exit, Exit::done);
+    EXPECT_THAT(orders_of(server), ElementsAre("POST /v1/migrations/acme/verify", "POST /v1/migrations/acme/switch"));
+}
+
 TEST(Run, StopsAtAGateThatNoJobOpens) {
     OneMigration migration;
     migration.phase = "shadow_async";

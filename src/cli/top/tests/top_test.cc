@@ -26,6 +26,7 @@ constexpr std::int64_t kNow = 1795363200;  // 2026-11-22T16:00:00Z
 json::value migration(std::string_view name, std::string_view phase, std::string_view members = "") {
     return json::parse(fmt::format(
         R"({{"name": "{}", "phase": "{}", "next": "shadow_sync", "tenants": ["{}-1", "{}-2"], "tables": {{"allow": ["*.*"], "deny": []}},
+            "health": {{"severity": "ok", "next_action": "switch"}},
             "copy": {{"state": "none"}}, "verify": {{"state": "none"}}, "owed": 0, "set_aside": 0, "job": null{}{}}})",
         name, phase, name, name, members.empty() ? "" : ", ", members));
 }
@@ -49,10 +50,14 @@ TopData data() {
     migrations.push_back(migration("calm", "source_only"));
     migrations.push_back(with(migration("copying", "shadow_async"),
                               R"("copy": {"state": "running"}, "owed": 11204, "oldest_owed_seconds": 130,
+        "health": {"severity": "busy", "summary": "copy, 1 min 1 s left", "rpo_seconds": 130,
+                   "next_command": "penumbra job watch copying"},
         "job": {"kind": "copy", "migration": "copying", "state": "running", "progress": {"done": 43, "total": 100, "seconds_left": 61}})"));
     migrations.push_back(
         with(migration("hurt", "shadow_sync"),
-             R"("copy": {"state": "done"}, "verify": {"state": "failed", "error": "no node of the target is up"})"));
+             R"("copy": {"state": "done"}, "verify": {"state": "failed", "error": "no node of the target is up"},
+        "health": {"severity": "trouble", "summary": "verify failed: no node of the target is up",
+                   "next_command": "penumbra verify hurt"})"));
     migrations.push_back(
         with(migration("proven", "shadow_sync"),
              R"("copy": {"state": "done"}, "verify": {"state": "clean", "finished_at": "2026-11-22T13:00:00Z"})"));
@@ -98,7 +103,7 @@ TEST(Top, EightyColumnsShowWhatIsAskedAtNight) {
     EXPECT_EQ(lines[5], "          source_only  shadow_async  shadow_sync  target_primary  target_only");
     EXPECT_EQ(lines[6], "tenants             2             2            4               -            -");
     EXPECT_EQ(lines[7], "copied            0 %          43 %        100 %               -            -");
-    EXPECT_EQ(lines[9], "MIGRATION PHASE            COPY  VERIFY  PENDING  OLDEST  WHY");
+    EXPECT_EQ(lines[9], "MIGRATION PHASE            COPY  VERIFY  PENDING     RPO  WHY");
     EXPECT_EQ(lines[10], "hurt      shadow_sync     100 %  failed        0       -  verify failed: no nod.");
     EXPECT_EQ(lines[11], "copying   shadow_async     43 %       -   11,204   2 min  copy, 1 min 1 s left");
     EXPECT_EQ(lines[12], "calm      source_only         -       -        0       -  next: switch");
@@ -107,11 +112,17 @@ TEST(Top, EightyColumnsShowWhatIsAskedAtNight) {
     EXPECT_THAT(lines[23], AllOf(HasSubstr("q quit"), HasSubstr("s sort: urgency"), HasSubstr("/ filter")));
 }
 
-TEST(Top, AShadowThatLagsIsToldBeforeAVerifyThatCountsNoLonger) {
-    const auto one = with(migration("acme", "shadow_sync"),
-                          R"("owed": 40, "oldest_owed_seconds": 14, "copy": {"state": "done"},
-                             "verify": {"state": "clean", "outdated": "the target was away"})");
-    EXPECT_EQ(standing_of(one, data().status).why, "the target is behind");
+TEST(Top, AMigrationWithoutADatabaseIsFirstAndRed) {
+    auto some = data();
+    const auto lost = with(migration("zeta", "target_primary"),
+                           R"("health": {"severity": "down", "summary": "no database", "sync": "in_step", "at_risk": 2,
+                                         "client_errors": 7})");
+    some.migrations.at("migrations").as_array().push_back(lost);
+    some.status.at("migrations").as_array().push_back(lost);
+    const auto lines = render_top(some, {}, 120, 24, Glyphs::of(false));
+    EXPECT_THAT(lines[1].text, StartsWith("NO DATABASE for 1 of "));
+    EXPECT_THAT(lines[11].text, AllOf(StartsWith("zeta"), HasSubstr("in step          2       7  no database")));
+    EXPECT_EQ(lines[11].tone, Tone::chosen_down);
 }
 
 TEST(Top, NoSizeOfTerminalBreaksIt) {
@@ -211,7 +222,7 @@ TEST(Top, WhatUsersWroteCannotSteerTheTerminal) {
     first["name"] =
         "\x1b]0;owned\x07 \xc2\x9b"
         "2J \xe2\x80\xae";
-    first["copy"] = json::object{{"state", "failed"}, {"error", "\x1b[2J\r\n"}};
+    first["health"] = json::object{{"severity", "trouble"}, {"summary", "\x1b[2J\r\n"}};
     some.trouble.clear();
     TopView view;
     for (int i = 0; i < 2; ++i) {

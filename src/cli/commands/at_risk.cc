@@ -1,0 +1,71 @@
+#include "cli/commands/at_risk.h"
+
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+Exit drop_at_risk(const Command& command, const Ask& ask, std::ostream& out) {
+    const auto reply = ask({Method::post, "/v1/at-risk/drop",
+                            command.all ? json::object{{"all", true}} : json::object{{"migration", command.name}}});
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    if (command.format == Format::json) {
+        out << std::get<Reply>(reply).trimmed() << '\n';
+    } else {
+        out << counted(count(std::get<Reply>(reply).document, "done"), "write") << " dropped from the at-risk list\n";
+    }
+    return Exit::done;
+}
+
+/// The key is never cut, because the operator needs it to find the row.
+std::string at_risk_lines(const json::value& entry) {
+    const auto key = text(entry, "key");
+    const auto cql = text(entry, "cql");
+    return fmt::format("{:>6}  {}  {}  {}  {}\n        on the {}: {}\n{}", count(entry, "entry"), text(entry, "at"),
+                       text(entry, "migration"), text(entry, "table"), key == "-" ? "all rows" : key,
+                       text(entry, "cluster"), text(entry, "reason"), cql == "-" ? "" : "        " + cql + "\n");
+}
+
+}  // namespace
+
+Exit run_at_risk(const Command& command, const Ask& ask, std::ostream& out) {
+    if (command.verb == Verb::at_risk_drop) return drop_at_risk(command, ask, out);
+    const auto filter = command.name.empty() ? "" : "&migration=" + path_segment(command.name);
+    json::array all;
+    std::uint64_t listed = 0;
+    std::uint64_t after = 0;
+    for (bool more = true; more;) {
+        const auto reply = ask({Method::get, fmt::format("/v1/at-risk?after={}{}", after, filter)});
+        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        const auto before = after;
+        for (const auto& entry : list(std::get<Reply>(reply).document, "at_risk")) {
+            after = count(entry, "entry");
+            ++listed;
+            if (command.format == Format::json) {
+                all.push_back(entry);
+            } else {
+                out << at_risk_lines(entry);
+            }
+        }
+        more = after > before;
+    }
+    if (command.format == Format::json) {
+        out << json::object{{"at_risk", std::move(all)}} << '\n';
+    } else if (listed == 0) {
+        out << "The at-risk list is empty. A failover adds the writes that it cannot apply exactly.\n";
+    } else {
+        out << fmt::format("\n{} may be missing or inexact.\nNext: check these rows, then `penumbra at-risk drop {}`\n",
+                           counted(listed, "write"), command.name.empty() ? "--all" : printable(command.name));
+    }
+    return Exit::done;
+}
+
+}  // namespace penumbra::cli

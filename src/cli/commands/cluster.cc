@@ -1,0 +1,78 @@
+#include "cli/commands/cluster.h"
+
+#include <algorithm>
+#include <istream>
+#include <optional>
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+Request cluster_request(const Command& command) {
+    Request request{
+        Method::post,
+        fmt::format("/v1/clusters/{}/{}", command.cluster, command.verb == Verb::cluster_adopt ? "adopt" : "retire"),
+        {{"dry_run", command.dry_run}}};
+    if (command.force) request.body["force"] = true;
+    if (!command.reason.empty()) request.body["reason"] = command.reason;
+    return request;
+}
+
+std::string cluster_report(const Command& command, const boost::json::value& report) {
+    constexpr std::size_t kNamesShown = 20;
+    const auto& migrations = list(report, "migrations");
+    auto out = fmt::format(
+        "The {} {} {}. This affects {}", command.cluster, truth(report, "dry_run") ? "would be" : "is",
+        command.verb == Verb::cluster_adopt ? "adopted" : "retired", counted(migrations.size(), "migration"));
+    for (std::size_t i = 0; i < std::min(migrations.size(), kNamesShown); ++i)
+        out += (i == 0 ? ": " : ", ") + text(migrations[i], "");
+    if (migrations.size() > kNamesShown) out += fmt::format(" and {} more", grouped(migrations.size() - kNamesShown));
+    out += ".\n";
+    for (const auto& note : list(report, "notes")) out += fmt::format("Note: {}\n", text(note, ""));
+    return out;
+}
+
+/// Returns an exit status if the command must not go on.
+std::optional<Exit> confirm_cluster(const Command& command, const Ask& ask, std::istream& in, std::ostream& err) {
+    auto request = cluster_request(command);
+    request.body["dry_run"] = true;
+    const auto reply = ask(request);
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    err << cluster_report(command, std::get<Reply>(reply).document)
+        << (command.verb == Verb::cluster_adopt
+                ? "Penumbra writes the schema and the rows to this cluster."
+                : "Penumbra stops writing to this cluster and drops its pending writes.")
+        << fmt::format("\nType '{}' to go on: ", command.cluster) << std::flush;
+    std::string typed;
+    std::getline(in, typed);
+    if (typed == command.cluster) return std::nullopt;
+    err << fmt::format("penumbra: '{}' is not '{}'; nothing was changed\n", printable(typed), command.cluster);
+    return Exit::refused;
+}
+
+}  // namespace
+
+Exit run_cluster(const Command& command, const Ask& ask, const Surroundings& around, std::ostream& out,
+                 std::ostream& err) {
+    if (!command.dry_run && around.terminal.input_is_terminal && around.input) {
+        if (const auto end = confirm_cluster(command, ask, *around.input, err)) return *end;
+    }
+    const auto reply = ask(cluster_request(command));
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    if (command.format == Format::json) {
+        out << std::get<Reply>(reply).trimmed() << '\n';
+    } else {
+        out << cluster_report(command, std::get<Reply>(reply).document)
+            << (command.dry_run ? "Nothing was changed. Next: the same command without --dry-run\n"
+                                : "Next: penumbra status\n");
+    }
+    return Exit::done;
+}
+
+}  // namespace penumbra::cli

@@ -1,0 +1,126 @@
+#include "cli/commands/failover.h"
+
+#include <algorithm>
+#include <array>
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+struct FailoverVerdict {
+    std::string_view name;
+    std::string_view label;
+};
+
+/// Worst first.
+constexpr std::array<FailoverVerdict, 6> kFailoverVerdicts{{{"not_copied", "not copied"},
+                                                            {"unknown", "unknown"},
+                                                            {"at_risk", "at risk"},
+                                                            {"pending", "pending"},
+                                                            {"safe", "safe"},
+                                                            {"already", "already there"}}};
+
+std::uint64_t count_verdict(const json::value& report, std::string_view verdict) {
+    return static_cast<std::uint64_t>(std::ranges::count_if(
+        list(report, "migrations"), [&](const json::value& one) { return text(one, "verdict") == verdict; }));
+}
+
+std::uint64_t count_moving(const json::value& report) {
+    return list(report, "migrations").size() - count_verdict(report, "not_copied") - count_verdict(report, "already");
+}
+
+std::string first_tenant(const json::value& migration) {
+    constexpr std::size_t kTenantWidth = 18;
+    const auto& tenants = list(migration, "tenants");
+    if (tenants.empty()) return "all";
+    return cut_middle(text(tenants[0], ""), kTenantWidth) +
+           (tenants.size() > 1 ? " +" + grouped(tenants.size() - 1) : "");
+}
+
+std::string failover_table(const json::value& report, const Terminal& terminal) {
+    const auto verdict_of = [](const json::value* one) {
+        return std::ranges::find(kFailoverVerdicts, text(*one, "verdict"), &FailoverVerdict::name);
+    };
+    std::vector<const json::value*> rows;
+    for (const auto& one : list(report, "migrations")) rows.push_back(&one);
+    std::ranges::stable_sort(rows, {}, verdict_of);
+    Table table(
+        {{"MIGRATION"}, {"TENANTS"}, {"VERDICT"}, {"PENDING", Align::right}, {"AT RISK", Align::right}, {"DETAIL"}});
+    for (const auto* one : rows) {
+        const auto* verdict = verdict_of(one);
+        table.add({text(*one, "name"), first_tenant(*one),
+                   verdict == kFailoverVerdicts.end() ? text(*one, "verdict") : std::string(verdict->label),
+                   grouped(count(*one, "pending")), grouped(count(*one, "at_risk")), text(*one, "detail")});
+        if (terminal.colours && text(*one, "verdict") == "not_copied") table.make_last_red();
+    }
+    return table.empty() ? "" : table.str() + "\n";
+}
+
+std::string failover_verdict(const json::value& report) {
+    std::string counts;
+    for (const auto& verdict : kFailoverVerdicts) {
+        if (const auto found = count_verdict(report, verdict.name); found > 0)
+            counts += fmt::format("{}{} {}", counts.empty() ? ": " : ", ", grouped(found), verdict.label);
+    }
+    const auto share =
+        fmt::format("{} of {}", grouped(count_moving(report)), counted(list(report, "migrations").size(), "migration"));
+    if (truth(report, "dry_run"))
+        return fmt::format("{} would fail over to the {}{}. Nothing was changed.\n", share, text(report, "to"), counts);
+    return fmt::format("{} failed over to the {} in {:.0f} ms{}.\n", share, text(report, "to"),
+                       number(report, "took_ms"), counts);
+}
+
+std::string failover_advice(const json::value& report) {
+    std::string out;
+    if (const auto left = count_verdict(report, "not_copied"); left > 0) {
+        out += fmt::format("The {} has no whole copy of {}. Those clients get errors while their primary is down.\n",
+                           text(report, "to"), counted(left, "migration"));
+    }
+    if (truth(report, "dry_run"))
+        return out + (count_moving(report) > 0 ? "Next: the same command without --dry-run\n" : "");
+    std::uint64_t replaying = 0;
+    std::uint64_t at_risk = 0;
+    for (const auto& one : list(report, "migrations")) {
+        if (!truth(one, "moved")) continue;
+        if (!truth(one, "served")) ++replaying;
+        at_risk += count(one, "at_risk");
+    }
+    if (replaying > 0)
+        out +=
+            fmt::format("Requests of {} wait until the pending writes are applied.\n", counted(replaying, "migration"));
+    return out + (at_risk > 0 && replaying == 0 ? "Next: penumbra at-risk list\n" : "Next: penumbra status\n");
+}
+
+}  // namespace
+
+Exit run_failover(const Command& command, const Ask& ask, const Terminal& terminal, std::ostream& out) {
+    Request request{Method::post, "/v1/failover", {{"to", command.cluster}, {"dry_run", command.dry_run}}};
+    if (command.all) {
+        request.body["all"] = true;
+    } else {
+        request.body["migrations"] = json::array(command.names.begin(), command.names.end());
+    }
+    if (!command.reason.empty()) request.body["reason"] = command.reason;
+    const auto reply = ask(request);
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    const auto& report = std::get<Reply>(reply).document;
+    if (command.format == Format::json) {
+        out << std::get<Reply>(reply).trimmed() << '\n';
+    } else {
+        // The verdict comes last, so that a long table does not push it off the screen.
+        out << failover_table(report, terminal);
+        for (const auto& note : list(report, "notes")) out << "Note: " << text(note, "") << '\n';
+        out << failover_verdict(report) << failover_advice(report);
+    }
+    return count_verdict(report, "not_copied") > 0 ? Exit::refused : Exit::done;
+}
+
+}  // namespace penumbra::cli

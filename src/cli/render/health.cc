@@ -1,0 +1,148 @@
+#include "cli/render/health.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/render/standing.h"
+#include "cli/text/json_view.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+std::string text_or_empty(const json::value& in, std::string_view at) {
+    const auto value = text(in, at);
+    return value == "-" ? "" : value;
+}
+
+std::string count_or_dash(const json::value& in, std::string_view at) {
+    return find(in, at) ? grouped(count(in, at)) : "-";
+}
+
+std::string with_spaces(std::string name) {
+    std::ranges::replace(name, '_', ' ');
+    return name;
+}
+
+/// One command for the migrations that are down. Several failovers become one with --all.
+std::string command_for_outage(const std::vector<const json::value*>& down) {
+    const auto can_fail_over = [](const json::value* one) { return text(*one, "health/next_action") == "failover"; };
+    const auto first = std::ranges::find_if(down, can_fail_over);
+    if (first == down.end()) return next_command(*down.front());
+    auto command = next_command(**first);
+    const auto to = command.rfind(" --to ");
+    if (to == std::string::npos || std::ranges::count_if(down, can_fail_over) == 1) return command;
+    return "penumbra failover --all" + command.substr(to);
+}
+
+}  // namespace
+
+Severity severity_of(const json::value& migration) {
+    const auto name = text(migration, "health/severity");
+    if (name == "down") return Severity::down;
+    if (name == "trouble") return Severity::trouble;
+    if (name == "busy") return Severity::busy;
+    return name == "done" ? Severity::done : Severity::ok;
+}
+
+std::vector<const json::value*> worst_first(const json::array& migrations) {
+    std::vector<const json::value*> sorted;
+    sorted.reserve(migrations.size());
+    for (const auto& one : migrations) sorted.push_back(&one);
+    std::ranges::stable_sort(sorted, {}, [](const json::value* one) { return severity_of(*one); });
+    return sorted;
+}
+
+std::string summary_of(const json::value& migration) {
+    return text_or_empty(migration, "health/summary");
+}
+
+std::string summary_or_next(const json::value& migration) {
+    if (auto summary = summary_of(migration); !summary.empty()) return summary;
+    const auto action = text_or_empty(migration, "health/next_action");
+    return action.empty() ? "" : "next: " + with_spaces(action);
+}
+
+std::string next_command(const json::value& migration) {
+    return text_or_empty(migration, "health/next_command");
+}
+
+std::string next_step(const json::value& migration) {
+    auto command = next_command(migration);
+    if (command.empty()) return "-";
+    command = command.substr(command.find(' ') + 1) + " ";
+    const auto name = " " + text(migration, "name");
+    if (const auto at = command.find(name + " "); at != std::string::npos) command.erase(at, name.size());
+    command.pop_back();
+    return command;
+}
+
+std::string sync_of(const json::value& migration) {
+    const auto state = text(migration, "health/sync");
+    return state == "none" ? "-" : with_spaces(state);
+}
+
+std::string rpo_of(const json::value& migration) {
+    const auto* rpo = find(migration, "health/rpo_seconds");
+    if (!rpo || !rpo->is_number()) return text(migration, "health/sync") == "unknown" ? "unknown" : "-";
+    const auto seconds = number(*rpo, "");
+    // "0 s" promises that the shadow has every write, so a small lag must not round to it.
+    return seconds > 0 && seconds < 1 ? "<1 s" : short_age(seconds);
+}
+
+std::string at_risk_of(const json::value& migration) {
+    return count_or_dash(migration, "health/at_risk");
+}
+
+std::string client_errors_of(const json::value& migration) {
+    return count_or_dash(migration, "health/client_errors");
+}
+
+void add_health(Table& table, const json::value& migration) {
+    if (!find(migration, "health/sync")) return;
+    auto sync = sync_of(migration);
+    if (const auto at = text_or_empty(migration, "health/unknown_since"); !at.empty()) sync += " since " + at;
+    if (const auto why = text_or_empty(migration, "health/unknown_reason"); !why.empty()) sync += ": " + why;
+    table.add({"sync", sync});
+    table.add({"RPO", rpo_of(migration)});
+    auto at_risk = counted(count(migration, "health/at_risk"), "write");
+    if (const auto listed = count(migration, "health/at_risk_listed"); listed > 0)
+        at_risk +=
+            fmt::format("; failovers left {}: penumbra at-risk list {}", grouped(listed), text(migration, "name"));
+    table.add({"at risk", at_risk});
+    table.add({"client errors", client_errors_of(migration) + " in the last minute"});
+    if (const auto at = text_or_empty(migration, "health/failed_over_at"); !at.empty()) table.add({"failed over", at});
+}
+
+bool is_retired(const json::value& cluster) {
+    return text(cluster, "state") == "retired";
+}
+
+std::vector<std::string> alarms_of(const json::value& status) {
+    const auto state_of = [&](std::string_view side) { return text(status, fmt::format("clusters/{}/state", side)); };
+    const auto& migrations = list(status, "migrations");
+    std::vector<const json::value*> down;
+    for (const auto& one : migrations) {
+        if (severity_of(one) == Severity::down) down.push_back(&one);
+    }
+    std::vector<std::string> alarms;
+    if (!down.empty()) {
+        const auto next = command_for_outage(down);
+        alarms.push_back(fmt::format("NO DATABASE for {} of {}{}", grouped(down.size()),
+                                     counted(migrations.size(), "migration"), next.empty() ? "" : "; next: " + next));
+    }
+    const auto rest = primary_of(text(status, "default_phase"));
+    if (find(status, "rest_served") && !truth(status, "rest_served") && state_of(rest) != "retired")
+        alarms.push_back(fmt::format("NO DATABASE for tenants and tables outside migrations: they need the {}", rest));
+    for (const auto* side : {"source", "target"}) {
+        if (state_of(side) == "replaced")
+            alarms.push_back(
+                fmt::format("Another cluster answers as the {0}: penumbra cluster adopt {0} --dry-run", side));
+    }
+    return alarms;
+}
+
+}  // namespace penumbra::cli
