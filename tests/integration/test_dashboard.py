@@ -13,7 +13,7 @@ import pytest
 from axe_core_python.sync_playwright import Axe
 from cassandra.cluster import Session
 from playwright.sync_api import Browser, Page, expect, sync_playwright
-from support import Penumbra
+from support import CassandraCluster, Penumbra
 
 ACME = "5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10"
 PHONE, DESK = {"width": 390, "height": 844}, {"width": 1280, "height": 860}
@@ -120,6 +120,41 @@ def test_a_closed_gate_is_said_and_asks_for_a_reason(page: Page, served: Penumbr
     dialog.get_by_role("button", name="Leave it").click()
     expect(dialog).to_be_hidden()
     assert served.cli("migration", "show", "acme", "-o", "json")["phase"] == "shadow_async"
+
+
+def fail_over(page: Page, button: str, to: str) -> None:
+    """Checks that the dry run is shown, then confirms."""
+    page.get_by_role("button", name=f"{button} to the {to}…").click()
+    dialog = page.get_by_role("dialog")
+    expect(dialog.get_by_role("region", name="Dry run").get_by_role("rowheader", name="acme")).to_be_visible()
+    expect(dialog.get_by_role("button", name="Fail over")).to_be_disabled()
+    accessible(page)
+    dialog.get_by_label(f"Type “{to}” to confirm").fill(to)
+    dialog.get_by_role("button", name="Fail over").click()
+    expect(page.get_by_text(f"1 migration failed over to the {to}")).to_be_visible(timeout=20_000)
+
+
+def test_failover_of_one_migration(page: Page, served: Penumbra) -> None:
+    served.cli("run", "acme", "--until", "shadow_sync")
+    page.goto(f"http://{served.admin}/#/migrations/acme")
+    expect(page.get_by_role("region", name="Health")).to_contain_text("in step")
+    fail_over(page, "Fail over", "target")
+    expect(page.locator("[aria-current=step]")).to_have_text("target primary")
+
+
+def test_failover_of_all_when_the_primary_is_lost(page: Page, served: Penumbra, target: CassandraCluster) -> None:
+    served.cli("run", "acme")
+    page.goto(f"http://{served.admin}/")
+    target.do("pause", "--node", "1")
+    try:
+        expect(page.get_by_role("heading", name="1 migration has no database")).to_be_visible(timeout=60_000)
+        expect(page.locator("tr[data-mood=down]")).to_contain_text("acme")
+        accessible(page)
+        fail_over(page, "Fail over all", "source")
+        expect(page.locator("tr[data-mood=down]")).to_have_count(0)
+        assert served.cli("migration", "show", "acme", "-o", "json")["phase"] == "shadow_sync"
+    finally:
+        target.do("resume", "--node", "1")
 
 
 def test_by_keyboard_alone(page: Page, served: Penumbra) -> None:

@@ -1,7 +1,8 @@
 // What the buttons do: a request at once where it can be taken back, a dialog before it where it cannot.
 
-import { api, type Migration, type RejectedReport } from "./api/api.js";
+import { api, type Migration, type RejectedReport, type Side } from "./api/api.js";
 import { asking } from "./components/dialog.js";
+import { failOver } from "./components/failover.js";
 import { confirm, planRun, sure } from "./components/order.js";
 import { drive, type Run, type Steps } from "./run.js";
 import { shape } from "./components/scope.js";
@@ -28,11 +29,13 @@ function settled(verb: string, { done, failed }: RejectedReport): string {
 
 const DROP = "Their cluster never gets them. Verify and repair mends what then differs.";
 const DISCARD = "A writer may have bypassed Penumbra. The repair replaces these values, and saves them in the undo log.";
+const CLEAR = "Penumbra deletes these entries for good. The clusters do not change.";
 const DELETE = "Penumbra forgets this migration. No row is touched.";
 
 /** Resolves with what was done, in words, or null where there is nothing to say. */
 export async function act(verb: string, data: DOMStringMap, { dialog, migration, runs, changed }: Around): Promise<string | null> {
   if (verb === "create") return asking(dialog, () => shape(dialog, null));
+  if (verb === "failover") return asking(dialog, () => failOver(dialog, migration?.name ?? null, data["to"] as Side));
   if (!migration) return null;
   const { name, phase } = migration;
   switch (verb) {
@@ -59,6 +62,9 @@ export async function act(verb: string, data: DOMStringMap, { dialog, migration,
     case "drop":
       if (!(await asking(dialog, () => sure(dialog, name, "Drop all rejected writes", DROP)))) return null;
       return settled(verb, await api.settle(name, verb, { all: true, confirm: name }));
+    case "drop-at-risk":
+      if (!(await asking(dialog, () => sure(dialog, name, "Clear the at-risk list", CLEAR)))) return null;
+      return `${plural((await api.dropAtRisk(name)).done, "write")} dropped from the at-risk list`;
     case "edit":
       return asking(dialog, () => shape(dialog, migration));
     case "delete":

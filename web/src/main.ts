@@ -104,10 +104,11 @@ async function load(): Promise<void> {
   if (!migration) return;
   const { name } = migration;
   const last = migration.job ?? snapshot?.jobs.find((one) => one.migration === name);
-  const [audit, rejected, ahead, job] = await Promise.all(
-    [api.audit(name), api.rejected(name), gatesAhead(migration), last ? api.job(last.id) : null]);
+  const [audit, rejected, ahead, job, atRisk] = await Promise.all(
+    [api.audit(name), api.rejected(name), gatesAhead(migration), last ? api.job(last.id) : null,
+      migration.health?.at_risk_listed ? api.atRisk(name) : null]);
   if (chosen() !== name) return;
-  details = { name, audit: audit.audit, rejected, ahead, job };
+  details = { name, audit: audit.audit, rejected, ahead, job, atRisk: atRisk?.at_risk ?? [] };
   troubles.delete("page");
   draw();
 }
@@ -119,9 +120,10 @@ function reload(): void {
 /** Changes whenever something is different that `load` asks for. */
 function mark(migration: Migration | undefined): string {
   if (!migration) return "";
-  const { name, phase, copy, verify, job, set_aside, owed } = migration;
+  const { name, phase, copy, verify, job, set_aside, owed, health } = migration;
   const found = [copy.state, copy.outdated, verify.state, verify.outdated, verify.finished_at];
-  return JSON.stringify([name, phase, ...found, job?.id, job?.paused, set_aside, owed > 1000]);
+  return JSON.stringify([name, phase, ...found, job?.id, job?.paused, set_aside, owed > 1000,
+    health?.served, health?.sync === "unknown", health?.at_risk_listed]);
 }
 
 let clearing: ReturnType<typeof setTimeout> | undefined;

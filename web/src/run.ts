@@ -1,6 +1,6 @@
 // `penumbra run` for the page: each step that is due, until the phase is reached or a gate stays closed.
 
-import { ApiError, type Change, type Job, type JobKind, type Migration, type Phase, PHASES } from "./api/api.js";
+import { ApiError, type Change, type Gate, type Job, type JobKind, type Migration, type Phase, PHASES } from "./api/api.js";
 import { count, millis, plural, words } from "./lib/text.js";
 
 export interface Run {
@@ -25,6 +25,11 @@ export interface Steps {
 const PATIENCE_SECONDS = 60;
 const OPEN_BY_THEMSELVES = new Set(["journal_drained", "no_job_running"]);
 const OPENED_BY: Record<string, JobKind> = { copied: "copy", verified: "verify" };
+
+function jobFor({ gate, detail }: Gate): JobKind | undefined {
+  if (gate === "in_step") return detail.includes("penumbra copy ") ? "copy" : "verify";
+  return OPENED_BY[gate];
+}
 
 async function ended(run: Run, steps: Steps, begun: Job): Promise<Job> {
   let job = begun;
@@ -62,9 +67,9 @@ async function steps(run: Run, server: Steps, tell: (text: string) => void): Pro
     }
     const { gates } = await server.change(run.name, "switch", { to: next, dry_run: true });
     const closed = gates.find((gate) => !gate.passed);
-    const kind = closed ? OPENED_BY[closed.gate] : undefined;
-    if (closed && kind && !tried.has(closed.gate)) {
-      tried.add(closed.gate);
+    const kind = closed ? jobFor(closed) : undefined;
+    if (kind && !tried.has(kind)) {
+      tried.add(kind);
       tell(kind);
       const done = await ended(run, server, await server.start(run.name, kind, kind === "verify" ? { repair: run.repair } : {}));
       const why = obstacle(done, run.repair);

@@ -62,6 +62,13 @@ test("a run takes every step in its order", async () => {
   assert.deepEqual(server.asked, ["shadow_async", "copy", "shadow_sync", "verify", "target_primary"]);
 });
 
+test("a run opens in_step by the job that its detail names", async () => {
+  const server = Object.assign(new Server(), { phase: "shadow_sync" });
+  server.gates = () => [{ gate: "in_step", passed: server.verified, detail: `penumbra ${server.copied ? "verify" : "copy"} acme` }];
+  assert.equal((await ran(server)).state, "done");
+  assert.deepEqual(server.asked, ["copy", "verify", "target_primary"]);
+});
+
 test("a run ends where it was told to", async () => {
   const server = new Server();
   await ran(server, { until: "shadow_async" });

@@ -7,9 +7,14 @@ export const job = (more = {}) => ({
   result: { rows: 700, differences: 0, repaired: 0, unread: 0, samples: [] }, error: null, ...more,
 });
 
+export const health = (more = {}) => ({
+  served: true, sync: "not_copied", unknown_reason: null, unknown_since: null, rpo_seconds: null, at_risk: 0, at_risk_listed: 0,
+  client_errors: 0, failed_over_at: null, severity: "ok", summary: "", next_action: "copy", next_command: "penumbra copy acme", ...more,
+});
+
 export const migration = (more = {}) => ({
   name: "acme", tenants: ["5f0c2a52"], tables: { allow: ["shop.*"], deny: [] }, phase: "shadow_async", next: "shadow_sync",
-  created_at: "2026-11-22T17:00:00Z", owed: 0, oldest_owed_seconds: 0, set_aside: 0, job: null, reads: null,
+  created_at: "2026-11-22T17:00:00Z", owed: 0, oldest_owed_seconds: 0, set_aside: 0, job: null, reads: null, health: health(),
   copy: { state: "none", rows: 0, finished_at: null, outdated: null, error: null },
   verify: { state: "none", rows: 0, differences: 0, finished_at: null, outdated: null, error: null }, ...more,
 });

@@ -7,10 +7,10 @@ export type Side = "source" | "target";
 export interface Latency { p50_ms: number; p99_ms: number }
 export interface Cluster {
   name: string; release_version: string; scylla_version: string | null; nodes: number; nodes_up: number;
-  down: { node: string; why: string }[]; latency: Latency | null;
+  down: { node: string; why: string }[]; latency: Latency | null; state?: "up" | "down" | "replaced" | "retired";
 }
 export interface Status {
-  version: string; uptime_seconds: number; listen: string; default_phase: Phase;
+  version: string; uptime_seconds: number; listen: string; default_phase: Phase; rest_served?: boolean;
   clusters: Record<Side, Cluster>;
   clients: { connections: number };
   requests: { total: number; errors: number };
@@ -39,6 +39,14 @@ export interface Reads {
   compared: number; equal: number; late: number; different: number; unlike: number; refused: number;
   unanswered: number; undecided: number; source: ReadTimes; target: ReadTimes;
 }
+export type Action = "failover" | "switch" | "copy" | "verify" | "repair" | "complete" | "reverse" | "job_watch" | "job_resume" |
+  "rejected" | "at_risk" | "adopt";
+export interface Health {
+  served: boolean; sync: "none" | "not_copied" | "in_step" | "behind" | "unknown";
+  unknown_reason: string | null; unknown_since: string | null; rpo_seconds: number | null;
+  at_risk: number; at_risk_listed: number; client_errors: number; failed_over_at: string | null;
+  severity: "down" | "trouble" | "busy" | "ok" | "done"; summary: string; next_action: Action | null; next_command: string | null;
+}
 export interface Scope { tenants: string[]; tables: { allow: string[]; deny: string[] } }
 export interface Migration extends Scope {
   name: string; phase: Phase; next: Phase | null; created_at: string;
@@ -50,7 +58,7 @@ export interface Migration extends Scope {
     state: "none" | "running" | "clean" | "differences" | "failed"; rows: number; differences: number;
     finished_at: string | null; outdated: string | null; error: string | null;
   };
-  owed: number; oldest_owed_seconds: number; set_aside: number; job: Job | null; reads?: Reads | null;
+  owed: number; oldest_owed_seconds: number; set_aside: number; job: Job | null; reads?: Reads | null; health?: Health;
 }
 /** What a new or an edited scope takes along, and what it leaves where it is. */
 export interface Draft extends Migration { moves: string[]; leaves: { table: string; why: string }[] }
@@ -68,6 +76,12 @@ export interface Rejected {
   entry: number; cluster: Side; written_at: string; reason: string; where?: string; kind: string;
 }
 export interface RejectedReport { done: number[]; failed: { entry: number; error: string }[]; left: number }
+export interface FailoverRow {
+  name: string; verdict: "safe" | "pending" | "at_risk" | "unknown" | "not_copied" | "already";
+  pending: number; at_risk: number; moved: boolean; served: boolean; detail: string;
+}
+export interface Failover { to: Side; took_ms: number; notes: string[]; migrations: FailoverRow[] }
+export interface AtRisk { entry: number; cluster: Side; at: string; table: string; key: string; reason: string }
 export interface Check { can_begin: boolean; checks: { check: string; verdict: string; detail: string }[] }
 export interface Snapshot { status: Status; migrations: Migration[]; jobs: Job[]; role: "viewer" | "operator" }
 
@@ -119,6 +133,9 @@ export const api = {
   migration: (name: string) => call<Migration>("GET", of(name)),
   audit: (name: string) => call<{ audit: AuditEntry[] }>("GET", `${of(name)}/audit?limit=50`),
   rejected: (name: string) => call<{ total: number; set_aside: Rejected[] }>("GET", `${of(name)}/set-aside?limit=50`),
+  failover: (body: object) => call<Failover>("POST", "failover", body),
+  atRisk: (name: string) => call<{ at_risk: AtRisk[] }>("GET", `at-risk?migration=${encodeURIComponent(name)}`),
+  dropAtRisk: (name: string) => call<{ done: number }>("POST", "at-risk/drop", { migration: name }),
   check: () => call<Check>("GET", "check"),
   create: (name: string, order: ScopeOrder) => call<Draft>("POST", "migrations", { name, ...order }),
   edit: (name: string, order: ScopeOrder) => call<Draft>("POST", `${of(name)}/edit`, order),

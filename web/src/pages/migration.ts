@@ -1,18 +1,20 @@
 // One migration: where it stands, what stands in its way, what was done to it, and the buttons that do what the verbs do.
 
-import { PHASES, type AuditEntry, type Change, type Gate, type Job, type Migration, type Phase, type Snapshot } from "../api/api.js";
+import { PHASES, type AtRisk, type AuditEntry, type Change, type Gate, type Job, type Migration, type Phase, type Snapshot } from "../api/api.js";
 import { chart } from "../components/chart.js";
+import { failoverButton } from "../components/failover.js";
+import { atRiskSection, healthSection } from "../components/health.js";
 import { type Child, h } from "../lib/dom.js";
 import type { History } from "../lib/history.js";
 import { differences, jobSection } from "../components/jobs.js";
-import { nextStep, opener, primaryOf, shadowOf, standing, type Step, stepBack } from "../model.js";
+import { opener, primaryOf, shadowOf, standing, stepBack } from "../model.js";
 import { readsSection } from "../components/reads.js";
 import { rejectedSection, type RejectedList } from "../components/rejected.js";
 import type { Run } from "../run.js";
 import { ago, count, duration, millis, plural, words } from "../lib/text.js";
 
 /** What is asked for when the page opens and after each change; the snapshot has the rest. */
-export interface Details { name: string; audit: AuditEntry[]; rejected: RejectedList; ahead: Change | null; job: Job | null }
+export interface Details { name: string; audit: AuditEntry[]; rejected: RejectedList; ahead: Change | null; job: Job | null; atRisk: AtRisk[] }
 
 export function gates(all: Gate[]): Element {
   return h("ul.gates", {}, all.map((gate) => h("li", { "data-open": String(gate.passed) },
@@ -30,48 +32,50 @@ function button(text: string, act: string, to: Phase | null = null, kind = ""): 
   return h(`button${kind}`, { type: "button", "data-act": act, "data-to": to }, text);
 }
 
-function mainButton({ verb, to }: Step): Child {
-  switch (verb) {
+function mainButton({ health, next: to }: Migration): Child {
+  switch (health?.next_action) {
     case "copy": return button("Copy", "copy", null, ".main");
     case "verify": return button("Verify", "verify", null, ".main");
     case "repair": return button("Verify and repair", "repair", null, ".main");
     case "switch": return button(`Switch to ${words(to ?? "")}…`, "switch", to, ".main");
     case "complete": return button("Complete…", "complete", to);
-    default: return null;  // the section of the job or of the rejected writes has the buttons
+    default: return null;  // the other actions have buttons of their own, or a command in the health section
   }
 }
 
 /** The change of phase while another step is due: its dialog shows the closed gates and wants a reason. */
-function forcedButton({ next, job }: Migration, { verb }: Step): Child {
+function forcedButton({ next, job, health }: Migration): Child {
+  const verb = health?.next_action;
   if (next === null || job !== null || verb === "switch" || verb === "complete") return null;
   return button("Pass closed gates…", next === "target_only" ? "complete" : "switch", next);
 }
 
 function buttons(migration: Migration): Child {
   const { phase } = migration;
-  const step = nextStep(migration);
-  const { verb } = step;
+  const verb = migration.health?.next_action;
+  const shadow = shadowOf(phase);
   const back = stepBack(phase);
-  const canStart = shadowOf(phase) !== null && migration.job === null;
+  const canStart = shadow !== null && migration.job === null;
   const isAhead = PHASES.indexOf(phase) < PHASES.indexOf("target_primary");
   return h("div.buttons", { "data-key": "buttons" },
-    mainButton(step),
+    mainButton(migration),
+    shadow && failoverButton("Fail over", shadow, verb === "failover"),
     isAhead ? button("Run the whole way…", "run") : null,
     canStart && verb !== "copy" ? button("Copy again", "copy") : null,
     canStart && verb !== "verify" ? button("Verify again", "verify") : null,
     canStart && verb !== "repair" && migration.verify.state === "differences" ? button("Verify and repair", "repair") : null,
-    forcedButton(migration, step),
+    forcedButton(migration),
     phase === "source_only" ? [button("Edit…", "edit"), button("Delete…", "delete")] : null,
     phase === "target_primary" ? button("Reverse…", "reverse", back) : back ? button(`Back to ${words(back)}…`, "switch", back) : null,
     phase === "shadow_sync" || phase === "target_primary" ? button("Cancel the migration…", "cancel", "source_only") : null);
 }
 
 /** At most five by name: a migration may move thousands. */
-function scope({ phase, tenants, tables }: Migration): string {
+function scope({ phase, tenants, tables, health }: Migration): string {
   const some = tenants.length === 0 ? "All tenants." :
     `Tenants: ${tenants.slice(0, 5).join(", ")}${tenants.length > 5 ? ` and ${count(tenants.length - 5)} more` : ""}.`;
   const without = tables.deny.length > 0 ? ` without ${tables.deny.join(", ")}` : "";
-  return `The ${primaryOf(phase)} answers. ${some} Tables: ${tables.allow.join(", ")}${without}.`;
+  return `The ${primaryOf(phase)} ${health?.served === false ? "is the primary" : "answers"}. ${some} Tables: ${tables.allow.join(", ")}${without}.`;
 }
 
 function runSection(run: Run | undefined): Child {
@@ -102,7 +106,7 @@ function timeline(audit: AuditEntry[], now: number): Element {
 function pending({ owed, oldest_owed_seconds, phase }: Migration): string {
   const shadow = shadowOf(phase);
   if (shadow === null) return "";
-  if (owed === 0) return ` The ${shadow} has every write.`;
+  if (owed === 0) return ` No write is pending for the ${shadow}.`;
   return ` ${plural(owed, "write")} for the ${shadow} pending, the oldest for ${duration(oldest_owed_seconds)}.`;
 }
 
@@ -124,7 +128,7 @@ export function migrationPage(
       h("p", {}, "It was deleted, or its name is misspelt."))];
   }
   const isOperator = snapshot.role === "operator";
-  const state = standing(migration, snapshot.status);
+  const state = standing(migration);
   const job = migration.job ?? snapshot.jobs.find((one) => one.migration === name);
   const ahead = details?.ahead;
   return [
@@ -135,6 +139,8 @@ export function migrationPage(
     h("p", { "data-key": "scope" }, scope(migration) + pending(migration)),
     isOperator ? buttons(migration) :
       h("p.quiet", { "data-key": "buttons" }, "Your token is a viewer’s: it shows everything and changes nothing."),
+    healthSection(migration, now),
+    details && atRiskSection(migration, details.atRisk, isOperator, now),
     runSection(run),
     jobSection(job, isOperator),
     ahead && ahead.gates.length > 0

@@ -2,9 +2,10 @@
 
 import type { Cluster, Latency, Migration, Side, Snapshot } from "../api/api.js";
 import { chart } from "../components/chart.js";
+import { failoverButton } from "../components/failover.js";
 import { type Child, h, table } from "../lib/dom.js";
 import type { History } from "../lib/history.js";
-import { copied, headline, inOrder, primaryOf, type Standing, tenantShown, verified } from "../model.js";
+import { copied, headline, inOrder, isRestDown, primaryOf, rpo, shadowOf, type Standing, syncState, tenantShown, verified } from "../model.js";
 import { count, duration, millis, plural, shorten, words } from "../lib/text.js";
 
 const ROWS = 200;
@@ -15,13 +16,17 @@ function times(latency: Latency | null): Element {
 }
 
 function clusterCard(side: Side, cluster: Cluster): Element {
-  const { nodes, nodes_up, down } = cluster;
+  const { nodes, nodes_up, down, state } = cluster;
+  const title = h("h2", {}, side === "source" ? "Source" : "Target");
+  if (state === "retired")
+    return h("section.card", { "data-mood": "done" }, title, h("p", {}, h("span.dot", { "aria-hidden": "true" }), "retired"));
   const mood = nodes_up === 0 ? "trouble" : nodes_up < nodes ? "busy" : "calm";
   const version = cluster.scylla_version ? `ScyllaDB ${cluster.scylla_version}` : `Cassandra ${cluster.release_version}`;
   return h("section.card", { "data-mood": mood },
-    h("h2", {}, side === "source" ? "Source" : "Target"),
+    title,
     h("p", {}, h("span.dot", { "aria-hidden": "true" }),
       nodes_up === nodes ? `${plural(nodes, "node")} up` : `${count(nodes_up)} of ${plural(nodes, "node")} up`),
+    state === "replaced" ? h("p", {}, "Another cluster answers at its address: ", h("code", {}, `penumbra cluster adopt ${side}`)) : null,
     times(cluster.latency),
     h("p.quiet", {}, `${cluster.name}, ${version}`),
     down.length > 0 ? h("ul.plain", {}, down.slice(0, 5).map(({ node, why }) => h("li", {}, `${node}: ${why}`))) : null);
@@ -31,7 +36,7 @@ function pendingCard({ status: { journal } }: Snapshot): Element {
   const mood = journal.set_aside > 0 ? "trouble" : journal.owed > 0 ? "busy" : "calm";
   return h("section.card", { "data-mood": mood },
     h("h2", {}, "Pending writes"),
-    h("p", {}, h("span.dot", { "aria-hidden": "true" }), journal.owed === 0 ? "none: both clusters are in step" : count(journal.owed)),
+    h("p", {}, h("span.dot", { "aria-hidden": "true" }), journal.owed === 0 ? "none" : count(journal.owed)),
     journal.owed > 0 ? h("p", {}, `the oldest is ${duration(journal.oldest_owed_seconds)} old`) : null,
     journal.set_aside > 0
       ? h("p", {}, `${plural(journal.set_aside, "write was", "writes were")} rejected: `, h("code", {}, "penumbra rejected list")) : null);
@@ -49,7 +54,8 @@ function charts({ status: { clusters } }: Snapshot, { samples }: History): Eleme
 }
 
 const COLUMNS: [string, string][] = [["Migration", ""], ["Tenants", "wide"], ["Phase", ""], ["Primary", "wide"], ["Copied", "wide"],
-  ["Verified", "wide"], ["Pending", "wide"], ["Oldest", "wide"], ["Rejected", "wide"], ["State", ""]];
+  ["Verified", "wide"], ["Pending", "wide"], ["Rejected", "wide"], ["Sync", "wide"], ["RPO", "wide"], ["At risk", "wide"],
+  ["Errors", "wide"], ["State", ""]];
 
 function tenants(migration: Migration, filter: string): string {
   const shown = tenantShown(migration, filter);
@@ -69,8 +75,11 @@ function row(migration: Migration, state: Standing, filter: string, now: number)
     cell(copied(migration)),
     cell(verified(migration, now)),
     cell(count(migration.owed)),
-    cell(migration.owed > 0 ? duration(migration.oldest_owed_seconds) : "–"),
     cell(migration.set_aside > 0 ? count(migration.set_aside) : "–"),
+    cell(syncState(migration)),
+    cell(rpo(migration)),
+    cell(migration.health ? count(migration.health.at_risk) : "–"),
+    cell(migration.health ? count(migration.health.client_errors) : "–"),
     h("td.state", {}, h("span.dot", { "aria-hidden": "true" }), state.text));
 }
 
@@ -89,11 +98,22 @@ function list(snapshot: Snapshot, filter: string, now: number): Child {
   ];
 }
 
+/** One button for each cluster that is up and is the shadow of a migration. */
+function failoverButtons({ role, status, migrations }: Snapshot): Child {
+  return role === "operator" && (["target", "source"] as const).map((side) => {
+    const shadowed = migrations.filter((one) => shadowOf(one.phase) === side);
+    return shadowed.length > 0 && status.clusters[side].nodes_up > 0 &&
+      failoverButton("Fail over all", side, shadowed.some((one) => one.health?.next_action === "failover"));
+  });
+}
+
 export function overview(snapshot: Snapshot, history: History, filter: string, now: number): Child[] {
   const { clusters } = snapshot.status;
   const { mood, text } = headline(snapshot);
   return [
-    h("div.bar", { "data-key": "headline" }, h("h1", { "data-mood": mood }, h("span.dot", { "aria-hidden": "true" }), text)),
+    h("div.bar", { "data-key": "headline" }, h("h1", { "data-mood": mood }, h("span.dot", { "aria-hidden": "true" }), text),
+      failoverButtons(snapshot)),
+    isRestDown(snapshot.status) && h("p.error", { "data-key": "rest-down" }, "Tenants and tables outside migrations have no database."),
     h("div.cards", { "data-key": "cards" },
       clusterCard("source", clusters.source), clusterCard("target", clusters.target), pendingCard(snapshot)),
     h("div.bar", { "data-key": "bar" },
