@@ -9,8 +9,55 @@ groups:
           summary: No Penumbra answers
           description: The applications' contact point is down, no pod of a fleet leads, or /metrics is not scraped.
           runbook: docs/operating.md#when-an-alert-fires
+      - alert: PenumbraMigrationNotServed
+        expr: penumbra_migration_served == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: Migration {{ $labels.migration }} has no database
+          description: Its primary is down, or a failover still applies pending writes. `penumbra status` names the next command.
+          runbook: docs/failover.md
+      - alert: PenumbraClusterReplaced
+        expr: penumbra_cluster_replaced == 1 unless penumbra_cluster_retired == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Another cluster answers as the {{ $labels.cluster }}
+          description: Penumbra does not use it. If it was rebuilt on purpose, run `penumbra cluster adopt {{ $labels.cluster }}`.
+          runbook: docs/failover.md
+      - alert: PenumbraSyncUnknown
+        expr: penumbra_migration_sync{state="unknown"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The shadow of {{ $labels.migration }} may lack writes
+          description: A failover could lose them. `penumbra migration show {{ $labels.migration }}` has the reason and the next command.
+          runbook: docs/failover.md
+      - alert: PenumbraShadowBehind
+        expr: penumbra_migration_rpo_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The shadow of {{ $labels.migration }} is {{ $value | humanizeDuration }} behind
+          description: A failover must replay these writes from the journal first. `penumbra journal status` shows the replay.
+          runbook: docs/failover.md
+      - alert: PenumbraWritesAtRisk
+        expr: penumbra_migration_at_risk > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Migration {{ $labels.migration }} has {{ $value }} writes at risk
+          description: A failover could not apply them exactly. `penumbra migration show {{ $labels.migration }}` names the next command.
+          runbook: docs/failover.md
+      - alert: PenumbraFailoverLeftWrites
+        expr: penumbra_migration_at_risk_listed > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A failover of {{ $labels.migration }} left {{ $value }} writes to check
+          description: Check the rows of `penumbra at-risk list {{ $labels.migration }}`, then drop the list.
+          runbook: docs/failover.md
+      # This rule covers writes without an RPO: outside migrations, or of a shadow that is not copied or unknown.
       - alert: PenumbraWritesOwed
-        expr: penumbra_journal_oldest_owed_seconds > 60
+        expr: penumbra_journal_oldest_owed_seconds > 60 unless ignoring (migration) penumbra_migration_rpo_seconds > 60
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -25,7 +72,7 @@ groups:
           description: The clusters differ until somebody decides. `penumbra rejected list` names the writes and the reasons.
           runbook: docs/operating.md#writes-that-a-cluster-rejected
       - alert: PenumbraClusterNodesDown
-        expr: penumbra_cluster_nodes_up < penumbra_cluster_nodes
+        expr: penumbra_cluster_nodes_up < penumbra_cluster_nodes unless penumbra_cluster_retired == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -63,7 +110,7 @@ groups:
           description: Owed writes become ranges of tables, which cost a resync each.
           runbook: docs/operating.md#when-an-alert-fires
       - alert: PenumbraClockOff
-        expr: abs(penumbra_cluster_clock_ahead_seconds) > 0.25
+        expr: abs(penumbra_cluster_clock_ahead_seconds) > 0.25 unless penumbra_cluster_retired == 1
         for: 10m
         labels: {severity: warning}
         annotations:

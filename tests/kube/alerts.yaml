@@ -1,0 +1,68 @@
+# Cases for `promtool test rules`. Each lists all alerts that fire after 15 minutes.
+rule_files: [../../deploy/helm/penumbra/files/rules.yaml]
+tests:
+  - name: a lost primary
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_cluster_nodes{cluster="source"}', values: 3+0x15}
+      - {series: 'penumbra_cluster_nodes_up{cluster="source"}', values: 0+0x15}
+      - {series: 'penumbra_cluster_replaced{cluster="source"}', values: 1+0x15}
+      - {series: 'penumbra_cluster_retired{cluster="source"}', values: 0+0x15}
+      - {series: 'penumbra_migration_served{migration="acme"}', values: 0+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraClusterNodesDown"}', value: 1}
+          - {labels: '{alertname="PenumbraClusterReplaced"}', value: 1}
+          - {labels: '{alertname="PenumbraMigrationNotServed"}', value: 1}
+  - name: a retired cluster
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_cluster_nodes{cluster="source"}', values: 3+0x15}
+      - {series: 'penumbra_cluster_nodes_up{cluster="source"}', values: 0+0x15}
+      - {series: 'penumbra_cluster_replaced{cluster="source"}', values: 1+0x15}
+      - {series: 'penumbra_cluster_retired{cluster="source"}', values: 1+0x15}
+      - {series: 'penumbra_cluster_clock_ahead_seconds{cluster="source"}', values: 2+0x15}
+      - {series: 'penumbra_migration_served{migration="acme"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+  - name: a lagging shadow raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_migration_rpo_seconds{migration="acme"}', values: 90+0x15}
+      - {series: 'penumbra_journal_oldest_owed_seconds', values: 90+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraShadowBehind"}', value: 1}
+  - name: an unknown shadow has no RPO
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_migration_sync{migration="acme",state="unknown"}', values: 1+0x15}
+      - {series: 'penumbra_journal_oldest_owed_seconds', values: 90+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraSyncUnknown"}', value: 1}
+          - {labels: '{alertname="PenumbraWritesOwed"}', value: 1}
+  - name: writes at risk
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_migration_at_risk{migration="acme"}', values: 2+0x15}
+      - {series: 'penumbra_migration_at_risk_listed{migration="acme"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraWritesAtRisk"}', value: 1}
+          - {labels: '{alertname="PenumbraFailoverLeftWrites"}', value: 1}
