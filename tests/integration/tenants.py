@@ -55,9 +55,11 @@ def restart_with(process: Penumbra, *flags: str) -> None:
 
 
 @contextmanager
-def behind_relay(cluster: CassandraCluster) -> Iterator[tuple[CassandraCluster, TcpProxy]]:
+def behind_relay(
+    cluster: CassandraCluster, address: str = SPARE_SHIM_ADDRESS
+) -> Iterator[tuple[CassandraCluster, TcpProxy]]:
     """The cluster at an address that the test can cut off."""
-    relay = TcpProxy(f"{SPARE_SHIM_ADDRESS}:9042", cluster.contact_point).start()
+    relay = TcpProxy(f"{address}:9042", cluster.contact_point).start()
     try:
         yield dataclasses.replace(cluster, contact_point=relay.listen), relay
     finally:

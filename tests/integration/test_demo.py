@@ -52,4 +52,7 @@ def test_the_same_demo_without_the_fault_is_well(tmp_path: Path) -> None:
     told = json.loads((tmp_path / "demo.json").read_text())
     assert told["ok"] and told["app_errors"] == 0 and told["differences"] == 0
     assert told["rows_compared"] > 0 and told["tenants_moved"] == 3 and told["stray_rows"] == 0
+    failover = told["failover"]
+    assert failover["to"] == "target_primary"
+    assert failover["wrong_answers"] == failover["other_errors"] == failover["at_risk"] == 0
     assert {s["to"] for s in told["switches"]} == {"shadow_async", "shadow_sync", "target_primary", "target_only"}

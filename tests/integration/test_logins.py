@@ -3,6 +3,7 @@ the same answers to a wrong password and to what it may not do, before a switch 
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +14,7 @@ from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
 
 import support
+from outage import Site, either_cluster, ledger_keyspace
 from support import CassandraCluster
 
 SUPERUSER = PlainTextAuthProvider("cassandra", "cassandra")
@@ -173,3 +175,32 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
     for session in sessions.values():
         session.execute("DROP ROLE mover")
         session.cluster.shutdown()
+
+
+@either_cluster
+def test_logins_with_one_cluster(tmp_path, guarded, logins, lost) -> None:
+    clusters = dict(zip(("source", "target"), guarded, strict=True))
+    with (
+        ledger_keyspace(*guarded, auth_provider=SUPERUSER) as keyspace,
+        contextlib.closing(Site(tmp_path, clusters, keyspace, lost, "--login-map", str(logins), *FLAGS)) as site,
+    ):
+        site.connect(site.survivor, auth_provider=SUPERUSER).execute(f"GRANT SELECT ON KEYSPACE {keyspace} TO reader")
+        site.process.start()
+        ledger = site.tenant(site.connect(auth_provider=SUPERUSER))
+        site.connect(auth_provider=as_user("writer", "w"))
+        site.cut(lost)
+        site.fail_over("acme")
+
+        def logins_work() -> None:
+            reader = site.connect(auth_provider=as_user("reader", "r"))
+            assert not ledger.losses(reader)
+            with pytest.raises(Unauthorized):
+                reader.execute(f"DELETE FROM {keyspace}.items WHERE tenant = '{ledger.tenant}' AND id = 1")
+            assert "password are incorrect" in refusal(site.process.contact_point, "reader", "wrong")
+            # The target knows this user by another name, so it cannot check the password.
+            assert site.connect(auth_provider=as_user("writer", "w")).execute("SELECT * FROM system_schema.tables").one()
+            assert "password" in refusal(site.process.contact_point, "writer", "wrong")
+
+        logins_work()
+        site.process.restart()
+        logins_work()

@@ -1,4 +1,5 @@
 """A source of three nodes: requests go to replicas, a node dies and comes back, the shadow dies and comes back.
+Also a cluster that is rebuilt empty.
 
 Its clusters cost minutes to start: ./test --only nodes, not in the default suites."""
 
@@ -6,22 +7,28 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import itertools
 import re
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cassandra import ConsistencyLevel, ReadTimeout, WriteTimeout
 from cassandra.cluster import Session
+from cassandra.concurrent import execute_concurrent_with_args
 from cassandra.metadata import Murmur3Token
 from cassandra.policies import HostStateListener
 from cassandra.query import BatchStatement, BatchType, PreparedStatement
 
 import support
 import test_phases as phases
+from ledger import OUTAGE_ERRORS, create_schema
 from load import Load
+from outage import OTHER, Site, either_cluster
 from support import CassandraCluster, eventually
+from tenants import FLAGS, create, failure, move, rows
 from test_phases import made, tenants  # noqa: F401  (fixtures)
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.cassandra_only("it counts Cassandra's own nodes")]
@@ -207,6 +214,120 @@ def test_a_node_dies_under_load_and_comes_back(penumbra, connect, source, keyspa
     assert all(host.is_up for host in session.cluster.metadata.all_hosts())
 
 
+@contextlib.contextmanager
+def repeating(request: Callable[[int], object], threads: int) -> Iterator[Callable[[int], float]]:
+    """Repeats a request that must never fail. Yields a function that waits for more requests and returns the longest
+    time that one has taken."""
+    stop, numbers, times = threading.Event(), itertools.count(), []
+
+    def repeat() -> None:
+        while not stop.is_set():
+            began = time.monotonic()
+            request(next(numbers))
+            times.append(time.monotonic() - began)
+
+    def more(count: int) -> float:
+        goal = len(times) + count
+        eventually(lambda: len(times) >= goal, f"{count} more requests succeed", 60)
+        return max(times)
+
+    with ThreadPoolExecutor(threads) as pool:
+        clients = [pool.submit(repeat) for _ in range(threads)]
+        try:
+            yield more
+        finally:
+            stop.set()
+            for client in clients:
+                client.result()
+
+
+@contextlib.contextmanager
+def dead_node(cluster: CassandraCluster) -> Iterator[None]:
+    cluster.do("pause", "--node", str(VICTIM))
+    time.sleep(1)  # Requests gather on the silent node, so some are in flight when it dies.
+    cluster.do("kill", "--node", str(VICTIM))
+    try:
+        yield
+    finally:
+        cluster.do("restart", "--node", str(VICTIM))
+
+
+def test_no_read_fails_while_a_node_dies(penumbra, connect, source, keyspace) -> None:
+    session = connect(penumbra("--shards", "1"))
+    read, write = make_table(session, keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+    write.consistency_level = ConsistencyLevel.ALL
+    execute_concurrent_with_args(session, write, [(key, key) for key in range(100)])
+    victim, keys = node_address(source, VICTIM), itertools.cycle(range(100))
+    eventually(lambda: coordinator(session, read, (next(keys),)) == victim, f"{victim} coordinates", 60)
+
+    def check(number: int) -> None:
+        assert session.execute(read, (number % 100,)).one().v == number % 100
+
+    with contextlib.ExitStack() as outage, repeating(check, 16) as more:
+        more(500)
+        outage.enter_context(dead_node(source))
+        more(1000)
+
+
+COUNTERS = 1500
+
+
+def fill_counters(session: Session, keyspace: str) -> PreparedStatement:
+    add = session.prepare(f"UPDATE {keyspace}.counts SET v = v + 1 WHERE tenant = 'acme' AND id = 0 AND c = ?")
+    execute_concurrent_with_args(session, add, [(c,) for c in range(COUNTERS)], concurrency=10)
+    return add
+
+
+def test_holds_stay_short_when_a_shadow_node_dies_during_a_counter_copy(penumbra, connect, source, target, keyspace) -> None:
+    """The three nodes are the target here."""
+    primary, shadow = connect(target), connect(source)
+    create_schema(primary, keyspace)
+    create_schema(shadow, keyspace, replicas=3)
+    process = penumbra(*FLAGS, "--copy.rows-per-second", "300", source=target, target=source)
+    session = connect(process)
+    add = fill_counters(session, keyspace)
+    create(process, keyspace, "acme")
+    process.cli("switch", "acme", "--to", "shadow_async")
+
+    def count(number: int) -> None:
+        session.execute(add, (number * 7 % COUNTERS,))
+        time.sleep(0.05)  # Sets the rate: 600 updates outlast a request timeout of 10 s.
+
+    counters = f"SELECT c, v FROM {keyspace}.counts WHERE tenant = 'acme' AND id = 0"
+    with contextlib.ExitStack() as outage, repeating(count, 3) as more:
+        job = process.cli("copy", "acme", "--detach", "-o", "json")
+        more(30)
+        outage.enter_context(dead_node(source))
+        assert process.http("GET", f"/v1/jobs/{job['id']}")[1]["state"] == "running", "the copy ended too early"
+        longest_request = more(600)
+        held = re.search(r"^penumbra_longest_hold_for_rows_seconds (\S+)", process.http("GET", "/metrics")[1], re.M)
+    assert 0 < float(held[1]) < 0.15  # The limit is 100 ms. Its timer may fire late beside four servers.
+    assert longest_request < 1
+    process.cli("copy", "acme")
+    process.settled(120)
+    assert rows(shadow, counters) == rows(primary, counters)
+
+
+def test_a_copy_does_what_it_can_while_a_replica_is_down(penumbra, connect, source, target, keyspace) -> None:
+    """Counters may wait for the replica. Other tables and other tenants may not."""
+    shadow = connect(target)
+    create_schema(connect(source), keyspace, replicas=3)
+    create_schema(shadow, keyspace)
+    process = penumbra(*FLAGS)
+    session = connect(process)
+    fill_counters(session, keyspace)
+    insert = session.prepare(f"INSERT INTO {keyspace}.items (tenant, id, c, v) VALUES (?, ?, 0, 1)")
+    execute_concurrent_with_args(session, insert, list(itertools.product(("acme", "birch"), range(100))))
+    create(process, keyspace, "acme")
+    process.cli("switch", "acme", "--to", "shadow_async")
+    with dead_node(source):
+        process.cli("copy", "acme", "--detach")
+        eventually(lambda: len(rows(shadow, f"SELECT id FROM {keyspace}.items")) == 100, "plain rows are copied", 90)
+        move(process, keyspace, "birch", "target_primary")
+    process.cli("run", "acme")
+    assert rows(shadow, f"SELECT c, v FROM {keyspace}.counts") == [(c, 1) for c in range(COUNTERS)]
+
+
 # --- a node is paused --------------------------------------------------------------------------------------------------
 
 class _Batches(threading.Thread):
@@ -297,3 +418,51 @@ def test_the_shadow_dies_and_nobody_notices(penumbra, connect, both, made, tenan
     process.settled(within=120)
     phases.assert_equal(process, source, target, made, tenant)
     assert not load.wrong_on(connect(source), tenant) and not load.wrong_on(connect(target), tenant)
+
+
+# --- a cluster is rebuilt --------------------------------------------------------------------------------------------
+
+@either_cluster
+def test_a_rebuilt_cluster_is_recognised_adopted_and_refilled(tmp_path, connect, target, lost) -> None:
+    def build() -> CassandraCluster:
+        return CassandraCluster.up(support.SPARE_NAME, "--version", "5.0", "--address", support.SPARE_ADDRESS, "--fresh")
+
+    keyspace = f"rebuilt_{lost}"
+    with contextlib.ExitStack() as stack:
+        spare = build()
+        stack.callback(spare.down)
+        stack.callback(connect(target).execute, f"DROP KEYSPACE IF EXISTS {keyspace}", timeout=60)
+        site = stack.enter_context(contextlib.closing(Site(tmp_path, {lost: spare, OTHER[lost]: target}, keyspace, lost)))
+        for side in OTHER:
+            create_schema(site.connect(side), keyspace)
+        site.process.start()
+        session = site.connect()
+        ledger = site.tenant(session)
+
+        build()  # It has the same name and address.
+        rebuilt = site.connect(lost)
+        # One direction has empty tables, which could give empty answers. In the other, adopt must copy the schema.
+        if lost == "source":
+            create_schema(rebuilt, keyspace)
+        site.wait_for(lost, "replaced")
+        with pytest.raises(OUTAGE_ERRORS):
+            ledger.read(session)
+        assert failure(site.process, "cluster", "adopt", lost)["error"]["code"] == "conflict"
+        site.fail_over("acme")
+        ledger.write(session)
+        site.process.restart()
+        site.wait_for(lost, "replaced")
+        session = site.connect()
+        assert not ledger.losses(session)
+        assert site.health()["next_action"] == "adopt"
+        if lost == "source":
+            assert not ledger.read(rebuilt), "writes reached a cluster that was not adopted"
+
+        assert site.cli("cluster", "adopt", lost)["migrations"] == ["acme"]
+        ledger.write(session, 1)
+        site.wait_in_step(within=120)
+        assert not ledger.losses(rebuilt)
+        site.switch_back()
+        ledger.write(session, 1)
+        assert not ledger.losses(session)
+        site.assert_equal(ledger)

@@ -122,7 +122,9 @@ def test_a_refusal_needs_the_code_the_words_and_a_reason() -> None:
     assert not verdict.is_legal_refusal(0x0000, "Penumbra cannot merge", True)
 
 
-def test_a_run_needs_a_completed_migration() -> None:
-    figures = Counter(["writes acknowledged", "reads judged"])
-    assert reasons_for_no_pass(figures, "tenant")
-    assert not reasons_for_no_pass(figures + Counter(["tenant migrations that reached target_only"]), "tenant")
+def test_a_run_needs_a_completed_migration_and_a_failover() -> None:
+    needed = ["tenant migrations that reached target_only", "migrations that failed over"]
+    figures = Counter(["writes acknowledged", "reads judged", *needed])
+    assert not reasons_for_no_pass(figures, "tenant")
+    for name in needed:
+        assert reasons_for_no_pass(figures - Counter([name]), "tenant") == [f"no {name}"]

@@ -14,6 +14,9 @@ PHASES = ["source_only", "shadow_async", "shadow_sync", "target_primary", "targe
 SIDE = {"source_only": "source", "shadow_async": "source", "shadow_sync": "source", "target_primary": "target",
         "target_only": "target"}
 
+# These open without a command. lifetimes_over watches copied rows for a while after the switch.
+OPEN_BY_THEMSELVES = {"journal_drained", "no_job_running", "lifetimes_over"}
+
 
 class CannotMove(Exception):
     """A gate stays closed, or the admin address does not answer."""
@@ -29,14 +32,14 @@ class Migration:
         self._ask("POST", "/v1/migrations", {"name": name, "tables": {"allow": [f"{keyspace}.*" for keyspace in keyspaces]}})
 
     def move(self, phase: str, within: float = 120.0) -> None:
-        """One phase forward. Waits for what is owed, since that gate opens by itself."""
+        """One phase forward. Waits at the gates that open by themselves."""
         if phase == self.phase:
             return
         if PHASES.index(phase) != PHASES.index(self.phase) + 1:
             raise CannotMove(f"{phase} does not follow {self.phase}")
-        if phase == "target_primary":
+        if phase in ("target_primary", "target_only"):  # The gate source_compared needs a verify after the switch.
             self.drained()
-            self._verified()
+            self._verified(phase)
         verb, body = ("complete", {}) if phase == "target_only" else ("switch", {"to": phase})
         deadline = time.monotonic() + within
         while True:
@@ -44,7 +47,10 @@ class Migration:
             if status < 400:
                 break
             closed = [gate for gate in told.get("gates", []) if not gate["passed"]]
-            if [gate["gate"] for gate in closed] != ["journal_drained"] or time.monotonic() > deadline:
+            names = {gate["gate"] for gate in closed}
+            if {"source_compared", "no_job_running"} <= names:  # The verify that `complete` started is still running.
+                names -= {"source_compared", "verified"}
+            if not names or names - OPEN_BY_THEMSELVES or time.monotonic() > deadline:
                 raise CannotMove(f"{verb} to {phase}: {told.get('error', told)} {closed}")
             time.sleep(0.1)
         self.phase = phase
@@ -62,13 +68,13 @@ class Migration:
             raise CannotMove(f"{verb} {job['state']}: {job.get('error')}")
         return job
 
-    def _verified(self) -> None:
+    def _verified(self, phase: str) -> None:
         """What differs is told at the end; the next phases are tested all the same."""
         result = self.job("verify")["result"]
         if result["differences"]:
-            self.problems.append(f"verify found {result['differences']} differences before the switch")
+            self.problems.append(f"verify found {result['differences']} differences before {phase}")
             self.problems += [f"  {json.dumps(sample)}" for sample in result["samples"][:10]]
-            self.job("verify", repair=True)
+            self.job("verify", repair=True, discard_newer=True)  # A plain repair keeps newer values on the shadow.
             self.job("verify")
 
     def drained(self, within: float = 120.0) -> None:

@@ -11,6 +11,7 @@ from differ.wire import Lost
 from faults.client import Client, Refused, Request, now_micros
 
 from . import verdict
+from .at_risk import AtRisk
 from .codec import decode, row_from_json
 from .commands import Operator
 from .model import Model, Span
@@ -42,6 +43,7 @@ class Application:
         self._model = Model()
         self._undecided: list[Write] = []
         self._present: dict[tuple[Table, Key], set[Key]] = {}  # Rows of the last plain read, and rows written since.
+        self.at_risk = AtRisk()
         self.disturbed = False  # A fault may end connections now.
 
     def write(self, write: Write) -> None:
@@ -81,11 +83,13 @@ class Application:
             self._report.note(f"{describe(read.request)}: {error}")
             self._report.figures["reads without an answer"] += isinstance(error, UnknownOutcome)
             if must_answer:
-                self._report.violation("a final read failed", describe(read.request), str(error))
+                self._report.violation("a read failed that must succeed", describe(read.request), str(error))
             return None
         when, rows = Span(began, time.time()), []
         if read.shape in ("count", "max"):
             wrongs = verdict.judge_aggregate(self._model, read, [decode("int", row[0]) for row in raw], when)
+            if listed := next((each for each in read.partitions() if self.at_risk.covers(table, each)), None):
+                wrongs = (wrong._replace(key=listed) for wrong in wrongs)
         else:
             rows = [_decode_row(read, row) for row in raw]
             wrongs = verdict.judge_rows(self._model, read, rows, when)
@@ -170,6 +174,9 @@ class Application:
 
     def _record(self, wrongs: Iterable[Wrong], table: Table, request: Request, how: str) -> None:
         for wrong in wrongs:
+            if self.at_risk.covers(table, wrong.key):
+                self._report.figures["wrong answers excused by the at-risk list"] += 1
+                continue
             migration = self._operator.migration_of(table, wrong.key) if wrong.key else None
             title = f"{wrong.symptom}: {table.name}, {how}" + (f", {migration.phase}" if migration else "")
             if title not in self._report.violations:

@@ -1,14 +1,14 @@
-"""The operator: random commands through the admin API, never forced. Every refusal is legal."""
+"""The operator: random commands through the admin API, never forced. Every refusal by a gate is legal."""
 
 from __future__ import annotations
 
 import http.client
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from differ.moving import PHASES
+from differ.moving import PHASES, SIDE
 from faults.stage import Process
 from support import eventually
 
@@ -26,6 +26,10 @@ class Migration:
     exists: bool = False
     differs: bool = False  # The last verify left differences.
     reached: set[str] = field(default_factory=set)
+
+    @property
+    def primary(self) -> str:
+        return SIDE[self.phase]
 
 
 def plan(keyspace: str, tables: list[Table], whole_keyspace: bool) -> list[Migration]:
@@ -45,6 +49,7 @@ class Operator:
     def __init__(self, process: Process, migrations: list[Migration], report: Report) -> None:
         self._process, self.migrations, self._report = process, migrations, report
         self.target_may_answer = False  # A switch of a tenant to the target was requested.
+        self._last_at_risk = 0
 
     def migration_of(self, table: Table, partition: Key) -> Migration | None:
         tenant = table.tenant_of(partition)
@@ -72,6 +77,35 @@ class Operator:
             migration.phase = phases.get(migration.name, "source_only")
             if migration.exists:
                 migration.reached.add(migration.phase)
+
+    def copied(self) -> list[Migration]:
+        """The shadowed migrations that can fail over, by the server's account."""
+        sync = {each["name"]: each["health"]["sync"] for each in self._status()["migrations"]}
+        return [each for each in self.migrations if sync.get(each.name) in ("in_step", "behind", "unknown")]
+
+    def wait_until_up(self, side: str) -> None:
+        eventually(lambda: self._status()["clusters"][side]["state"] == "up", f"the {side} is up", 60)
+
+    def fail_over(self, survivor: str) -> None:
+        """A refusal is not legal here. Returns when the pending writes are applied."""
+        self.wait_until_up(survivor)
+        self.target_may_answer |= survivor == "target"
+        status, answer = self._process.ask("POST", "/v1/failover", {"to": survivor, "all": True})
+        assert status == 200, f"the failover to the {survivor} was refused: {answer}"
+        moved = {each["name"]: each["verdict"] for each in answer["migrations"] if each["moved"]}
+        self._report.note(f"failover to the {survivor}: {moved}", subject="all")
+        self._report.figures["migrations that failed over"] += len(moved)
+        self._report.figures.update(f"failovers to the {survivor} as {verdict}" for verdict in moved.values())
+        eventually(
+            lambda: all(each["health"]["served"] for each in self._status()["migrations"] if each["name"] in moved),
+            "the survivor serves the migrations that failed over",
+        )
+        self.refresh()
+
+    def new_at_risk(self) -> Iterator[Any]:
+        while page := self._process.must("GET", f"/v1/at-risk?after={self._last_at_risk}")["at_risk"]:
+            self._last_at_risk = page[-1]["entry"]
+            yield from page
 
     def create(self, migration: Migration) -> None:
         body = {"name": migration.name, "tenants": [*map(str, migration.tenants)]}
@@ -115,6 +149,9 @@ class Operator:
             for verb in jobs:
                 self.job(migration, verb)
             forward()
+
+    def _status(self) -> Any:
+        return self._process.must("GET", "/v1/status")
 
     def _ask(self, migration: Migration, label: str, method: str, path: str, body: Any) -> Any:
         status, answer = self._process.ask(method, f"/v1/migrations{path}", body)

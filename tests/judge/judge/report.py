@@ -52,5 +52,10 @@ class Report:
 
 def reasons_for_no_pass(figures: Counter[str], kind: str) -> list[str]:
     """A run without violations proves nothing unless these figures are positive. `kind` is tenant or table."""
-    needed = ("writes acknowledged", "reads judged", f"{kind} migrations that reached target_only")
+    needed = (
+        "writes acknowledged",
+        "reads judged",
+        "migrations that failed over",
+        f"{kind} migrations that reached target_only",
+    )
     return [f"no {name}" for name in needed if not figures[name]]

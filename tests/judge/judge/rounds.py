@@ -18,6 +18,7 @@ from . import direct, settings
 from .application import Application
 from .codec import decode
 from .commands import Migration, Operator, plan
+from .loss import ClusterLoss
 from .model import EXPIRES_LATE
 from .reads import draw_read, plain_read
 from .report import Report
@@ -94,6 +95,7 @@ class Round:
         kinds = [fault for fault in all_faults() if fault.name in settings.FAULTS]
         steps = rng.sample(range(2, settings.STEPS), rng.choice(settings.FAULTS_PER_ROUND))
         faults = {step: rng.choices(kinds, [kind.weight for kind in kinds])[0] for step in steps}
+        losses = sorted(rng.sample(range(2, settings.STEPS * 2 // 3), rng.choice(settings.LOSSES_PER_ROUND)))
         filled = self.report.figures["writes acknowledged"]
         for step in range(settings.STEPS):
             if step == settings.STEPS // 4 and any(table.ttls for table in self._tables):
@@ -103,6 +105,9 @@ class Round:
                 self._send_statements(step)
             else:
                 self._step(step, faults.get(step))
+                # A loss that is due waits for a migration that can fail over.
+                if losses and losses[0] <= step and (copied := self._operator.copied()):
+                    self._lose_primary(self._rng(f"loss {losses.pop(0)}"), copied)
         if self.report.figures["writes acknowledged"] == filled:
             self.report.violation("no write was acknowledged during the migrations")
 
@@ -127,6 +132,15 @@ class Round:
             self._find_strays()
         if migration.tenants and migration.phase == "target_only" and self._to_shorten:
             self._age(self._to_shorten.pop())
+
+    def _lose_primary(self, rng: random.Random, copied: list[Migration]) -> None:
+        lost = rng.choice(copied).primary
+        loss = ClusterLoss(self._stage, self._operator, self._application, self._tables, self._writes, self.report)
+        loss.play(rng, lost)
+        self._operator.wait_until_up(lost)
+        self._recover()
+        if rng.random() < 0.7:  # Otherwise the next commands meet a cluster that is still catching up.
+            self._drain()
 
     def _age(self, table: Table) -> None:
         """Stands for weeks of operation: the application deletes old partitions, and their tombstones expire."""

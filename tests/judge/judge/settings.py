@@ -7,6 +7,8 @@ import random
 # Names from tests/faults/faults/kinds.py.
 FAULTS = ("penumbra_kill", "source_cut", "target_cut", "source_stall", "target_stall", "source_mute", "target_mute")
 FAULTS_PER_ROUND = (0, 1, 1, 2)
+LOSSES_PER_ROUND = (1, 1, 2)
+DRAWS_AROUND_A_LOSS = 50  # Of these writes, only those of the affected migrations are sent.
 STEPS = 30  # Each step has one operator command.
 STATEMENTS_PER_STEP = 20
 FIRST_WRITES_PER_TABLE = 40

@@ -1,0 +1,279 @@
+"""The primary is lost, in both directions. The application's own reads judge each test, before any repair."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+from ledger import OUTAGE_ERRORS, SCRIPTS, writing
+from outage import (
+    PHASE_ON,
+    by_name,
+    either_cluster,
+    start_site_fixture,  # noqa: F401
+    tables_fixture,  # noqa: F401
+    wait_for_writes,
+)
+from support import eventually
+from tenants import failure, rows
+
+AUTOMATIC_AFTER = 5  # Seconds: the least value of failover.after.
+
+
+@either_cluster
+@pytest.mark.parametrize("crash", [False, True], ids=["running", "proxy_killed"])
+def test_pending_writes_of_every_kind_survive(start_site, crash) -> None:
+    site = start_site()
+    session = site.connect()
+    ledger = site.tenant(session)
+    with site.only_in_the_journal():
+        ledger.write(session)
+        assert {loss.key.script for loss in ledger.losses(site.connect(site.survivor))} == set(SCRIPTS)
+        if crash:
+            site.process.kill9()
+            site.relays[site.lost].set("cut")
+            site.relays[site.survivor].set("open")
+            site.process.start()
+
+    moved = site.fail_over("acme")["acme"]
+    assert (moved["moved"], moved["to"], moved["at_risk"]) == (True, PHASE_ON[site.survivor], 0)
+    assert moved["pending"] > 0
+    if crash:  # The failover is stored, and no effect is applied twice.
+        site.process.kill9()
+        site.process.start()
+        session = site.connect()
+    assert not ledger.losses(session)
+    assert site.get("/v1/at-risk")["at_risk"] == []
+    ledger.write(session, 1)
+    assert not ledger.losses(session)
+
+    site.restore(site.lost)
+    site.process.settled()
+    assert not ledger.losses(session)
+    assert not ledger.losses(site.connect(site.lost))
+    site.switch_back()
+    assert site.health()["failed_over_at"] is None
+    ledger.write(session, 1)
+    assert not ledger.losses(session)
+    site.assert_equal(ledger)
+
+
+@either_cluster
+def test_a_silent_primary_under_load_and_its_late_answers(start_site) -> None:
+    site = start_site()
+    session = site.connect()
+    ledgers = [site.tenant(session, name) for name in ("acme", "birch")]
+    key = f"tenant = '{ledgers[0].tenant}' AND id = 0 AND c = 0"
+    with writing(session, ledgers):
+        wait_for_writes(ledgers, 10)
+        site.relays[site.lost].set("stall")
+        late = session.execute_async(f"UPDATE {site.keyspace}.items SET v = 1 WHERE {key} IF v = null")
+        # The proxy answers this itself on the same connection, so it has read the write by then.
+        session.execute(f"USE {site.keyspace}")
+        began = time.monotonic()
+        assert [each["moved"] for each in site.fail_over("--all").values()] == [True, True]
+        assert time.monotonic() - began < 2, "the command waited for the silent cluster"
+        site.restore(site.lost)
+        with pytest.raises(OUTAGE_ERRORS):
+            late.result()
+        wait_for_writes(ledgers, 10)
+    for ledger in ledgers:
+        assert not ledger.losses(session)
+    site.switch_back()
+    assert not ledgers[0].losses(session)
+    site.assert_equal(ledgers[0])
+
+
+@pytest.mark.parametrize(("lost", "link"), [("source", "deaf"), ("source", "mute"), ("target", "deaf")])
+def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) -> None:
+    """A mute shadow applies a write and a deaf one does not. The proxy cannot tell them apart."""
+    site = start_site("--shadow-timeout", "500ms")
+    session = site.connect()
+    ledger = site.tenant(session)
+    table, key = f"{site.keyspace}.counts", f"tenant = '{ledger.tenant}' AND id = 0 AND c = 7"
+    session.execute(f"UPDATE {table} SET v = v + 1 WHERE {key}")
+    site.wait_in_step()
+    site.relays[site.survivor].set(link)
+    session.execute(f"UPDATE {table} SET v = v + 10 WHERE {key}")
+    with site.only_in_the_journal():
+        ledger.write(session, 1)
+        eventually(lambda: site.health()["at_risk"] == 1, "one write is at risk")
+    plan = site.fail_over("acme", "--dry-run")["acme"]
+    assert (plan["verdict"], plan["at_risk"]) == ("at_risk", 1)
+    assert site.get("/v1/at-risk")["at_risk"] == []
+
+    site.fail_over("acme")
+    assert not ledger.losses(session)
+    assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11 if link == "mute" else 1,)]
+    site.process.restart()
+    (listed,) = site.cli("at-risk", "list", "acme")["at_risk"]
+    assert (listed["migration"], listed["cluster"], listed["table"]) == ("acme", site.survivor, table)
+    assert listed["key"].replace("'", "") == f"tenant={ledger.tenant}, id=0, c=7"
+    assert site.health()["at_risk_listed"] == 1
+    if link == "mute":
+        assert site.cli("at-risk", "drop", "acme")["done"] == 1
+        assert site.get("/v1/at-risk")["at_risk"] == []
+        return
+
+    site.restore(site.lost)  # Only this cluster has the increment. The undo log must keep it.
+    site.process.settled()
+    site.cli("undo", "restore", "acme", "--all")
+    session = site.connect()
+    assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
+    assert not ledger.losses(session)
+
+
+@either_cluster
+def test_a_dry_run_and_tenants_that_the_survivor_does_not_hold(start_site, lost) -> None:
+    site = start_site()
+    session = site.connect()
+    safe, pending = site.tenant(session, "eu-safe"), site.tenant(session, "eu-pending")
+    there = site.tenant(session, "there", PHASE_ON[site.survivor])
+    phases = ("source_only", "shadow_async") if lost == "source" else ("target_only",)
+    absent = {phase: site.tenant(session, phase, phase) for phase in phases}
+    with site.only_in_the_journal():
+        pending.write(session, 1)
+        assert site.process.http("POST", "/v1/failover", {"to": site.survivor, "all": True})[0] == 503
+
+    def routes() -> dict[str, tuple]:
+        return {name: (each["phase"], each["epoch"]) for name, each in by_name(site.get("/v1/migrations")).items()}
+
+    before = routes()
+    plan = by_name(failure(site.process, "failover", "--all", "--to", site.survivor, "--dry-run"))
+    expected = {"eu-safe": "safe", "eu-pending": "pending", "there": "already"} | dict.fromkeys(absent, "not_copied")
+    assert {name: each["verdict"] for name, each in plan.items()} == expected
+    assert set(site.fail_over("eu-*", "--dry-run")) == {"eu-safe", "eu-pending"}
+    assert set(site.fail_over(safe.tenant, "--dry-run")) == {"eu-safe"}
+    assert site.process.http("POST", "/v1/failover", {"to": site.survivor, "migrations": ["eu-*", "us-*"]})[0] == 404
+    assert site.process.http("POST", "/v1/failover", {"to": site.survivor})[0] == 400
+    assert routes() == before
+
+    done = failure(site.process, "failover", "--all", "--to", site.survivor)
+    assert routes() == before | dict.fromkeys(("eu-safe", "eu-pending"), (PHASE_ON[site.survivor], done["epoch"]))
+    for ledger in (safe, pending, there):
+        assert not ledger.losses(session)
+    for name, ledger in absent.items():
+        with pytest.raises(OUTAGE_ERRORS):
+            ledger.read(session)
+        with pytest.raises(OUTAGE_ERRORS):
+            ledger.write(session, 1)
+        assert site.health(name)["severity"] == "down"
+    with pytest.raises(OUTAGE_ERRORS):  # A scan would lack the absent tenants' rows.
+        rows(session, f"SELECT id FROM {site.keyspace}.items")
+
+
+@pytest.mark.parametrize("lost", ["source"])
+def test_a_copied_tenant_fails_over_from_shadow_async(start_site) -> None:
+    site = start_site()
+    session = site.connect()
+    ledger = site.tenant(session, phase="shadow_async")
+    site.cli("copy", "acme")
+    with site.only_in_the_journal():
+        ledger.write(session)
+    assert site.fail_over("acme")["acme"]["to"] == "target_primary"
+    assert not ledger.losses(session)
+
+
+@pytest.mark.parametrize(
+    ("lost", "commands", "phase"),
+    [
+        ("target", ["cancel acme"], "source_only"),
+        ("target", ["reverse acme", "cancel acme"], "source_only"),
+        ("source", ["switch acme --to target_primary", "complete acme"], "target_only"),
+    ],
+    ids=["cancel", "reverse_cancel", "switch_complete"],
+)
+def test_no_command_discards_writes_for_the_cluster_that_stays(start_site, commands, phase) -> None:
+    site = start_site("--replay.writes-per-second", "20")  # A slow replay stands for a long backlog.
+    session = site.connect()
+    ledger = site.tenant(session)
+    with site.only_in_the_journal():
+        ledger.write(session)
+    assert site.migration()["owed"] > 0
+    for command in commands:
+        site.cli(*command.split(), "--force", "--reason", "the cluster is lost")
+    assert site.migration()["phase"] == phase
+    assert not ledger.losses(session)
+
+
+@either_cluster
+def test_health_follows_an_outage_until_the_cluster_is_retired(start_site, lost) -> None:
+    site = start_site()
+    session = site.connect()
+    ledger = site.tenant(session)
+
+    def expect(**wanted) -> None:
+        for health in (site.health(), by_name(site.cli("status"))["acme"]["health"]):
+            assert {name: health[name] for name in wanted} == wanted
+        metrics = site.metrics()
+        assert metrics['penumbra_migration_served{migration="acme"}'] == wanted["served"]
+        assert metrics[f'penumbra_migration_sync{{migration="acme",state="{wanted["sync"]}"}}'] == 1
+
+    expect(served=True, sync="in_step", rpo_seconds=0, at_risk=0, client_errors=0, severity="ok")
+    with site.only_in_the_journal():
+        began = time.monotonic()
+        ledger.write(session, 1)
+        eventually(lambda: site.health()["rpo_seconds"] >= 1, "the RPO grows")
+        assert site.health()["rpo_seconds"] <= time.monotonic() - began + 1
+        expect(served=True, sync="behind", at_risk=0, client_errors=0)
+    with pytest.raises(OUTAGE_ERRORS):
+        ledger.read(session)
+    eventually(lambda: site.health()["client_errors"] == 1, "the client's error is counted")
+    command = f"penumbra failover acme --to {site.survivor}"
+    expect(served=False, sync="behind", severity="down", next_action="failover", next_command=command)
+    assert site.health()["summary"] in site.process.cli("status")
+    assert site.process.http("POST", f"/v1/clusters/{lost}/retire", {})[0] == 409
+
+    site.cli(*command.split()[1:])
+    ledger.write(session, 1)
+    expect(served=True, sync="behind")
+    assert site.health()["failed_over_at"]
+    assert site.metrics()['penumbra_failovers_total{trigger="operator"}'] == 1
+    assert site.cli("cluster", "retire", lost, "--dry-run")["migrations"] == ["acme"]
+    assert site.migration()["owed"] > 0
+
+    site.cli("cluster", "retire", lost)
+    site.process.restart()
+    session = site.connect()
+    ledger.write(session, 1)
+    assert not ledger.losses(session)
+    expect(served=True, sync="none", rpo_seconds=None)
+    status = site.cli("status")
+    assert (status["clusters"][lost]["state"], status["journal"]["owed"]) == ("retired", 0)
+    assert site.migration()["phase"] == f"{site.survivor}_only"
+    assert site.metrics()[f'penumbra_cluster_retired{{cluster="{lost}"}}'] == 1
+    assert "is down" not in site.process.cli("status")
+
+
+@either_cluster
+def test_automatic_failover(start_site, lost) -> None:
+    site = start_site("--failover.after", f"{AUTOMATIC_AFTER}s")
+    by_default = start_site(number=1)
+    by_default.tenant(by_default.connect())
+    by_default.cut(lost)
+    session = site.connect()
+    ledger, behind = site.tenant(session), site.tenant(session, "behind")
+
+    site.relays[lost].set("stall")
+    site.wait_for(lost, "down")
+    site.restore(lost)
+    assert site.migration()["phase"] == PHASE_ON[lost], "a short pause caused a failover"
+
+    site.relays[site.survivor].set("deaf")  # This puts a write at risk, which only an operator may accept.
+    session.execute(
+        f"UPDATE {site.keyspace}.counts SET v = v + 1 WHERE tenant = '{behind.tenant}' AND id = 0 AND c = 0"
+    )
+    began = time.monotonic()
+    site.cut(lost)
+    site.restore(site.survivor)
+    eventually(lambda: site.migration()["phase"] == PHASE_ON[site.survivor], "the tenant fails over")
+    assert time.monotonic() - began >= AUTOMATIC_AFTER - 0.5, "the earlier pause was counted"
+    ledger.write(session, 1)
+    assert not ledger.losses(session)
+    assert site.migration("behind")["phase"] == by_default.migration()["phase"] == PHASE_ON[lost]
+
+    site.restore(lost)
+    site.wait_in_step()
+    time.sleep(AUTOMATIC_AFTER + 1)  # A move back would be due within this time.
+    assert site.migration()["phase"] == PHASE_ON[site.survivor]
+    assert site.metrics()['penumbra_failovers_total{trigger="automatic"}'] == 1

@@ -1,0 +1,67 @@
+"""Either cluster alone is enough for the tenants that it holds."""
+
+from __future__ import annotations
+
+from outage import either_cluster, start_site_fixture, tables_fixture  # noqa: F401
+from support import eventually, known_tables
+from tenants import rows
+
+
+@either_cluster
+def test_sessions_statements_schema_changes_and_a_restart(start_site, lost) -> None:
+    site = start_site()
+    old = site.connect()
+    ledger = site.tenant(old)
+    identity = "SELECT cluster_name, data_center, partitioner FROM system.local"
+    known_as = rows(old, identity)
+    versions = (4,) if any(cluster.is_scylla for cluster in site.clusters.values()) else (4, 5)
+    site.cut(lost)
+    site.fail_over("acme")
+
+    def works(session, alias: str) -> None:
+        """The alias makes a statement that no cache has."""
+        assert rows(session, identity) == known_as
+        assert {"items", "counts"} <= known_tables(session, site.keyspace)
+        session.execute(f"USE {site.keyspace}")
+        ledger.write(session, 1)
+        assert not ledger.losses(session)
+        session.execute(f"INSERT INTO items (tenant, id, c, v) VALUES ('{ledger.tenant}', 0, 0, 7)")
+        read = session.prepare(f"SELECT v AS {alias} FROM items WHERE tenant = ? AND id = 0")
+        assert rows(session, read, [ledger.tenant]) == [(7,)]
+
+    works(old, "old")
+    for version in versions:
+        works(site.connect(protocol_version=version), f"new{version}")
+    name = f"without_{lost}"
+    table = f"{site.keyspace}.{name}"
+    other = site.connect()
+    old.execute(f"CREATE TABLE {table} (tenant text PRIMARY KEY, v int)")
+    old.execute(f"INSERT INTO {table} (tenant, v) VALUES ('{ledger.tenant}', 1)")
+    eventually(lambda: name in known_tables(other, site.keyspace), "another session hears of the table")
+
+    site.process.restart()
+    assert site.process.http("GET", "/readyz")[0] == 200
+    assert site.get("/v1/status")["rest_served"] == (lost == "target")
+    for version in versions:
+        works(site.connect(protocol_version=version), f"restarted{version}")
+
+    site.restore(lost)
+    site.process.settled()
+    returned = site.connect(lost)
+    assert rows(returned, f"SELECT tenant, v FROM {table}") == [(ledger.tenant, 1)]
+    assert not ledger.losses(returned)
+
+
+@either_cluster
+def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> None:
+    site = start_site()
+    session = site.connect()
+    ledger = site.tenant(session)
+    table, column, key = f"{site.keyspace}.items", f"on_{lost}", f"tenant = '{ledger.tenant}' AND id = 0"
+    with site.only_in_the_journal():
+        session.execute(f"ALTER TABLE {table} ADD {column} int")
+        session.execute(f"UPDATE {table} SET {column} = 1 WHERE {key} AND c = 1")
+        assert session.execute(f"UPDATE {table} SET {column} = 2 WHERE {key} AND c = 2 IF v = null").was_applied
+    site.fail_over("acme")
+    assert rows(session, f"SELECT {column} FROM {table} WHERE {key}") == [(1,), (2,)]
+    assert site.get("/v1/at-risk")["at_risk"] == []
