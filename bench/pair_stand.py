@@ -1,0 +1,139 @@
+"""One proxy between two real clusters, and the command line of the benchmarks that use it.
+
+The processes are those of tests/integration, which the wrapper scripts put on the module path.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import logging
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import traceback
+import uuid
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import support
+from cassandra.cluster import Session
+from ledger import create_schema
+from support import CassandraCluster, Penumbra
+
+Figures = dict[str, Any]
+VERSIONS = {"source": "4.1", "target": "5.0"}
+
+
+@dataclass
+class Stand:
+    clusters: dict[str, CassandraCluster]
+    proxy: Penumbra
+    session: Session  # Through the proxy.
+    keyspace: str
+
+    def migrate(self, tenant: str, phase: str) -> None:
+        """The migration has the tenant's name."""
+        self.proxy.cli("migration", "create", tenant, "--tenant", tenant, "--table", f"{self.keyspace}.*")
+        self.proxy.cli("run", tenant, "--until", phase)
+
+
+@contextlib.contextmanager
+def connected(contact_point: str) -> Iterator[Session]:
+    session = support.connect(contact_point)
+    try:
+        yield session
+    finally:
+        session.cluster.shutdown()
+
+
+def _cluster_name(options: argparse.Namespace, side: str) -> str:
+    return f"bench-{side}-{options.network}"
+
+
+@contextlib.contextmanager
+def new_stand(options: argparse.Namespace, name: str) -> Iterator[Stand]:
+    """A new keyspace and a new proxy with default settings. Starts the clusters that are not running."""
+    keyspace = f"{name}_{uuid.uuid4().hex[:6]}"
+
+    def start(side: str, number: int) -> CassandraCluster:
+        address = f"{options.network}.{number}"
+        cluster = CassandraCluster.up(_cluster_name(options, side), "--version", VERSIONS[side], "--address", address)
+        with connected(cluster.contact_point) as session:
+            create_schema(session, keyspace)
+        return cluster
+
+    with ThreadPoolExecutor() as pool:
+        clusters = dict(zip(VERSIONS, pool.map(start, VERSIONS, (1, 2)), strict=True))
+    source, target = (cluster.contact_point for cluster in clusters.values())
+    with tempfile.TemporaryDirectory(prefix="penumbra-bench-") as home:
+        proxy = Penumbra(Path(home), source, target, ("--tenant-column", "tenant"), f"{options.network}.9")
+        try:
+            with connected(proxy.start().contact_point) as session:
+                yield Stand(clusters, proxy, session, keyspace)
+        finally:
+            proxy.kill9()
+            if options.logs:
+                options.logs.mkdir(parents=True, exist_ok=True)
+                shutil.copy(proxy.log, options.logs / f"{name}.log")
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
+
+
+def new_parser(name: str, description: str | None) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog=name,
+        description=description,
+        epilog="Exit status: 0 all goals met; 1 some missed; 2 cannot measure.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = parser.add_argument
+    add("--json", type=Path, metavar="FILE", help="write all figures to this file")
+    add("--penumbra", type=Path, metavar="PATH", help="default: PENUMBRA_BIN, or build/release/penumbra")
+    add("--network", default="127.0.75", metavar="A.B.C", help="the clusters and the proxy use .1, .2 and .9 of it")
+    add("--logs", type=Path, metavar="DIR", help="keep the proxy's logs")
+    return parser
+
+
+def show(title: str, figures: Figures) -> None:
+    numbers = (f"{name} {value}" for name, value in figures.items() if not isinstance(value, dict | list))
+    print(f"{title}: {', '.join(numbers)}", flush=True)
+
+
+def run(options: argparse.Namespace, measure: Callable[[argparse.Namespace], Figures], goals: dict[str, float]) -> int:
+    """`goals` has the highest allowed value of some figures. A figure of None misses its goal."""
+    logging.getLogger("cassandra").setLevel(logging.CRITICAL)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if options.penumbra:
+        os.environ["PENUMBRA_BIN"] = str(options.penumbra.resolve())
+    if options.json:
+        options.json.parent.mkdir(parents=True, exist_ok=True)
+        options.json.write_text("")  # An earlier result must not pass for this one.
+    try:
+        support.binary()
+        figures = measure(options)
+    except AssertionError as error:
+        print(f"cannot measure: {error}", file=sys.stderr)
+        return 2
+    except Exception:  # Python's own status would be 1, which means a missed goal.
+        traceback.print_exc()
+        return 2
+    finally:
+        for side in VERSIONS:
+            support.run_tool("down", _cluster_name(options, side), check=False)
+    missed = [name for name, most in goals.items() if figures[name] is None or figures[name] > most]
+    if options.json:
+        options.json.write_text(json.dumps(figures | {"falls_short": missed}, indent=2) + "\n")
+    show("overall", figures)
+    print("; ".join(f"MISSED: {name} is over {goals[name]}" for name in missed) or "all goals met")
+    return 1 if missed else 0
