@@ -45,6 +45,7 @@ class Counts:
         self._begin = time.time()
         self.requests = 0
         self.errors = 0
+        self._wrong_answers = 0   # Among the errors. The others are requests that failed.
         self._texts: list[str] = []
         self._by_operation: dict[str, dict] = {}
         self._by_tenant: dict[str, dict] = {}
@@ -62,9 +63,10 @@ class Counts:
             if seconds > self._longest[0]:
                 self._longest = (seconds, time.time() - self._begin, operation)
 
-    def error(self, operation: str, tenant: uuid.UUID, text: str) -> None:
+    def error(self, operation: str, tenant: uuid.UUID, text: str, answered: bool = True) -> None:
         with self._lock:
             self.errors += 1
+            self._wrong_answers += answered
             for group, key in ((self._by_operation, operation), (self._by_tenant, str(tenant))):
                 entry = group.setdefault(key, {"requests": 0, "errors": 0, "longest_wait_ms": 0.0})
                 entry["errors"] += 1
@@ -86,7 +88,7 @@ class Counts:
                     marks[wanted.pop(0)[0]] = wait / 10
             seconds, at, operation = self._longest
             return {
-                "requests": self.requests, "errors": self.errors,
+                "requests": self.requests, "errors": self.errors, "wrong_answers": self._wrong_answers,
                 "longest_wait_ms": round(seconds * 1000, 3),
                 "longest_wait": {"at_s": round(at, 3), "operation": operation},
                 **marks,
@@ -126,7 +128,7 @@ class Writer:
         try:
             return call()
         except Exception as error:  # noqa: BLE001  (whatever the driver raises is an error of the request)
-            self._app.counts.error(operation, self.tenant, f"{type(error).__name__}: {error}")
+            self._app.counts.error(operation, self.tenant, f"{type(error).__name__}: {error}", answered=False)
             return None
         finally:
             self._app.counts.request(operation, self.tenant, time.monotonic() - begin)
@@ -606,6 +608,7 @@ class App:
         self.tenants = [tenant_id(number) for number in range(1, options.tenants + 1)]
         self._prepared: dict[tuple[int, str], Any] = {}
         self._prepare_lock = threading.Lock()
+        self._writers: dict[uuid.UUID, list[Writer]] = {}
         self._paused: set[uuid.UUID] = set()
         self._busy: Counter[uuid.UUID] = Counter()
         self._turn = threading.Condition()
@@ -646,9 +649,9 @@ class App:
     # --- load ---
 
     def run(self) -> None:
-        writers = {tenant: [Writer(self, tenant, number) for number in range(self.options.writers)]
-                   for tenant in self.tenants}
-        everyone = [writer for group in writers.values() for writer in group]
+        self._writers = {tenant: [Writer(self, tenant, number) for number in range(self.options.writers)]
+                         for tenant in self.tenants}
+        everyone = [writer for group in self._writers.values() for writer in group]
         share = -(-self.options.preload // self.options.writers)
         self._each(everyone, lambda writer: writer.preload(share))
         rows = sum(writer.rows for writer in everyone)
@@ -679,9 +682,12 @@ class App:
         self._each(everyone, load)
         if self.options.final_check:
             print("checking every row once more", flush=True)
-            self._each(everyone, lambda writer: writer.check_all())
+            self._check([tenant for tenant in self.tenants if tenant not in self._paused])
         self.stop.set()
         progress.join()
+
+    def _check(self, tenants: list[uuid.UUID]) -> None:
+        self._each([writer for tenant in tenants for writer in self._writers[tenant]], Writer.check_all)
 
     def _each(self, writers: list[Writer], work: Callable[[Writer], None]) -> None:
         failures: list[BaseException] = []
@@ -731,16 +737,24 @@ class App:
             self._turn.notify_all()
 
     def obey(self, lines: Any) -> None:
-        """`pause UUID`, `resume UUID`, `stop`, a line each. Each is answered when it is done."""
+        """`pause UUID`, `resume UUID`, `check UUID...`, `report`, `stop`, a line each. Each is answered when it is done.
+        `check` reads every row of these tenants, which must be paused."""
         for line in lines:
             verb, _, name = line.strip().partition(" ")
             if verb == "stop":
                 self.stop.set()
                 return
+            if verb in ("check", "report"):
+                if verb == "check":
+                    self._check([tenant for tenant in self._paused if str(tenant) in name.split()])
+                # One write, so that a progress line cannot come before the line's end.
+                print(f"\nreport {json.dumps(self.counts.report())}\n", end="", flush=True)
+                continue
             try:
                 tenant = uuid.UUID(name)
             except ValueError:
-                print(f"not understood: {line.strip()!r}; known: pause UUID, resume UUID, stop", flush=True)
+                print(f"not understood: {line.strip()!r}; known: pause UUID, resume UUID, check UUID, report, stop",
+                      flush=True)
                 continue
             with self._turn:
                 if verb == "pause":
@@ -765,8 +779,8 @@ def main() -> int:
     parser.add_argument("--progress", type=float, default=5.0, help="seconds between progress lines")
     parser.add_argument("--report", metavar="FILE.json")
     parser.add_argument("--final-check", action=argparse.BooleanOptionalAction, default=True,
-                        help="read every row once more at the end")
-    parser.add_argument("--control", action="store_true", help="take pause, resume and stop from standard input")
+                        help="read every row once more at the end, except those of paused tenants")
+    parser.add_argument("--control", action="store_true", help="take commands such as pause and stop from standard input")
     options = parser.parse_args()
     if ":" not in options.contact_point:
         parser.error(f"--contact-point {options.contact_point}: give HOST:PORT, such as 127.0.0.9:9042")

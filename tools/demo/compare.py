@@ -547,7 +547,7 @@ def _connect(name: str, address: str, login: str | None, consistency: int, keep:
     return Side(name, session, raw, local.release_version)
 
 
-def compare(source: str, target: str, keyspaces: list[str], *, tenants: list[uuid.UUID] | None = None,
+def compare(source: str, target: str, keyspaces: list[str], *, tenants: list[uuid.UUID | str] | None = None,
             tenant_column: str | None = None, ttl_tolerance: float = 3.0, max_shown: int = 50, ranges: int = 16,
             page: int = 1000, consistency: str = "ALL", source_auth: str | None = None,
             target_auth: str | None = None) -> dict:
@@ -558,8 +558,8 @@ def compare(source: str, target: str, keyspaces: list[str], *, tenants: list[uui
     try:
         sides = (_connect("source", source, source_auth, level, clusters),
                  _connect("target", target, target_auth, level, clusters))
-        comparison = Comparison(*sides, Options(
-            frozenset(tenant.bytes for tenant in tenants or ()), tenant_column, ttl_tolerance, max_shown, ranges, page))
+        encoded = frozenset(tenant.encode() if isinstance(tenant, str) else tenant.bytes for tenant in tenants or ())
+        comparison = Comparison(*sides, Options(encoded, tenant_column, ttl_tolerance, max_shown, ranges, page))
         comparison.run(keyspaces)
         return {
             "source": f"{source} ({sides[0].release})", "target": f"{target} ({sides[1].release})",

@@ -2,8 +2,9 @@
 """Tenants of a running application move from Cassandra 4.1 to 5.0, and this tells how it goes.
 
 Two real clusters, Penumbra between them, a sample application that knows nothing but Penumbra's address. One tenant
-moves and stays moved, one moves and is taken back, one moves for good, the others stay where they are. In the end a
-program that knows nothing of Penumbra compares both clusters cell by cell.
+moves and stays moved, one moves and is taken back, one moves for good, the others stay where they are. A program
+that knows nothing of Penumbra compares both clusters cell by cell. In the end the source is killed under load, and the
+tenant that was taken back fails over.
 
 --once: ends by itself, with exit status 0 only if every answer that the application got was right and both clusters are
 equal. Without it all stays up after the tour, to be tried by hand, until Ctrl-C. All that was measured is in
@@ -134,6 +135,9 @@ class Clusters:
                           "-o", "json")
         return json.loads(done.stdout)
 
+    def do(self, verb: str, which: str) -> None:
+        self._tool(verb, self._places.cluster(which))
+
     def down(self) -> None:
         for which in self._shapes:
             self._tool("down", self._places.cluster(which), check=False)
@@ -257,10 +261,18 @@ class Application:
             if line.startswith(start_of_line):
                 return line
 
-    def tell(self, command: str, answer: str) -> None:
+    def tell(self, command: str, answer: str) -> str:
         self.process.stdin.write(command + "\n")
         self.process.stdin.flush()
-        self.wait_for(answer, 60)
+        return self.wait_for(answer, 120)
+
+    def tell_each(self, verb: str, tenants: list[str]) -> None:
+        for tenant in tenants:
+            self.tell(f"{verb} {tenant}", f"{verb}d {tenant}")
+
+    def ask(self, command: str) -> dict:
+        """The report of this moment, after `check` or `report`."""
+        return json.loads(self.tell(command, "report ").removeprefix("report "))
 
     def report(self) -> dict:
         if self.process.poll() is not None and not self._finished():
@@ -370,6 +382,39 @@ class Tour:
         self.under_load(tenant)
         self._app_line()
 
+    def lose_source(self, clusters: Clusters, name: str, tenant: str) -> dict:
+        """Kills the source under load and fails `name` over. All tenants are paused before and after."""
+        app, story = self._app, self._story
+        before = app.ask("report")
+        story.say("the tenants that never moved have only the source, and stay paused")
+        app.tell_each("resume", self.moved)
+        self.under_load(tenant)
+        clusters.do("kill", "source")
+
+        def health() -> dict:
+            return self._penumbra.ask("migration", "show", name)["health"]
+        wait_until(lambda: not health()["served"], f"{name} is shown as down", 30, lambda: json.dumps(health()))
+        story.say(f"{name:<8}{health()['summary']}")
+        begin = time.monotonic()
+        (moved,) = self._penumbra.ask("failover", name, "--to", "target")["migrations"]
+        command_ms = 1000 * (time.monotonic() - begin)
+        story.say(f"{name:<8}{moved['from']} → {moved['to']}: `penumbra failover {name} --to target` took "
+                  f"{command_ms:.0f} ms")
+        app.tell_each("pause", [tenant])   # Its requests from before the failover end. No later one may fail.
+        failed = app.ask("report")["tenants"][tenant]["errors"] - before["tenants"][tenant]["errors"]
+        app.tell_each("resume", [tenant])
+        self.under_load(tenant)
+        app.tell_each("pause", self.moved)
+        after = app.ask(f"check {' '.join(self.moved)}")
+        result = {"to": moved["to"], "command_ms": round(command_ms, 1), "failed_in_outage": failed,
+                  "other_errors": after["errors"] - before["errors"] - failed,
+                  "wrong_answers": after["wrong_answers"] - before["wrong_answers"],
+                  "at_risk": len(self._penumbra.ask("at-risk", "list")["at_risk"])}
+        story.say(f"{name:<8}had {failed} failed requests until then")
+        story.say(f"the three tenants read all their rows from the target: {result['wrong_answers']} wrong answers, "
+                  f"{result['other_errors']} further errors, {result['at_risk']} writes at risk")
+        return result
+
     def _app_line(self) -> None:
         report = self._app.report()
         self._story.say(f"        the application so far: {report['requests']} requests, {report['errors']} errors, "
@@ -470,14 +515,9 @@ def run(options: argparse.Namespace, story: Story, stack: ExitStack) -> int:
         wait_until(long_enough, "the load is long enough", left + 30, lambda: "")
     load_seconds = time.monotonic() - loading
 
-    story.chapter("The application is done; are both clusters equal?" if options.once else
-                  "Everybody stands still for a moment; are both clusters equal?")
-    if options.once:
-        report = app.stop()
-    else:
-        for tenant in tenants:
-            app.tell(f"pause {tenant}", f"paused {tenant}")
-        report = app.report()
+    story.chapter("Everybody stands still for a moment; are both clusters equal?")
+    app.tell_each("pause", tenants)
+    report = app.ask(f"check {' '.join(tenants)}")
     penumbra.settled()
     result = compare_clusters(places, [stays, returns])
     stray = compare_clusters(places, untouched, against=places.target)["rows_compared"]
@@ -501,8 +541,6 @@ def run(options: argparse.Namespace, story: Story, stack: ExitStack) -> int:
         wrong.append(f"the migrations stand at {phases}, not at {planned}")
     if load_seconds < options.seconds:
         wrong.append(f"the load lasted {load_seconds:.0f} s, not {options.seconds:.0f} s")
-    if options.once and (how := penumbra.stop()) is not None:
-        wrong.append(f"{how}; the end of {penumbra.log}:\n{tail(penumbra.log)}")
 
     story.say(f"{rows} rows compared cell by cell, with write times and TTLs: {differences} differences")
     story.say(f"{report['requests']} requests of the application in {load_seconds:.0f} s of load and before: "
@@ -511,8 +549,17 @@ def run(options: argparse.Namespace, story: Story, stack: ExitStack) -> int:
     story.say(f"{len(tour.switches)} changes of phase, the longest held its tenant's requests for {max(waits):.1f} ms")
     story.say(f"lists and counters were made equal beside it: a write to the same row waited {rows_held_ms:.1f} ms at "
               "most")
+
+    story.chapter("The source is killed under load, and birch fails over")
+    failover = tour.lose_source(clusters, "birch", returns)
+    if failover["wrong_answers"] or failover["other_errors"] or failover["at_risk"]:
+        wrong.append(f"the failover was not clean: {failover}; the end of {app.log}:\n{tail(app.log)}")
+    if options.once:
+        app.stop()
+        if (how := penumbra.stop()) is not None:
+            wrong.append(f"{how}; the end of {penumbra.log}:\n{tail(penumbra.log)}")
     options.out.write_text(json.dumps({
-        "ok": not wrong, "wrong": wrong,
+        "ok": not wrong, "wrong": wrong, "failover": failover,
         "app_requests": report["requests"], "app_errors": report["errors"],
         "tenants_moved": len(tour.moved), "rows_compared": rows, "differences": differences,
         "longest_wait_ms": report["longest_wait_ms"], "switch_ms": max(waits), "rows_held_ms": rows_held_ms,
@@ -528,15 +575,18 @@ def run(options: argparse.Namespace, story: Story, stack: ExitStack) -> int:
         story.good(f"all is well; the numbers are in {options.out}")
     if options.once:
         return 1 if wrong else 0
-    for tenant in tenants:
-        app.tell(f"resume {tenant}", f"resumed {tenant}")
+    story.chapter("The source starts again and catches up")
+    clusters.do("restart", "source")
+    penumbra.settled()
+    app.tell_each("resume", tenants)
     try:
         _stay(story, places, penumbra, app, binary, untouched)
     except KeyboardInterrupt:
         story.chapter("The application checks all its rows once more, and all of this ends")
     report = app.stop()
-    story.say(f"{report['requests']} requests, {report['errors']} errors")
-    return 1 if wrong or report["errors"] else 0
+    story.say(f"{report['requests']} requests, {report['errors']} errors, of which {failover['failed_in_outage']} "
+              "before the failover")
+    return 1 if wrong or report["errors"] > failover["failed_in_outage"] else 0
 
 
 def _stay(story: Story, places: Places, penumbra: Penumbra, app: Application, binary: Path,
