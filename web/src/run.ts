@@ -27,7 +27,7 @@ const OPEN_BY_THEMSELVES = new Set(["journal_drained", "no_job_running"]);
 const OPENED_BY: Record<string, JobKind> = { copied: "copy", verified: "verify" };
 
 function jobFor({ gate, detail }: Gate): JobKind | undefined {
-  if (gate === "in_step") return detail.includes("penumbra copy ") ? "copy" : "verify";
+  if (gate === "in_step") return detail.includes("penumbra copy") ? "copy" : "verify";
   return OPENED_BY[gate];
 }
 

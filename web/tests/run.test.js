@@ -64,7 +64,7 @@ test("a run takes every step in its order", async () => {
 
 test("a run opens in_step by the job that its detail names", async () => {
   const server = Object.assign(new Server(), { phase: "shadow_sync" });
-  server.gates = () => [{ gate: "in_step", passed: server.verified, detail: `penumbra ${server.copied ? "verify" : "copy"} acme` }];
+  server.gates = () => [{ gate: "in_step", passed: server.verified, detail: `penumbra ${server.copied ? "verify" : "copy"}` }];
   assert.equal((await ran(server)).state, "done");
   assert.deepEqual(server.asked, ["copy", "verify", "target_primary"]);
 });

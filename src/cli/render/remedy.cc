@@ -23,7 +23,7 @@ std::string failover_remedy(const boost::json::value& refusal, std::string_view 
 }  // namespace
 
 std::string_view job_for(std::string_view gate, std::string_view detail) {
-    if (gate == "in_step") return detail.find("penumbra copy ") != std::string_view::npos ? "copy" : "verify";
+    if (gate == "in_step") return detail.find("penumbra copy") != std::string_view::npos ? "copy" : "verify";
     return gate == "copied" ? "copy" : gate == "verified" ? "verify" : "";
 }
 

@@ -59,7 +59,7 @@ TEST(Health, AnUnreachablePrimaryPointsToFailover) {
 }
 
 TEST(Health, TheDetailOfInStepSelectsTheJob) {
-    EXPECT_EQ(opens("in_step", "not copied: penumbra copy acme", "acme"), "penumbra copy acme");
+    EXPECT_EQ(opens("in_step", "not refilled yet; `penumbra copy` does it", "acme"), "penumbra copy acme");
     EXPECT_EQ(opens("in_step", "crash: penumbra verify acme --repair", "acme"), "penumbra verify acme --repair");
 }
 
