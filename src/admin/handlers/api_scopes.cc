@@ -44,8 +44,10 @@ Result<Said> parse_scope(Body& body) {
     return said;
 }
 
-json::object to_json(const control::Draft& draft, bool dry_run, std::int64_t now) {
+json::object to_json(const control::HealthMonitor& health, const control::Draft& draft, bool dry_run,
+                     std::int64_t now) {
     auto out = admin::to_json(draft.migration, journal::Owed(), now);
+    out["health"] = admin::to_json(health.of(draft.migration), draft.migration);
     out["job"] = nullptr;
     out["dry_run"] = dry_run;
     json::array moved, left;
@@ -79,11 +81,12 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     if (said.dry_run) {
         auto drafted = co_await coordinator_.draft(std::move(order));
         CO_TRY(const auto draft, std::move(drafted));
-        co_return http::json_response(to_json(draft, true, now));
+        co_return http::json_response(to_json(coordinator_.health(), draft, true, now));
     }
     auto created = co_await coordinator_.create(std::move(order));
     CO_TRY(const auto migration, std::move(created));
     auto out = admin::to_json(migration, journal::Owed(), now);
+    out["health"] = admin::to_json(coordinator_.health().of(migration), migration);
     out["job"] = nullptr;
     auto& shared = out["shared_tables"].emplace_array();
     const auto draft = coordinator_.drafted(migration);
@@ -105,7 +108,8 @@ Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::
     CO_TRY(std::move(finished));
     auto edited = co_await coordinator_.edit(std::move(name), std::move(said.scope), said.dry_run, std::move(by));
     CO_TRY(const auto draft, std::move(edited));
-    co_return http::json_response(to_json(draft, said.dry_run, Shard::here().clock().wall_micros()));
+    co_return http::json_response(
+        to_json(coordinator_.health(), draft, said.dry_run, Shard::here().clock().wall_micros()));
 }
 
 }  // namespace penumbra::admin
