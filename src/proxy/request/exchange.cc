@@ -581,7 +581,16 @@ void Exchange::trace_ended(const cql::FrameView* frame, const Error* error) {
 
 void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
     if (kind_ == Plan::Kind::read && looks_for_trace(frame)) return;
-    if (asked_both_) return trace_ended(frame, error);
+    if (opcode_ == cql::Opcode::prepare) {
+        // Either cluster can prepare it, and the failure detector requires a moment to report a lost cluster.
+        const auto other = routing::other(primary_.side);
+        const bool has_time = request_hook_.is_linked();
+        if (!frame && has_time && !shard_.router()->is_retired(other) &&
+            shard_.context().cluster(other).is_connected() && !std::exchange(asked_both_, true))
+            return primary_.send(other);
+    } else if (asked_both_) {
+        return trace_ended(frame, error);
+    }
     if (has_strange_piece_ && primary_.outcome == Outcome::ok) report_strange_pieces();
     if (has_observations_ && primary_.outcome == Outcome::ok) [[unlikely]] {
         for (const auto& piece : pieces_) shard_.observe(piece.plan->observations);
