@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+from cassandra.cluster import ResponseFuture
+from cassandra.protocol import PrepareMessage
 from outage import either_cluster, start_site_fixture, tables_fixture  # noqa: F401
 from support import eventually, known_tables
 from tenants import rows
@@ -65,3 +68,29 @@ def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> N
     site.fail_over("acme")
     assert rows(session, f"SELECT {column} FROM {table} WHERE {key}") == [(1,), (2,)]
     assert site.get("/v1/at-risk")["at_risk"] == []
+
+
+@either_cluster
+def test_strict_mode_does_not_require_the_lost_cluster_after_a_failover(start_site, lost) -> None:
+    site = start_site("--on-shadow-failure", "strict")
+    session = site.connect()
+    ledger = site.tenant(session)
+    key = f"tenant = '{ledger.tenant}' AND id = 0 AND c = 0"
+    site.cut(lost)
+    site.fail_over("acme")
+    session.execute(f"UPDATE {site.keyspace}.items SET v = 1 WHERE {key}")
+    assert rows(session, f"SELECT v FROM {site.keyspace}.items WHERE {key}") == [(1,)]
+
+
+@pytest.mark.parametrize("lost", ["source"])
+def test_a_prepare_that_is_in_flight_when_its_cluster_is_lost(start_site, lost) -> None:
+    site = start_site()
+    session = site.connect()
+    site.relays[lost].set("stall")
+    text = f"SELECT v AS in_flight FROM {site.keyspace}.items WHERE tenant = ? AND id = 0"
+    prepare = ResponseFuture(session, PrepareMessage(text), query=None, timeout=30)
+    prepare.send_request()
+    # The proxy answers this itself on the same connection, so it has read the PREPARE by then.
+    session.execute(f"USE {site.keyspace}")
+    site.cut(lost)
+    assert [column[2] for column in prepare.result().one().column_metadata] == ["in_flight"]
