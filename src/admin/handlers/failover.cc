@@ -1,6 +1,7 @@
 #include "admin/handlers/failover.h"
 
 #include <charconv>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -94,7 +95,8 @@ Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, c
             continue;
         }
         const auto parsed = std::from_chars(text.data(), text.data() + text.size(), selection.after);
-        if (key != "after" || parsed.ec != std::errc() || parsed.ptr != text.data() + text.size())
+        if (key != "after" || parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() ||
+            !std::in_range<std::int64_t>(selection.after))
             return fail(Errc::invalid_argument,
                         "the parameters are `migration`, and `after` with the number of an entry");
     }
