@@ -61,7 +61,8 @@ def test_jobs_findings_and_rejected_writes(penumbra: Callable[..., Penumbra], bo
         client.execute(read, (uuid.UUID(ACME), i))
     eventually(lambda: (process.http("GET", "/v1/migrations/acme")[1]["reads"] or {}).get("compared"),
                "reads are compared")
-    both[1].execute(f"UPDATE orders SET v = 'changed behind our back' WHERE system_domain_id = {ACME} AND id = 7")
+    # The write bypasses the proxy on the primary: a repair keeps a value that is newer on the shadow.
+    both[0].execute(f"UPDATE orders SET v = 'changed behind our back' WHERE system_domain_id = {ACME} AND id = 7")
     run_pages(process, "findings")
 
     both[1].execute("DROP TABLE lost", timeout=60)
