@@ -54,8 +54,10 @@ std::optional<Nanos> LateWrites::uncertain_for(routing::ScopeId scope, SteadyTim
     const std::lock_guard lock(mutex_);
     std::optional<Nanos> longest;
     for (const auto& [look, expected] : expected_) {
-        if (look.scope == scope && !expected.looking && !expected.awaits_replica)
-            longest = std::max(longest.value_or(Nanos(0)), expected.look_at - now);
+        // A resync of counters takes seconds, and a switch that starts during one holds its clients until it fails.
+        // The window bounds the wait, because a resync that was merged into a wider one reports no end.
+        const bool is_open = expected.looking ? now - expected.look_at < window_ : !expected.awaits_replica;
+        if (look.scope == scope && is_open) longest = std::max(longest.value_or(Nanos(0)), expected.look_at - now);
     }
     return longest;
 }

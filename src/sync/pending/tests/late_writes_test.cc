@@ -34,7 +34,8 @@ TEST(LateWrites, AreLookedAtOnceMoreAfterTheWindow) {
     late.looked(look_at(1), all, kStart + 31s);
     EXPECT_EQ(late.uncertain_for(kScope, kStart + 31s), Nanos(9s));
     EXPECT_EQ(late.due(1, kStart + 40s), std::vector{look_at(2)});
-    EXPECT_EQ(late.uncertain_for(kScope, kStart + 50s), std::nullopt) << "it is owed by now";
+    EXPECT_EQ(late.uncertain_for(kScope, kStart + 50s), Nanos(0)) << "a switch waits for the resync";
+    EXPECT_EQ(late.uncertain_for(kScope, kStart + 70s), std::nullopt) << "for one window at most";
     late.looked(look_at(2), all, kStart + 50s);
     EXPECT_EQ(late.uncertain_for(kScope, kStart + 50s), std::nullopt);
 }

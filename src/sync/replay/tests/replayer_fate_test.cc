@@ -96,7 +96,7 @@ TEST_F(ReplayerFateTest, AndAgainWhileAReplicaIsAway) {
     loop.on([&] { late.expect({1, routing::ScopeId(kScope), everywhere}, Shard::here().now()); });
     start();
     loop.until([this] { return replayer->counts().resyncs > 2; });
-    EXPECT_FALSE(late.uncertain_for(routing::ScopeId(kScope), SteadyTime{})) << "one replica holds up no switch";
+    EXPECT_FALSE(late.uncertain_for(routing::ScopeId(kScope), SteadyTime::max())) << "one replica holds up no switch";
     const auto at_all = std::ranges::count(source.asked, cql::Consistency::all, &FakeSession::Asked::consistency);
     EXPECT_EQ(at_all, 1) << "whoever is away is not asked every time";
 }
