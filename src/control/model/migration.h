@@ -76,6 +76,9 @@ struct SyncRecord {
     std::string doubt = {};   ///< why the clusters may differ; a clean verify that begins later clears it
     WallMicros doubt_since = 0;
     std::optional<WallMicros> failed_over_at = std::nullopt;  ///< until the next ordinary change of phase
+    /// With `lost_journal` the primary has every acknowledged write. With `in_flight` the shadow or the journal has,
+    /// too.
+    enum class Cause : std::uint8_t { other, lost_journal, in_flight } cause = Cause::other;
 
     bool operator==(const SyncRecord&) const = default;
 };

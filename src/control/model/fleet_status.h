@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "routing/phase.h"
+
+namespace penumbra::control {
+
+/// A fleet as one of its proxies sees it.
+struct FleetStatus {
+    struct Proxy {
+        /// `lost`: it does not answer, or it is listed in --proxies and is no member.
+        enum class Role : std::uint8_t { leader, follower, lost };
+
+        std::string id;  ///< empty for a proxy that has never joined
+        std::string address;
+        std::string admin = {};
+        std::string version = {};  ///< empty if the proxy does not report it
+        std::string datacenter = {};
+        Role role = Role::lost;
+        bool is_self = false;
+        std::vector<routing::Side> clusters_down = {};
+    };
+    /// The journal of a former leader that the present leader does not have.
+    struct Journal {
+        std::string proxy;  ///< its address
+        std::uint64_t term = 0;
+        bool is_lost = false;  ///< the leader has stopped waiting, and verifies the migrations instead
+        std::vector<std::string> migrations = {};
+    };
+    struct Etcd {
+        /// `older`: restored or emptied. The remedy is `penumbra state rebuild`.
+        enum class State : std::uint8_t { ok, down, full, older };
+
+        State state = State::ok;
+        std::string address = {};
+        std::string error = {};  ///< with the remedy
+        std::optional<std::uint64_t> bytes = {};
+    };
+
+    std::uint64_t term = 0;
+    std::vector<Proxy> proxies = {};  ///< none has the role `leader` while no leader is heard
+    std::vector<Journal> journals = {};
+    Etcd etcd = {};
+};
+
+}  // namespace penumbra::control
