@@ -11,11 +11,13 @@ namespace json = boost::json;
 namespace {
 
 /// A value can have 1.5 MB, and a response is limited to 256 MB.
-constexpr int kKeysPerPage = 100;
+constexpr std::size_t kSafePageKeys = 100;
+constexpr std::size_t kPageBytes = 16 << 20;
+constexpr std::size_t kPageGrowth = 32;
 
-std::string range_end(std::string prefix) {
-    ++prefix.back();
-    return to_base64(prefix);
+/// etcd walks all remaining keys for each page, so pages of a fixed small size take quadratic time.
+std::size_t next_page_keys(std::size_t keys, std::size_t bytes) {
+    return std::clamp(keys * kPageBytes / std::max<std::size_t>(bytes, 1), kSafePageKeys, keys * kPageGrowth);
 }
 
 json::object encode(const Get& get) {
@@ -29,21 +31,27 @@ json::object encode(const Delete& one) {
     return {{"request_delete_range", {{"key", to_base64(one.key)}}}};
 }
 json::object encode(const DeletePrefix& all) {
-    return {{"request_delete_range", {{"key", to_base64(all.prefix)}, {"range_end", range_end(all.prefix)}}}};
+    return {
+        {"request_delete_range", {{"key", to_base64(all.prefix)}, {"range_end", to_base64(prefix_end(all.prefix))}}}};
 }
 json::object encode(const Operation& operation) {
     return std::visit([](const auto& one) { return encode(one); }, operation);
 }
-json::object encode(const Unchanged& condition) {
-    return {{"key", to_base64(condition.key)},
-            {"target", "MOD"},
-            {"result", "EQUAL"},
-            {"mod_revision", std::to_string(condition.revision)}};
-}
-template <class Item>
-json::array encode_all(const std::vector<Item>& items) {
+json::array encode_all(const std::vector<Unchanged>& conditions) {
     json::array encoded;
-    for (const auto& item : items) encoded.push_back(encode(item));
+    for (const auto& condition : conditions) {
+        const auto equal = [&](std::string_view target, std::string_view name, const std::string& value) {
+            encoded.push_back(json::object{
+                {"key", to_base64(condition.key)}, {"target", target}, {"result", "EQUAL"}, {name, value}});
+        };
+        equal("MOD", "mod_revision", std::to_string(condition.revision));
+        if (condition.value) equal("VALUE", "value", to_base64(*condition.value));
+    }
+    return encoded;
+}
+json::array encode_all(const std::vector<Operation>& operations) {
+    json::array encoded;
+    for (const auto& operation : operations) encoded.push_back(encode(operation));
     return encoded;
 }
 
@@ -54,6 +62,11 @@ Result<KeyValue> decode(const json::value& encoded) {
 }
 
 }  // namespace
+
+std::string prefix_end(std::string prefix) {
+    ++prefix.back();
+    return prefix;
+}
 
 Result<TransactionResult> Client::commit(const Transaction& transaction) {
     TRY(const json::value answer, gateway_.call("/v3/kv/txn", {{"compare", encode_all(transaction.conditions)},
@@ -74,10 +87,10 @@ Result<TransactionResult> Client::commit(const Transaction& transaction) {
     return result;
 }
 
-Result<KeyValue> Client::get(std::string key) {
-    const Get read{std::move(key)};
-    TRY(auto result, commit({.then = {read}, .otherwise = {read}}));
-    return std::move(result.reads.front());
+Result<KeyValue> Client::get(std::string key, Revision revision) {
+    TRY(auto found, scan({key, key + '\0', revision}));
+    if (found.entries.empty()) return KeyValue{std::move(key), {}};
+    return std::move(found.entries.front());
 }
 
 Status Client::put(std::string key, std::string value) {
@@ -87,20 +100,48 @@ Status Client::put(std::string key, std::string value) {
 
 Result<std::vector<KeyValue>> Client::range(const std::string& prefix, Revision revision,
                                             std::optional<Nanos> page_timeout) {
-    std::vector<KeyValue> entries;
-    for (;;) {
-        const json::object request{{"key", to_base64(entries.empty() ? prefix : entries.back().key + '\0')},
-                                   {"range_end", range_end(prefix)},
-                                   {"limit", std::to_string(kKeysPerPage)},
-                                   {"revision", std::to_string(revision)}};
-        TRY(const json::value page, gateway_.call("/v3/kv/range", request, page_timeout));
+    TRY(auto found,
+        scan({.from = prefix, .to = prefix_end(prefix), .revision = revision, .page_timeout = page_timeout}));
+    return std::move(found.entries);
+}
+
+Result<ScanResult> Client::scan(const Scan& keys) {
+    ScanResult result{{}, keys.revision};
+    auto& entries = result.entries;
+    for (std::size_t limit = kSafePageKeys;;) {
+        const json::object request{{"key", to_base64(entries.empty() ? keys.from : entries.back().key + '\0')},
+                                   {"range_end", to_base64(keys.to)},
+                                   {"limit", std::to_string(limit)},
+                                   {"revision", std::to_string(result.revision)},
+                                   {"min_mod_revision", std::to_string(keys.modified_since)},
+                                   {"keys_only", keys.keys_only}};
+        auto answer = gateway_.call("/v3/kv/range", request, keys.page_timeout);
+        if (!answer && answer.error().code == Errc::timeout && limit > kSafePageKeys) {
+            limit = kSafePageKeys;  // the page may have been too large
+            continue;
+        }
+        TRY(const json::value page, std::move(answer));
+        if (entries.empty()) result.count = static_cast<std::size_t>(number(page, "count"));
+        if (result.revision == 0) result.revision = number(field(page, "header"), "revision");
+        std::size_t bytes = 0;
         for (const auto& found : list(page, "kvs")) {
             TRY(auto entry, decode(found));
+            bytes += entry.key.size() + entry.value.size();
             entries.push_back(std::move(entry));
         }
-        if (!flag(page, "more")) return entries;
-        if (revision == 0) revision = number(field(page, "header"), "revision");
+        if (!flag(page, "more")) return result;
+        limit = next_page_keys(limit, bytes);
     }
+}
+
+Result<Health> Client::health() {
+    TRY(const json::value status, gateway_.call("/v3/maintenance/status", {}));
+    if (text(status, "leader").empty())
+        return fail(Errc::unavailable, "etcd has no leader. Start a majority of its members");
+    const bool has_alarm = std::ranges::any_of(list(status, "errors"), [](const json::value& error) {
+        return error.is_string() && error.get_string().find("NOSPACE") != json::string::npos;
+    });
+    return Health{has_alarm, static_cast<std::uint64_t>(number(status, "dbSize"))};
 }
 
 Result<LeaseId> Client::grant_lease(Seconds ttl) {
@@ -109,7 +150,8 @@ Result<LeaseId> Client::grant_lease(Seconds ttl) {
 }
 
 Status Client::renew_lease(LeaseId lease) {
-    TRY(gateway_.call("/v3/lease/keepalive", {{"ID", std::to_string(lease)}}));
+    TRY(const json::value answer, gateway_.call("/v3/lease/keepalive", {{"ID", std::to_string(lease)}}));
+    if (number(field(answer, "result"), "TTL") <= 0) return fail(Errc::not_found, "etcd: the lease has expired");
     return ok();
 }
 

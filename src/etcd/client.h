@@ -41,6 +41,8 @@ using Operation = std::variant<Get, Put, Delete, DeletePrefix>;
 struct Unchanged {
     std::string key;
     Revision revision = 0;
+    /// If set, the key must also have this value. A restored etcd uses the same revisions again.
+    std::optional<std::string> value = {};
 };
 
 struct Transaction {
@@ -55,23 +57,54 @@ struct TransactionResult {
     std::vector<KeyValue> reads;  ///< one for each Get of the branch that ran
 };
 
-/// The typed etcd API. Blocks; one thread at a time. After Errc::timeout, closed or unavailable, a write may have been
-/// applied or may still be applied. After any other error it was not applied.
+/// Selects the keys from `from` up to, but not including, `to`.
+struct Scan {
+    std::string from;
+    std::string to;
+    Revision revision = 0;        ///< 0 is the current one
+    Revision modified_since = 0;  ///< omits keys whose last modification is below this revision
+    bool keys_only = false;
+    std::optional<Nanos> page_timeout = {};
+};
+
+struct ScanResult {
+    std::vector<KeyValue> entries;  ///< in key order
+    Revision revision = 0;          ///< that was read
+    std::size_t count = 0;          ///< includes the keys that `modified_since` omits
+};
+
+/// The first key after all keys with this prefix.
+std::string prefix_end(std::string prefix);
+
+struct Health {
+    bool is_full = false;
+    std::uint64_t bytes = 0;  ///< size of the answering member's database, which counts against the quota
+};
+
+/// The typed etcd API. Blocks; one thread at a time. After a failed write, see may_have_applied().
+/// A full etcd refuses every transaction, even one that only reads. It still serves get(), range() and scan().
 class Client {
   public:
     explicit Client(Options options) : gateway_(std::move(options)) {}
 
     /// Takes the result of look_up(). Required before the first call.
     void set_addresses(std::vector<Endpoint> addresses) { gateway_.set_addresses(std::move(addresses)); }
+    /// See Gateway::set_stop().
+    void set_stop(std::stop_token stop) { gateway_.set_stop(std::move(stop)); }
 
     Result<TransactionResult> commit(const Transaction& transaction);
-    Result<KeyValue> get(std::string key);
+    Result<KeyValue> get(std::string key, Revision revision = 0);
     Status put(std::string key, std::string value);
     /// Reads all keys below `prefix`, which ends with '/', from one revision. Revision 0 is the current one.
     Result<std::vector<KeyValue>> range(const std::string& prefix, Revision revision = 0,
                                         std::optional<Nanos> page_timeout = {});
+    /// Errc::not_found if the revision is compacted or in the future.
+    Result<ScanResult> scan(const Scan& keys);
+    /// Asks one member for its status. Writes nothing.
+    Result<Health> health();
 
     Result<LeaseId> grant_lease(Seconds ttl);
+    /// Errc::not_found if the lease has expired.
     Status renew_lease(LeaseId lease);
     Status revoke_lease(LeaseId lease);
     /// Zero for a lease that has expired.

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
+#include "etcd/json_fields.h"
+
 namespace penumbra::etcd {
 
 namespace json = boost::json;
@@ -14,7 +16,14 @@ namespace {
 constexpr std::size_t kMaxResponseBytes = 256 << 20;
 
 /// The codes of gRPC that we tell apart.
-enum Code : std::int64_t { invalid_argument = 3, not_found = 5, permission_denied = 7, unauthenticated = 16 };
+enum Code : std::int64_t {
+    invalid_argument = 3,
+    not_found = 5,
+    permission_denied = 7,
+    resource_exhausted = 8,
+    out_of_range = 11,
+    unauthenticated = 16
+};
 
 std::int64_t code_of(const json::object& refusal) {
     const auto* code = refusal.if_contains("code");
@@ -47,17 +56,45 @@ Result<std::vector<Endpoint>> look_up(const Options& options) {
     return all;
 }
 
+bool is_full(const Error& error) {
+    return error.code == Errc::overloaded && error.detail == Code::resource_exhausted;
+}
+
+bool may_have_applied(const Error& error) {
+    return error.code == Errc::timeout || error.code == Errc::unavailable || is_full(error);
+}
+
 Result<json::object> Gateway::call(std::string_view path, const json::object& request, std::optional<Nanos> timeout) {
-    const auto by = Deadline::in(Clock::system(), timeout.value_or(options_.timeout));
     const auto body = json::serialize(request);
+    Errc code = Errc::unavailable;
+    std::string failures;
+    for (std::size_t tried = 0; tried < addresses_.size(); ++tried, ++present_) {
+        if (stop_.stop_requested()) return fail(Errc::timeout, to_string(options_) + ": the call was cancelled");
+        // The first of several members gets half the time, so that a fleet keeps its lease when that member hangs.
+        const auto wait = timeout.value_or(options_.timeout) / (tried == 0 && addresses_.size() > 1 ? 2 : 1);
+        auto answer = call_member(path, body, Deadline::in(Clock::system(), wait));
+        if (answer) return answer;
+        const auto& error = answer.error();
+        if (error.code != Errc::unavailable && error.code != Errc::timeout) return answer;
+        if (error.code == Errc::timeout) code = Errc::timeout;
+        failures += fmt::format("{}{}: {}", failures.empty() ? "" : "; ", to_string(member()), error.what);
+        connection_.reset();
+    }
+    return fail(code,
+                fmt::format("{}: no member of etcd answered ({}). See that etcd runs and can be reached from here",
+                            to_string(options_), failures));
+}
+
+/// After Errc::unavailable or Errc::timeout, another member may be able to serve the request.
+Result<json::object> Gateway::call_member(std::string_view path, const std::string& body, Deadline by) {
     if (!options_.user.empty() && token_.empty()) {
         TRY(log_in(by));
     }
-    auto answer = ask(path, token_, body, by);
+    auto answer = ask(path, body, by);
     // etcd forgets a token after some minutes, and when users or roles change.
     if (!answer && answer.error().detail == Code::unauthenticated && !options_.user.empty()) {
         TRY(log_in(by));
-        answer = ask(path, token_, body, by);
+        answer = ask(path, body, by);
     }
     return answer;
 }
@@ -65,7 +102,7 @@ Result<json::object> Gateway::call(std::string_view path, const json::object& re
 Status Gateway::log_in(Deadline by) {
     token_.clear();
     const json::object login{{"name", options_.user}, {"password", options_.password}};
-    TRY(const auto answer, ask("/v3/auth/authenticate", {}, json::serialize(login), by));
+    TRY(const auto answer, ask("/v3/auth/authenticate", json::serialize(login), by));
     const auto* token = answer.if_contains("token");
     if (!token || !token->is_string())
         return fail(Errc::malformed, fmt::format("{}: a login was answered without a token", to_string(options_)));
@@ -73,11 +110,11 @@ Status Gateway::log_in(Deadline by) {
     return ok();
 }
 
-Result<json::object> Gateway::ask(std::string_view path, std::string_view token, const std::string& body, Deadline by) {
-    auto answered = post(path, token, body, by);
-    if (!answered) return fail(std::move(answered).error().in(to_string(options_)));
+Result<json::object> Gateway::ask(std::string_view path, const std::string& body, Deadline by) {
+    auto answered = post(path, body, by);
+    if (!answered) return fail(std::move(answered).error());
     boost::system::error_code error;
-    const auto document = json::parse(answered.value().body, error);
+    auto document = json::parse(answered.value().body, error);
     if (answered.value().body.starts_with("CommonName")) {
         return fail(Errc::invalid_argument,
                     fmt::format("{}: it asks for logins, and then takes no certificate with a common name. Give "
@@ -85,6 +122,8 @@ Result<json::object> Gateway::ask(std::string_view path, std::string_view token,
                                 to_string(options_)));
     }
     if (error || !document.is_object()) {
+        if (answered.value().status >= 500)
+            return fail(Errc::unavailable, fmt::format("HTTP {}", answered.value().status));
         return fail(
             Errc::malformed,
             fmt::format("{}: the answer (HTTP {}) is not that of an etcd 3.4 or later; is this its client port, "
@@ -92,38 +131,30 @@ Result<json::object> Gateway::ask(std::string_view path, std::string_view token,
                         to_string(options_), answered.value().status));
     }
     if (answered.value().status != 200) return fail(explain(document.get_object(), answered.value().status));
-    return document.get_object();
+    // A streaming call, such as a lease renewal, reports its error in the body.
+    if (const auto* refusal = field(document, "error").if_object()) return fail(explain(*refusal, 200));
+    return std::move(document.get_object());
 }
 
-Result<http::Response> Gateway::post(std::string_view path, std::string_view token, const std::string& body,
-                                     Deadline by) {
-    Errc code = Errc::unavailable;
-    std::string failures;
-    for (std::size_t left = addresses_.size(); left > 0;) {
-        // One that hangs leaves time for the others.
-        const auto share = Deadline::in(Clock::system(), by.left(Clock::system().now()) / static_cast<int>(left));
-        const auto& member = addresses_[present_ % addresses_.size()];
+Result<http::Response> Gateway::post(std::string_view path, const std::string& body, Deadline by) {
+    const http::Headers headers{
+        {"Host", to_string(member())}, {"Content-Type", "application/json"}, {"Authorization", token_}};
+    for (;;) {
         if (!connection_) {
-            connection_ = std::make_unique<http::Client>(
-                http::Destination{.addresses = {member}, .tls = options_.tls, .max_response_bytes = kMaxResponseBytes});
+            connection_ = std::make_unique<http::Client>(http::Destination{
+                .addresses = {member()}, .tls = options_.tls, .max_response_bytes = kMaxResponseBytes});
         }
         const bool was_open = connection_->is_connected();
-        const http::Headers headers{
-            {"Host", to_string(member)}, {"Content-Type", "application/json"}, {"Authorization", std::string(token)}};
-        auto answer = connection_->send({"POST", std::string(path), headers, body, true}, share);
+        auto answer = connection_->send({"POST", std::string(path), headers, body, true}, by, stop_);
         if (answer) return answer;
         connection_.reset();
-        const auto& error = answer.error();
+        auto& error = answer.error();
         if (was_open && error.code == Errc::closed) continue;  // it restarted, or closes idle connections
-        if (error.code != Errc::unavailable && error.code != Errc::unsupported) code = Errc::timeout;
-        failures += fmt::format("{}{}: {}", failures.empty() ? "" : "; ", to_string(member), error.what);
-        if (error.code == Errc::closed && !options_.tls) failures += "; if it requires TLS, set --state-tls.ca";
-        if (error.code == Errc::malformed) failures += "; is this its client port?";
-        ++present_;
-        --left;
+        if (error.code == Errc::closed && !options_.tls) error.what += "; if it requires TLS, set --state-tls.ca";
+        if (error.code == Errc::malformed) error.what += "; is this its client port?";
+        const bool was_sent = error.code != Errc::unavailable && error.code != Errc::unsupported;
+        return fail(was_sent ? Errc::timeout : Errc::unavailable, std::move(error.what));
     }
-    return fail(code, fmt::format("no member of etcd answered ({}). See that etcd runs and can be reached from here",
-                                  failures));
 }
 
 Error Gateway::explain(const json::object& refusal, unsigned status) const {
@@ -166,11 +197,12 @@ Error Gateway::explain(const json::object& refusal, unsigned status) const {
         again.detail = Code::unauthenticated;
         return again;
     }
-    if (code == Code::not_found) return made(Errc::not_found, "");
+    if (code == Code::not_found || code == Code::out_of_range) return made(Errc::not_found, "");
+    if (has("not supported for learner")) return {Errc::unavailable, said, code};
     if (code == Code::invalid_argument || (status >= 400 && status < 500 && status != 408 && status != 429))
         return made(Errc::invalid_argument, "");
     // No leader, a leader that changed, a request that timed out within etcd.
-    return made(Errc::unavailable, "Whether etcd did it is found out before the next change");
+    return {Errc::unavailable, said, code};
 }
 
 std::string to_base64(std::string_view text) {

@@ -18,7 +18,7 @@ struct Options {
     std::string user;  ///< empty: etcd asks for none
     std::string password;
     TlsContextPtr tls;           ///< none: in clear
-    Nanos timeout = Seconds(1);  ///< longest wait for the answer to one call, all members together
+    Nanos timeout = Seconds(1);  ///< longest wait for one member's answer; a call then tries the next member
     Nanos lease = Seconds(10);   ///< how long a process that died keeps the name
     bool take_over = false;      ///< also from an owner whose lease has not ended: the fleet says that it leads no more
 };

@@ -35,10 +35,6 @@ std::string fresh_id() {
     return fmt::format("{:08x}{:08x}", random(), random());
 }
 
-bool is_unclear(const Error& error) {
-    return error.code == Errc::timeout || error.code == Errc::closed || error.code == Errc::unavailable;
-}
-
 }  // namespace
 
 struct EtcdOwner::Seen {
@@ -233,7 +229,7 @@ Status EtcdOwner::write(const std::vector<RowChange>& changes) {
         operations.push_back(change.all_below ? etcd::DeletePrefix{at} : assign(at, change.after));
     }
     auto written = commit(std::move(operations), false);
-    if (!written && is_unclear(written.error())) {
+    if (!written && etcd::may_have_applied(written.error())) {
         doubtful_ = changes;
         wake_.notify_all();
     }
@@ -248,7 +244,7 @@ void EtcdOwner::when_lost(std::function<void(const Error&)> tell) {
 
 Status EtcdOwner::renew() {
     TRY(settle());
-    TRY(client_.renew_lease(lease_));
+    if (auto renewed = client_.renew_lease(lease_); !renewed && renewed.error().code != Errc::not_found) return renewed;
     TRY(const auto answer, client_.commit({.then = look()}));
     TRY(const auto seen, see(answer.reads));
     // A change of nothing finds out what happened, and gets the name back where no other process has it.

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "etcd/gateway.h"
+#include "etcd/client.h"
 
 namespace penumbra::etcd::testing {
 
@@ -97,6 +97,35 @@ void EtcdServer::pause() const {
 }
 void EtcdServer::go_on() const {
     ::kill(process_, SIGCONT);
+}
+
+void EtcdServer::fill() const {
+    Client client(state("none"));
+    client.set_addresses(look_up(state("none")).value());
+    Status written = ok();
+    while (written) written = client.put("/filler", std::string(100'000, 'x'));
+    EXPECT_TRUE(is_full(written.error())) << written.error().what;
+}
+
+void EtcdServer::make_room() const {
+    const auto status = call("/v3/maintenance/status", {});
+    call("/v3/kv/compaction", {{"revision", status.at("header").at("revision")}, {"physical", true}});
+    call("/v3/maintenance/defragment", {});
+    call("/v3/maintenance/alarm",
+         {{"action", "DEACTIVATE"}, {"alarm", "NOSPACE"}, {"memberID", status.at("header").at("member_id")}});
+}
+
+void EtcdServer::snapshot() {
+    copy_data("etcd", "snapshot");
+}
+void EtcdServer::restore() {
+    copy_data("snapshot", "etcd");
+}
+void EtcdServer::copy_data(std::string_view from, std::string_view to) {
+    kill();
+    std::filesystem::remove_all(directory_.path() / to);
+    std::filesystem::copy(directory_.path() / from, directory_.path() / to, std::filesystem::copy_options::recursive);
+    start();
 }
 
 Options EtcdServer::state(const std::string& name) const {

@@ -31,8 +31,17 @@ class EtcdServer {
     /// Connections stay, and answers do not come.
     void pause() const;
     void go_on() const;
+    /// Writes until etcd is full. Requires a small --quota-backend-bytes.
+    void fill() const;
+    /// Compacts, defragments and disarms the alarm.
+    void make_room() const;
+    /// Both restart the server. restore() takes it back to the last snapshot(), revisions included.
+    void snapshot();
+    void restore();
 
   private:
+    void copy_data(std::string_view from, std::string_view to);
+
     const storage::testing::TempDirectory directory_;
     const std::vector<std::string> arguments_;
     const int client_port_, peer_port_;
