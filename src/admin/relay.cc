@@ -13,7 +13,6 @@ namespace penumbra::admin {
 namespace {
 
 constexpr auto kToConnect = std::chrono::seconds(2);
-constexpr auto kToAnswer = std::chrono::minutes(5);  ///< more than any command waits for
 constexpr Nanos kEventPause = Seconds(1);
 constexpr std::string_view kEvent = "data: ";
 
@@ -60,7 +59,7 @@ void Relay::pass_on(http::Request request, const Endpoint& to, Done done) {
         }
         done(std::move(result));
     };
-    client_.send(std::move(leader), std::move(relayed), Deadline::in(Clock::system(), kToAnswer),
+    client_.send(std::move(leader), std::move(relayed), Deadline::in(Clock::system(), kAnswerTimeout),
                  std::move(on_response));
 }
 

@@ -12,6 +12,8 @@ namespace penumbra::admin {
 /// Takes requests to the admin server of another proxy, and its answers back. A thread of its own.
 class Relay {
   public:
+    static constexpr Nanos kAnswerTimeout = Seconds(300);  ///< more than any command waits for
+
     /// `own`: of our own admin port; null in clear. The other proxy has to prove that it has the same certificate: the
     /// tokens in requests were meant for that one.
     explicit Relay(TlsContextPtr own);

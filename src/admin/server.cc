@@ -1,37 +1,89 @@
 #include "admin/server.h"
 
-#include "admin/documents/problem.h"
-#include "runtime/async.h"
-#include "runtime/gate.h"
+#include <utility>
+
+#include <boost/json.hpp>
+
+#include "admin/dispatcher.h"
+#include "admin/documents/fleet_report.h"
+#include "admin/documents/proxy_metrics.h"
+#include "admin/routes/pages.h"
+#include "admin/routes/routes.h"
+#include "http/problem.h"
 
 namespace penumbra::admin {
 
 struct AdminServer::State {
-    State(Api& a, Shard& shard) : api(a), control(shard) {}
-    Api& api;
+    State(Shard& shard, AdminOptions given) : control(shard), options(std::move(given)) {}
+
     Shard& control;
+    const AdminOptions options;
+    Dispatcher dispatcher{control, options};
     Gate gate;
     std::unique_ptr<http::Server> server;
 
-    static Task<void> answer(Api* api, http::Request request, http::Server::Reply reply) {
-        auto response = co_await api->handle(std::move(request));
-        reply(std::move(response));
-    }
     void take(http::Request request, http::Server::Reply reply) {
-        if (gate.is_closed()) {
-            reply(http::error_response({Errc::unavailable, "penumbra is stopping"}));
-            return;
-        }
-        gate.spawn(answer(&api, std::move(request), std::move(reply)));
+        if (gate.is_closed()) return reply(stopping_response());
+        gate.spawn(serve(std::move(request), std::move(reply)));
+    }
+
+    Task<void> serve(http::Request request, http::Server::Reply reply) {
+        std::optional<http::Response> response;
+        if (request.method == "GET") response = co_await own_answer(&request);
+        if (!response) response = co_await dispatcher.dispatch(std::move(request));
+        reply(std::move(*response));
+    }
+
+    /// Empty if the request needs the workflow.
+    Task<std::optional<http::Response>> own_answer(const http::Request* request) const {
+        const auto path = path_of(*request);
+        // Probes and browsers come without a token. These answers reveal nothing about the clusters.
+        if (path == "/livez") co_return http::json_response({{"live", true}});
+        if (path == "/readyz") co_return readiness();
+        if (auto page = page_of(*request)) co_return page;
+        if (path != "/metrics" && path != "/v1/fleet") co_return std::nullopt;
+        auto admission = options.guard.admit(*request);
+        if (auto* refusal = std::get_if<http::Response>(&admission)) co_return std::move(*refusal);
+        if (path == "/v1/fleet") co_return fleet();
+        const auto traffic = co_await options.data_plane->traffic();
+        co_return exposition(traffic);
+    }
+
+    /// A proxy without a leader stays ready: it serves what does not move.
+    http::Response readiness() const {
+        const auto* api = dispatcher.api();
+        if (api ? api->is_ready() : options.fleet && options.fleet->is_ready())
+            return http::json_response({{"ready", true}});
+        return http::error_response({Errc::unavailable, "no cluster that answers applications has a node up"});
+    }
+
+    http::Response fleet() const {
+        if (options.fleet) return http::json_response(fleet_json(options.fleet->status()));
+        return http::json_response(
+            single_process_json(to_string(options.listen), to_string(server->local()), options.version));
+    }
+
+    http::Response exposition(const proxy::Traffic& traffic) const {
+        metrics::MetricWriter out;
+        collect_traffic(traffic, out);
+        for (const auto side : routing::kSides)
+            collect_nodes(side, options.clusters[static_cast<std::size_t>(side)]->status(), out);
+        if (options.fleet) collect_fleet(options.fleet->status(), out);
+        if (const auto* api = dispatcher.api()) api->collect(out);
+        options.collectors->collect(out);
+        server->collect(out);
+        return {200, std::string(metrics::MetricWriter::kContentType), out.text()};
     }
 };
 
-AdminServer::AdminServer(Api& api, Shard& control) : state_(std::make_unique<State>(api, control)) {}
+AdminServer::AdminServer(Shard& control, AdminOptions options)
+    : state_(std::make_unique<State>(control, std::move(options))) {}
 AdminServer::~AdminServer() = default;
 
 Result<Endpoint> AdminServer::listen(const Endpoint& at, http::ServerOptions options) {
     options.listen = at;
     auto* state = state_.get();
+    state->dispatcher.start(options.tls);
     auto started = http::Server::start(std::move(options), [state](http::Request request, http::Server::Reply reply) {
         state->control.post([state, request = std::move(request), reply = std::move(reply)]() mutable {
             state->take(std::move(request), std::move(reply));
@@ -41,12 +93,21 @@ Result<Endpoint> AdminServer::listen(const Endpoint& at, http::ServerOptions opt
     return state->server->local();
 }
 
-void AdminServer::collect(metrics::MetricWriter& out) const {
-    state_->server->collect(out);
+void AdminServer::attach(Api& api) {
+    state_->dispatcher.attach(api);
+}
+
+Task<void> AdminServer::detach() {
+    return state_->dispatcher.detach();
+}
+
+void AdminServer::leader_changed() {
+    state_->dispatcher.wake();
 }
 
 Task<void> AdminServer::stop() {
     state_->gate.close();
+    state_->dispatcher.close();
     co_await state_->gate.drained();
     if (!state_->server) co_return;
     // Joining its thread may take a moment, and this shard must not stand still: requests that still come are answered

@@ -552,7 +552,7 @@ Task<Status> Server::start_serving() {
     collectors_.add([this](metrics::MetricWriter& out) { collect_clients(out); });
     recent_answers_ = std::make_unique<proxy::RecentAnswers>(context_->answer_times);
     listening_ = endpoint;
-    auto admin = is_in_fleet() ? start_follower_admin() : start_admin();
+    auto admin = start_admin();
     CO_TRY(const auto admin_endpoint, std::move(admin));
     log_.info("serving", {kv("listen", endpoint), kv("admin", admin_endpoint), kv("shards", shards_.size())});
     co_return ok();
@@ -561,7 +561,24 @@ Task<Status> Server::start_serving() {
 Result<Endpoint> Server::start_admin() {
     auto admin_at = Endpoint::parse(settings_.admin(), 8080);
     if (!admin_at) return fail(admin_at.error().in("--admin"));
-    admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry, &collectors_};
+    admin::AdminOptions options;
+    TRY(options.guard.access, admin_access(settings_));
+    options.guard.names = settings_.admin_names();
+    options.version = build_.version;
+    options.listen = listening_;
+    options.collectors = &collectors_;
+    options.data_plane = proxy_.get();
+    options.clusters = {source_view_.get(), target_view_.get()};
+    if (is_in_fleet()) options.fleet = admin_fleet();
+    admin_ = std::make_unique<admin::AdminServer>(control_, std::move(options));
+    if (!is_in_fleet()) attach_api();
+    http::ServerOptions http;
+    http.tls = tls_.admin;
+    return admin_->listen(admin_at.value(), std::move(http));
+}
+
+void Server::attach_api() {
+    admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry};
     api.schema_changes = context_->schema_changes.get();
     schema_copy_ = std::make_unique<schema::SchemaCopy>(
         context_->schema_context(), &primary() == source_.get() ? routing::Side::source : routing::Side::target);
@@ -571,19 +588,13 @@ Result<Endpoint> Server::start_admin() {
     repair_undo_ = std::make_unique<control::RepairUndo>(*undo_log_, *journal_, *coordinator_,
                                                          std::array{source_->session(), target_->session()});
     api.undo = repair_undo_.get();
-    api.names = settings_.admin_names();
     api.journal_quota = settings_.journal_quota().bytes;
     api.journal_most_entries = context_->options.journal_most_entries;
     api.replay = [this](routing::Side owed) { return replay_counts(owed); };
     api.reads = [reads = context_->reads](routing::ScopeId scope) { return reads->of(scope); };
     api.answers = [this](routing::Side side) { return recent_answers_->of(side); };
-    TRY(api.access, admin_access(settings_));
     api_ = std::make_unique<admin::Api>(*coordinator_, std::move(api));
-    admin_ = std::make_unique<admin::AdminServer>(*api_, control_);
-    collectors_.add([this](metrics::MetricWriter& out) { admin_->collect(out); });
-    http::ServerOptions http;
-    http.tls = tls_.admin;
-    return admin_->listen(admin_at.value(), std::move(http));
+    admin_->attach(*api_);
 }
 
 sync::ReplayCounts Server::replay_counts(routing::Side owed) const {

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "admin/follower_admin.h"
 #include "admin/server.h"
 #include "app/cluster_roles.h"
 #include "app/cluster_view.h"
@@ -87,12 +86,14 @@ class Server {
     Task<Status> start_upkeep();
     Task<Status> start_serving();
     Result<Endpoint> start_admin();
+    void attach_api();
 
     // server_fleet.cc: one proxy of several. Only the one that leads has the store, the workflow and the upkeep.
     bool is_in_fleet() const { return !settings_.fleet_address().empty(); }
     Result<std::unique_ptr<storage::StateDirectory>> open_fleet_directory() const;
     Task<Status> join_fleet();
-    Result<Endpoint> start_follower_admin();
+    admin::AdminOptions::Fleet admin_fleet();
+    control::FleetStatus fleet_status() const;
     /// Whether the cluster that answers applications in this phase has a node up.
     bool is_up(routing::Phase phase) const;
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
@@ -186,7 +187,6 @@ class Server {
     // Of a proxy in a fleet.
     std::shared_ptr<storage::StateDirectory> fleet_directory_;  ///< while the store does not have it
     std::unique_ptr<member::Membership> member_;
-    std::unique_ptr<admin::FollowerAdmin> follower_admin_;
     std::vector<control::Migration> known_migrations_;  ///< as followed last
     std::shared_ptr<const fleet::Record> followed_;
     bool journal_is_old_ = false;  ///< of a time when this proxy led before

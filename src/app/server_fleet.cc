@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "app/server.h"
-#include "app/settings/admin_tokens.h"
 
 // This process as one proxy of several.
 namespace penumbra::app {
@@ -104,6 +103,7 @@ Task<Status> Server::join_fleet() {
 }
 
 Task<Status> Server::follow(std::shared_ptr<const fleet::Record> record) {
+    if (admin_) admin_->leader_changed();
     // The workflow publishes its routes itself, and nothing changes before it has begun.
     if (coordinator_started_ || !fleet_directory_) co_return ok();
     if (!followed_ || !record->has_same_scopes_as(*followed_)) {
@@ -150,11 +150,27 @@ bool Server::is_up(routing::Phase phase) const {
     return view->status().nodes_up > 0;
 }
 
-Result<Endpoint> Server::start_follower_admin() {
-    auto admin_at = Endpoint::parse(settings_.admin(), 8080);
-    if (!admin_at) return fail(admin_at.error().in("--admin"));
-    TRY(auto access, admin_access(settings_));
-    admin::FollowerAdmin::Fleet fleet;
+/// Lists only this proxy and the leader.
+control::FleetStatus Server::fleet_status() const {
+    using enum control::FleetStatus::Proxy::Role;
+    control::FleetStatus status;
+    status.term = member_->record()->term.value();
+    status.proxies.push_back({.id = {},
+                              .address = settings_.fleet_address(),
+                              .version = build_.version,
+                              .role = member_->is_leader() ? leader : follower,
+                              .is_self = true});
+    if (const auto other = member_->leader(); other && !member_->is_leader()) {
+        const auto& [address, admin] = *other;
+        status.proxies.push_back({.id = {}, .address = to_string(address), .admin = admin, .role = leader});
+    }
+    status.etcd.address = settings_.state();
+    if (member_->is_store_away()) status.etcd.state = control::FleetStatus::Etcd::State::down;
+    return status;
+}
+
+admin::AdminOptions::Fleet Server::admin_fleet() {
+    admin::AdminOptions::Fleet fleet;
     fleet.leader = [this] {
         const auto leader = member_->leader();
         return leader && !member_->is_leader() ? leader->admin : std::string();
@@ -163,16 +179,13 @@ Result<Endpoint> Server::start_follower_admin() {
         if (is_up(routing::parse_phase(settings_.phase()).value())) return true;
         return std::ranges::any_of(known_migrations_, [this](const auto& one) { return is_up(one.phase); });
     };
-    follower_admin_ =
-        std::make_unique<admin::FollowerAdmin>(control_, std::move(access), collectors_, std::move(fleet));
-    http::ServerOptions http;
-    http.tls = tls_.admin;
-    return follower_admin_->listen(admin_at.value(), std::move(http));
+    fleet.status = [this] { return fleet_status(); };
+    return fleet;
 }
 
 Task<void> Server::begin_to_lead(Server* self) {
     // The first proxy of a fleet leads before it serves.
-    while (!self->follower_admin_ && !self->stop_leading_.requested()) co_await sleep(Millis(10), &self->stop_leading_);
+    while (!self->admin_ && !self->stop_leading_.requested()) co_await sleep(Millis(10), &self->stop_leading_);
     if (self->stop_leading_.requested()) co_return;
     auto led = co_await self->lead();
     if (!led && !self->stop_leading_.requested()) self->end_deposed(led.error());
@@ -197,10 +210,8 @@ Task<Status> Server::lead() {
     CO_TRY(std::move(coordinating));
     auto upkeep = co_await start_upkeep();
     CO_TRY(std::move(upkeep));
-    co_await follower_admin_->stop();
-    auto admin = start_admin();
-    CO_TRY(const auto endpoint, std::move(admin));
-    log_.info("the workflow is here now", {kv("admin", endpoint)});
+    attach_api();
+    log_.info("the workflow is here now");
     co_return ok();
 }
 
@@ -209,11 +220,9 @@ Task<void> Server::leave_fleet(Deadline by) {
     stop_leading_.request();
     leading_.close();
     co_await leading_.drained();
-    if (follower_admin_) co_await follower_admin_->stop();
     if (!coordinator_started_) co_return;
     // No job and no change from here on; what is owed goes on being paid.
-    if (admin_) co_await admin_->stop();
-    admin_.reset();
+    if (admin_) co_await admin_->detach();
     if (schema_keeper_) co_await schema_keeper_->stop();
     schema_keeper_.reset();
     co_await coordinator_->stop();

@@ -199,7 +199,7 @@ class Coordinator {
     /// Told by sync::MarkerWatch; any thread.
     EndedRows& ended_rows() { return ended_rows_; }
     /// Its own, the journal's and the data plane's numbers.
-    Task<void> collect(metrics::MetricWriter* out);
+    void collect(metrics::MetricWriter& out) const;
 
   private:
     Task<Facts> gather(Migration migration, Move move);

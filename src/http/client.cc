@@ -1,5 +1,6 @@
 #include "http/client.h"
 
+#include <cerrno>
 #include <cstring>
 #include <thread>
 #include <utility>
@@ -49,9 +50,9 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
         connect(0);
     }
 
-    void abort(Errc code, std::string what) {
+    void abort(Errc code, std::string what, int detail = 0) {
         stream_.close();
-        if (done_) std::exchange(done_, {})(fail(code, std::move(what)));
+        if (done_) std::exchange(done_, {})(fail(Error(code, std::move(what), detail)));
     }
 
   private:
@@ -86,7 +87,8 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
 
     void on_handshake(error_code error) {
         if (error == boost::beast::error::timeout)
-            return abort(Errc::unsupported, "the server did not answer in TLS in time");
+            return abort(Errc::unsupported, "the server did not answer in TLS in time", ETIMEDOUT);
+        if (error == asio::error::connection_reset) return abort(Errc::unsupported, error.message(), ECONNRESET);
         if (error) return abort(Errc::unsupported, stream_.failure() ? stream_.failure()->what : error.message());
         if (to_.pinned_certificate) {
             const auto shown = stream_.tls()->peer_certificate();
@@ -155,6 +157,11 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
 };
 
 }  // namespace
+
+bool is_unreachable(const Error& error) {
+    return error.code == Errc::unavailable ||
+           (error.code == Errc::unsupported && (error.detail == ETIMEDOUT || error.detail == ECONNRESET));
+}
 
 struct Client::State {
     Destination destination;

@@ -22,6 +22,9 @@ namespace penumbra::http {
 
 inline constexpr std::string_view kEventStream = "text/event-stream";
 
+/// Whether the server was dead or frozen before the request was sent: no connection, or no answer in the TLS handshake.
+bool is_unreachable(const Error& error);
+
 struct Destination {
     std::vector<Endpoint> addresses;  ///< of one server, tried in order
     TlsContextPtr tls = {};           ///< null: no TLS

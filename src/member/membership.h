@@ -65,6 +65,7 @@ class Membership final : public control::Others {
     void hear(std::string body);
 
     bool is_leader() const { return was_leader_; }
+    bool is_store_away() const { return store_is_away_; }
     bool was_relieved() const { return member_->was_relieved(); }
     std::optional<Address> leader() const;
     /// How far timestamps have to run ahead of our clock, so as not to lie behind those of another proxy.

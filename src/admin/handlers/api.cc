@@ -1,20 +1,19 @@
 #include "admin/handlers/api.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <set>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/fleet_report.h"
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
 #include "admin/handlers/failover.h"
 #include "admin/handlers/undo.h"
-#include "admin/routes/pages.h"
 #include "admin/routes/routes.h"
 
 namespace penumbra::admin {
@@ -25,69 +24,8 @@ using control::JobKind;
 
 namespace {
 
-std::string path_of(const http::Request& request) {
-    std::string path;
-    for (const auto& segment : request.path) path += "/" + http::encode_segment(segment);
-    return path.empty() ? "/" : path;
-}
-
 auto no_such_path(const http::Request& request) {
     return fail(Errc::not_found, fmt::format("there is no {} {}", request.method, path_of(request)));
-}
-
-/// "penumbra.example:8080" and "[::1]:8080" without the port and the brackets.
-std::string_view host_name(std::string_view host) {
-    if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
-    return host.substr(0, host.rfind(':'));
-}
-
-/// Whether a stranger can make the name lead here. Of names with a dot all but those under these endings can be bought.
-bool can_be_a_strangers(std::string_view name) {
-    if (name.find('.') == std::string_view::npos || Endpoint::parse(name, 80)) return false;
-    return std::ranges::none_of(std::array<std::string_view, 5>{".localhost", ".local", ".internal", ".svc", ".test"},
-                                [&](std::string_view ending) { return name.ends_with(ending); });
-}
-
-/// A web page of another origin can send a POST to this API through its reader's browser; the browser then names the
-/// page's origin, which programs do not.
-Status check_origin(const http::Request& request) {
-    if (request.method == "GET" || request.origin.empty()) return ok();
-    const auto scheme = request.origin.find("://");
-    if (scheme == std::string::npos || request.origin.substr(scheme + 3) != request.host) {
-        return fail(Errc::invalid_argument,
-                    "requests that change something are not taken from web pages of another origin");
-    }
-    return ok();
-}
-
-/// A page may have its own name lead here: origin and host are the same then, and its GETs look like any program's.
-/// Where a token is asked for, such a page has none to read with; where a client certificate may stand in for it, the
-/// browser finds that our own is not for the page's name.
-Status check_host(const http::Request& request, const ApiOptions& options) {
-    const bool changes_from_page = request.method != "GET" && !request.origin.empty();
-    if (!options.access.is_open() && !changes_from_page) return ok();
-    const auto name = host_name(request.host);
-    if (!can_be_a_strangers(name) || std::ranges::find(options.names, name) != options.names.end()) return ok();
-    return fail(Errc::invalid_argument,
-                fmt::format("requests are not taken under the name '{}', for anybody's web page could have it lead "
-                            "here; if it is ours, start penumbra serve with --admin-names {}",
-                            name, name));
-}
-
-http::Response who_are_you(const http::Request& request) {
-    const bool is_stranger = request.authorization.empty() && !request.certificate.empty();
-    auto response =
-        is_stranger ? http::error_response(
-                          {Errc::invalid_argument,
-                           fmt::format("no common-name in --admin-tokens is '{}', as that of the client certificate",
-                                       request.certificate)},
-                          "add the name to the file that --admin-tokens names, or set PENUMBRA_TOKEN", 401)
-                    : http::error_response({Errc::invalid_argument,
-                                            "the admin API wants `Authorization: Bearer TOKEN` with a token of "
-                                            "--admin-tokens; the command line takes it from PENUMBRA_TOKEN"},
-                                           "set PENUMBRA_TOKEN to a token of the file that --admin-tokens names", 401);
-    response.headers = {{"WWW-Authenticate", "Bearer"}};
-    return response;
 }
 
 std::optional<Command> parse_command(std::string_view verb) {
@@ -120,29 +58,6 @@ std::optional<SetAsidePath> set_aside_order(const http::Request& request) {
 
 constexpr std::size_t kJobsShown = 200;
 constexpr Nanos kEventPause = Seconds(1);
-
-/// Everything comes from here, and no other page may put this one into a frame to have its buttons pressed.
-constexpr const char* kPolicy =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-
-std::optional<http::Response> page_of(const http::Request& request) {
-    const auto all = pages();
-    const auto page = std::ranges::find(all, path_of(request), &Page::path);
-    if (page == all.end()) return std::nullopt;
-    http::Response response;
-    response.content_type = page->content_type;
-    response.headers = {{"ETag", std::string(page->etag)},
-                        {"Cache-Control", "no-cache"},
-                        {"Content-Security-Policy", kPolicy},
-                        {"Referrer-Policy", "no-referrer"}};
-    if (request.if_none_match == page->etag) {
-        response.status = 304;
-    } else {
-        response.body = page->body;
-    }
-    return response;
-}
 
 Result<control::ChangeOrder> parse_change(std::string name, Command command, std::string_view text) {
     TRY(auto body, Body::parse(text));
@@ -177,53 +92,27 @@ Result<control::JobId> parse_job_id(std::string_view text) {
 Api::Api(control::Coordinator& coordinator, ApiOptions options)
     : coordinator_(coordinator), options_(std::move(options)) {}
 
-Task<http::Response> Api::handle(http::Request request) {
-    const bool get = request.method == "GET";
-    const auto name = request.path.size() == 1 ? request.path[0] : std::string();
-    // Probes and browsers come without a token; neither learns anything of the clusters here.
-    if (get && name == "livez") co_return http::json_response({{"live", true}});
-    if (get && name == "readyz") {
-        auto ready = readiness();
-        co_return ready ? std::move(ready).value() : http::error_response(ready.error());
-    }
-    if (get) {
-        if (auto page = page_of(request)) co_return std::move(*page);
-    }
-    auto identity = options_.access.identify(request.authorization, request.certificate);
-    if (!identity) co_return who_are_you(request);
-    if (!get && identity->role == Role::viewer) {
-        co_return http::error_response(
-            {Errc::invalid_argument, fmt::format("'{}' is a viewer and can change nothing", identity->name)},
-            "use the token of an operator", 403);
-    }
-    if (!get && !identity->name.empty())
-        log_.info("admin request",
-                  {kv("from", identity->name), kv("request", request.method + " " + path_of(request))});
-    request.by = std::move(identity->name);
+Task<http::Response> Api::handle(http::Request request, Identity caller) {
+    if (request.method != "GET" && !caller.name.empty())
+        log_.info("admin request", {kv("from", caller.name), kv("request", request.method + " " + path_of(request))});
+    request.by = std::move(caller.name);
     const auto path = request.path;
-    auto answer = co_await route(std::move(request), identity->role);
+    auto answer = co_await route(std::move(request), caller.role);
     if (answer) co_return std::move(answer).value();
     co_return http::error_response(answer.error(), remedy_of(answer.error().code, path));
 }
 
-Result<http::Response> Api::readiness() const {
+bool Api::is_ready() const {
     // The tenants of a cluster that is up must go on: without the other one only its own tenants fail, here as at any
     // other proxy.
     const auto& surroundings = coordinator_.surroundings();
     std::set<routing::Side> primaries{routing::primary_of(coordinator_.options().default_phase)};
     for (const auto& migration : coordinator_.list()) primaries.insert(routing::primary_of(migration.phase));
-    for (const auto side : primaries) {
-        const auto& cluster = side == routing::Side::source ? surroundings.source : surroundings.target;
-        if (cluster.status().nodes_up > 0) return http::json_response({{"ready", true}});
-    }
-    return fail(Errc::unavailable, "no cluster that answers applications has a node up");
+    return std::ranges::any_of(primaries,
+                               [&](routing::Side side) { return surroundings.cluster(side).status().nodes_up > 0; });
 }
 
 Task<Result<http::Response>> Api::route(http::Request request, Role role) {
-    auto own_page = check_origin(request);
-    CO_TRY(std::move(own_page));
-    auto own_name = check_host(request, options_);
-    CO_TRY(std::move(own_name));
     if (!find_route(request.method, request.path)) {
         const auto methods = methods_of(request.path);
         if (methods.empty()) co_return no_such_path(request);
@@ -234,10 +123,6 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
     }
     const auto& path = request.path;
     const bool get = request.method == "GET";
-    if (get && path.size() == 1 && path[0] == "metrics") {
-        auto answer = co_await metrics();
-        co_return answer;
-    }
     if (path.size() < 2 || path[0] != "v1") co_return no_such_path(request);
     if (get && path.size() == 2 && path[1] == "events") {
         auto answer = co_await events(role);
@@ -512,6 +397,7 @@ Task<json::object> Api::status_json() {
     journal["bytes"] = surroundings.owed.bytes();
     journal["set_aside"] = owed.set_aside;
     out["journal"] = std::move(journal);
+    out["fleet"] = fleet_ ? json::value(fleet_json(fleet_())) : json::value();
     json::array migrations;
     for (const auto& migration : coordinator_.list()) {
         json::object one;
@@ -533,16 +419,6 @@ Task<json::object> Api::status_json() {
 Task<http::Response> Api::finish() {
     const auto report = co_await coordinator_.finish();
     co_return http::json_response(to_json(report));
-}
-
-Task<Result<http::Response>> Api::metrics() {
-    metrics::MetricWriter out;
-    co_await coordinator_.collect(&out);
-    if (options_.collectors) options_.collectors->collect(out);
-    http::Response response;
-    response.content_type = metrics::MetricWriter::kContentType;
-    response.body = out.text();
-    co_return response;
 }
 
 http::Response Api::settings() const {

@@ -10,6 +10,7 @@
 #include "admin/routes/access.h"
 #include "config/registry.h"
 #include "control/coordinator.h"
+#include "control/model/fleet_status.h"
 #include "control/repair_undo.h"
 #include "control/set_aside.h"
 #include "http/message.h"
@@ -28,7 +29,6 @@ struct ApiOptions {
     Endpoint listen;                             ///< where clients connect
     SteadyTime started;                          ///< of the process
     const config::Registry* settings = nullptr;  ///< listed when there
-    const metrics::Collectors* collectors = nullptr;
     const schema::SchemaChanges* schema_changes = nullptr;
     schema::SchemaCopy* schema_copy = nullptr;
     control::SetAside* set_aside = nullptr;
@@ -40,9 +40,6 @@ struct ApiOptions {
     std::function<metrics::HistogramSnapshot(routing::Side)> answers = {};
     /// What became of a migration's reads that both clusters were asked.
     std::function<std::optional<proxy::ReadReport>(routing::ScopeId)> reads = {};
-    Access access = {};
-    /// Names besides its addresses under which browsers reach this API.
-    std::vector<std::string> names = {};
 };
 
 /// docs/admin-api.md: requests to answers, without sockets. Lives on the control shard.
@@ -50,13 +47,17 @@ class Api {
   public:
     Api(control::Coordinator& coordinator, ApiOptions options);
 
-    /// Always an answer; never fails.
-    Task<http::Response> handle(http::Request request);
+    /// Always an answer; never fails. The Guard has admitted `caller`.
+    Task<http::Response> handle(http::Request request, Identity caller);
+    /// Whether applications should be sent here.
+    bool is_ready() const;
+    /// The workflow's metrics.
+    void collect(metrics::MetricWriter& out) const { coordinator_.collect(out); }
+    /// Adds the fleet to the status. AdminServer::attach() calls this.
+    void show_fleet(std::function<control::FleetStatus()> fleet) { fleet_ = std::move(fleet); }
 
   private:
     Task<Result<http::Response>> route(http::Request request, Role role);
-    /// Whether applications should be sent here.
-    Result<http::Response> readiness() const;
     Task<Result<http::Response>> status();
     /// What the dashboard shows, again and again: status, migrations and jobs in one.
     Task<Result<http::Response>> events(Role role);
@@ -64,7 +65,6 @@ class Api {
     boost::json::array migrations_json(std::int64_t now) const;
     boost::json::object json_of(const control::Migration& migration, std::int64_t now) const;
     Task<boost::json::object> status_json();
-    Task<Result<http::Response>> metrics();
     Task<Result<http::Response>> migrations(http::Request request);
     Task<Result<http::Response>> change(std::string name, control::Command command, std::string body, std::string by);
     /// api_scopes.cc
@@ -90,6 +90,7 @@ class Api {
 
     control::Coordinator& coordinator_;
     ApiOptions options_;
+    std::function<control::FleetStatus()> fleet_;
     Log log_{"admin"};
 };
 

@@ -1,7 +1,10 @@
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string_view>
+
+#include "http/message.h"
 
 namespace penumbra::admin {
 
@@ -14,5 +17,8 @@ struct Page {
 };
 /// Defined by what tools/embed writes.
 std::span<const Page> pages();
+
+/// The answer to a GET, if its path names one of the pages.
+std::optional<http::Response> page_of(const http::Request& request);
 
 }  // namespace penumbra::admin

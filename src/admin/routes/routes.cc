@@ -12,6 +12,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/metrics"},
     {"GET", "/v1/openapi.json"},
     {"GET", "/v1/status"},
+    {"GET", "/v1/fleet"},
     {"GET", "/v1/events"},
     {"GET", "/v1/settings"},
     {"GET", "/v1/audit"},
@@ -90,6 +91,12 @@ const Route* find_route(std::string_view method, const std::vector<std::string>&
     const auto found =
         std::ranges::find_if(kRoutes, [&](const Route& one) { return one.method == method && leads(one.path, path); });
     return found == std::end(kRoutes) ? nullptr : &*found;
+}
+
+std::string path_of(const http::Request& request) {
+    std::string path;
+    for (const auto& segment : request.path) path += "/" + http::encode_segment(segment);
+    return path.empty() ? "/" : path;
 }
 
 }  // namespace penumbra::admin

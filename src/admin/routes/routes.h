@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "http/message.h"
+
 namespace penumbra::admin {
 
 struct Route {
@@ -21,5 +23,8 @@ const Route* find_route(std::string_view method, const std::vector<std::string>&
 
 /// "GET, POST": what that path takes; empty where there is no such path.
 std::string methods_of(const std::vector<std::string>& path);
+
+/// The encoded path, without the query.
+std::string path_of(const http::Request& request);
 
 }  // namespace penumbra::admin

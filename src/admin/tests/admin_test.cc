@@ -11,6 +11,7 @@
 
 #include "admin/server.h"
 #include "admin/tests/support/contract.h"
+#include "admin/tests/support/options.h"
 #include "config/setting.h"
 #include "control/tests/fakes.h"
 #include "http/tests/support/raw_client.h"
@@ -61,8 +62,6 @@ class AdminTest : public ::testing::Test {
         self->set_aside_ =
             std::make_unique<control::SetAside>(*self->journal_, *self->world_->coordinator, self->world_->background);
         options.set_aside = self->set_aside_.get();
-        options.names = {"ours.example"};
-        options.access = self->access();
         options.reads = [](routing::ScopeId) { return std::optional<proxy::ReadReport>(std::in_place); };
         options.answers = [](routing::Side side) {
             metrics::Histogram answers;
@@ -76,7 +75,10 @@ class AdminTest : public ::testing::Test {
             return counts;
         };
         self->api_ = std::make_unique<Api>(*self->world_->coordinator, options);
-        self->server_ = std::make_unique<AdminServer>(*self->api_, self->control_);
+        auto admin = testing::options_for(*self->world_);
+        admin.guard = {self->access(), {"ours.example"}};
+        self->server_ = std::make_unique<AdminServer>(self->control_, std::move(admin));
+        self->server_->attach(*self->api_);
         http::ServerOptions http;
         http.max_body = 4096;
         http.idle_timeout = 300ms;
@@ -565,6 +567,18 @@ TEST_F(AdminTest, ADeadShadowDoesNotMakeTheProxyUnready) {
     EXPECT_EQ(readiness(false, true), 200u);
     EXPECT_EQ(readiness(true, false), 503u) << "the target answers no application yet";
     EXPECT_EQ(readiness(true, true), 503u);
+}
+
+TEST_F(AdminTest, ASingleProcessIsItsOwnLeader) {
+    const auto fleet = ask("GET", "/v1/fleet").json;
+    EXPECT_EQ(fleet.at("leader"), "127.0.0.9:9042");
+    EXPECT_EQ(fleet.at("proxies").at(0).at("version"), "0.1.0");
+    EXPECT_TRUE(fleet.at("etcd").is_null());
+    EXPECT_TRUE(fleet.at("problems").as_array().empty());
+    EXPECT_TRUE(ask("GET", "/v1/status").json.at("fleet").is_null());
+    const auto metrics = ask("GET", "/metrics").body;
+    EXPECT_THAT(metrics, HasSubstr("penumbra_requests_total 1000\n"));
+    EXPECT_THAT(metrics, ::testing::Not(HasSubstr("penumbra_fleet")));
 }
 
 TEST_F(AdminTest, EventsShowWhatThereIs) {

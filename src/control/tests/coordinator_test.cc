@@ -757,13 +757,11 @@ TEST(Coordinator, TellsItsNumbers) {
         auto ready = co_await w.take_to("acme", Phase::shadow_async);
         EXPECT_TRUE(ready);
         metrics::MetricWriter out;
-        co_await w.coordinator->collect(&out);
+        w.coordinator->collect(out);
         const auto text = out.text();
         EXPECT_THAT(text, HasSubstr("penumbra_migration_phase{migration=\"acme\",phase=\"shadow_async\"} 1\n"));
         EXPECT_THAT(text, HasSubstr("penumbra_phase_changes_total{outcome=\"done\"} 1\n"));
         EXPECT_THAT(text, HasSubstr("penumbra_phase_change_wait_seconds_count 1\n"));
-        EXPECT_THAT(text, HasSubstr("penumbra_requests_total 1000\n"));
-        EXPECT_THAT(text, HasSubstr("penumbra_cluster_nodes_up{cluster=\"target\"} 1\n"));
     });
 }
 

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "admin/routes/access.h"
+#include "http/message.h"
+
+namespace penumbra::admin {
+
+/// The access rules of the admin API: credentials, role, origin and host name.
+struct Guard {
+    Access access = {};
+    /// Names besides its addresses under which browsers reach the API.
+    std::vector<std::string> names = {};
+
+    /// The caller's identity, or the refusal to send.
+    std::variant<Identity, http::Response> admit(const http::Request& request) const;
+};
+
+}  // namespace penumbra::admin
