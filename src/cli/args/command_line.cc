@@ -35,9 +35,9 @@ std::string overview(const Surroundings& around) {
         }
         out += fmt::format("\n{}\n{}", title, table.str("  "));
     };
-    section("See", {Verb::status, Verb::top, Verb::check, Verb::rehearse, Verb::migration_list, Verb::migration_show,
-                    Verb::tenant_list, Verb::tenant_show, Verb::audit, Verb::schema_report, Verb::schema_diff,
-                    Verb::journal_status});
+    section("See", {Verb::status, Verb::top, Verb::fleet, Verb::check, Verb::rehearse, Verb::migration_list,
+                    Verb::migration_show, Verb::tenant_list, Verb::tenant_show, Verb::audit, Verb::schema_report,
+                    Verb::schema_diff, Verb::journal_status});
     section("Move, in this order",
             {Verb::schema_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
     section("The same by one command", {Verb::run});
@@ -255,7 +255,7 @@ class Parser {
     static bool wants_name(Verb verb) {
         return verb != Verb::status && verb != Verb::top && verb != Verb::check && verb != Verb::rehearse &&
                verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
-               verb != Verb::journal_status && verb != Verb::finish && !is_set_aside(verb) &&
+               verb != Verb::journal_status && verb != Verb::finish && verb != Verb::fleet && !is_set_aside(verb) &&
                verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
                !is_at_risk(verb) && !is_cluster_verb(verb);
     }
@@ -378,6 +378,7 @@ class Parser {
             case Verb::schema_diff:
             case Verb::journal_status:
             case Verb::finish:
+            case Verb::fleet:
             case Verb::set_aside_list:
             case Verb::undo_list:
             case Verb::undo_export:

@@ -42,6 +42,7 @@ enum class Verb : std::uint8_t {
     cancel,
     audit,
     finish,
+    fleet,
     schema_report,
     schema_diff,
     schema_copy,

@@ -11,6 +11,10 @@ constexpr VerbHelp kVerbs[] = {
      "Full screen, from 80 columns. Keys: arrows choose a migration, Enter looks at it, s sorts, / filters, Tab shows "
      "the\njobs, q ends. Without a terminal it prints one picture.\n\n"
      "Examples:\n  penumbra top\n  ssh -t HOST penumbra top"},
+    {Verb::fleet, "fleet", "", "The proxies, their leader and versions, missing journals, and etcd",
+     "The proxy at --admin gives its own view, so the command works without a leader and without etcd.\n"
+     "Each problem is printed with its remedy. The exit status is 0 whenever the proxy answers.\n\n"
+     "Examples:\n  penumbra fleet\n  penumbra fleet -o json | jq -e '.problems == []'"},
     {Verb::check, "check", "", "Whether a migration could begin: clusters, versions, schemas, clocks, rights, disk",
      "Changes nothing: the clusters list what Penumbra's own user may do there, and a GRANT that is missing is "
      "printed\n"

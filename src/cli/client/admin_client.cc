@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <optional>
+#include <thread>
 
 #include <fmt/format.h>
 
@@ -16,6 +17,8 @@ namespace {
 
 constexpr std::uint16_t kDefaultPort = 8080;
 constexpr int kMostHops = 3;  ///< while the lead changes two proxies may name each other
+constexpr Nanos kLeaderWait = Seconds(8);
+constexpr Nanos kLeaderPollInterval = Millis(200);
 
 }  // namespace
 
@@ -137,6 +140,18 @@ Result<std::string> AdminClient::fetch(const std::string& path) const {
 }
 
 Result<Reply> AdminClient::send(const Request& request) const {
+    const auto until = Clock::system().now() + std::min(kLeaderWait, answer_timeout_);
+    for (;;) {
+        bool was_redirected = false;
+        auto reply = send_once(request, was_redirected);
+        if (reply || !was_redirected || !http::is_unreachable(reply.error())) return reply;
+        if (Clock::system().now() >= until) return fail(reply.error().in("the leader of its fleet"));
+        // A follower names a dead leader until the next one is elected.
+        std::this_thread::sleep_for(kLeaderPollInterval);
+    }
+}
+
+Result<Reply> AdminClient::send_once(const Request& request, bool& was_redirected) const {
     TRY(auto answer, exchange(request));
     Reply reply{answer.status, std::move(answer.body), nullptr};
     error_code failed;
@@ -156,7 +171,8 @@ Result<Reply> AdminClient::send(const Request& request) const {
                                     named));
         there.address_.tls = address_.tls;
         ++there.hops_;
-        return there.send(request);
+        was_redirected = true;
+        return there.send_once(request, was_redirected);
     }
     return reply;
 }

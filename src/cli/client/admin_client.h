@@ -67,6 +67,7 @@ class AdminClient {
     }
 
   private:
+    Result<Reply> send_once(const Request& request, bool& was_redirected) const;
     Result<http::Response> exchange(const Request& request) const;
 
     AdminAddress address_;

@@ -11,6 +11,7 @@
 #include "cli/commands/cluster.h"
 #include "cli/commands/failover.h"
 #include "cli/commands/undo.h"
+#include "cli/render/fleet.h"
 #include "cli/render/progress.h"
 #include "cli/render/remedy.h"
 #include "cli/text/json_view.h"
@@ -105,16 +106,10 @@ Request request_of(const Command& command) {
             return {Method::get, "/v1/tenants"};
         case Verb::tenant_show:
             return {Method::get, fmt::format("/v1/tenants/{}", path_segment(command.name))};
-        case Verb::copy:
-            return {Method::post, migration + "/copy", pace_of(command)};
-        case Verb::verify: {
-            auto body = pace_of(command);
-            body["repair"] = command.repair;
-            if (command.discard_newer) body["discard_newer"] = true;
-            return {Method::post, migration + "/verify", std::move(body)};
-        }
         case Verb::jobs:
             return {Method::get, "/v1/jobs"};
+        case Verb::copy:
+        case Verb::verify:
         case Verb::run:
         case Verb::job_watch:
         case Verb::job_pause:
@@ -134,6 +129,8 @@ Request request_of(const Command& command) {
             return {Method::get, migration + "/audit"};
         case Verb::finish:
             return {Method::get, "/v1/finish"};
+        case Verb::fleet:
+            return {Method::get, "/v1/fleet"};
         case Verb::schema_report:
             return {Method::get, "/v1/schema/changes"};
         case Verb::schema_diff:
@@ -185,6 +182,11 @@ Exit Session::run() {
     if (command_.verb == Verb::run) return command_.name.empty() ? run_waves() : run_one();
     if (command_.verb == Verb::rehearse) return rehearse();
     if (command_.verb == Verb::top) return top();
+    if (command_.verb == Verb::copy || command_.verb == Verb::verify) {
+        auto job = start_job(command_.verb == Verb::copy ? "copy" : "verify");
+        if (const auto* end = std::get_if<Exit>(&job)) return *end;
+        return follow(std::get<Reply>(std::move(job)));
+    }
     const Ask send = [this](const Request& request) { return ask(request); };
     if (is_undo(command_.verb)) return run_undo(command_, send, out_);
     if (command_.verb == Verb::failover) return run_failover(command_, send, around_.terminal, out_);
@@ -198,12 +200,7 @@ Exit Session::run() {
     const bool may_complete = command_.verb == Verb::complete || command_.verb == Verb::switch_;
     auto reply = may_complete ? change_phase(request) : client_.send(request);
     if (!reply) return unreachable(reply.error(), request.method);
-    const bool starts_job = command_.verb == Verb::copy || command_.verb == Verb::verify;
-    if (starts_job && reply.value().status == 409) {
-        if (const auto joined = join_running()) return *joined;
-    }
     if (reply.value().refused()) return refused(reply.value());
-    if (starts_job) return follow(std::move(reply).value());
     print(reply.value(), rendered(reply.value().document));
     const bool would_be_refused =
         truth(reply.value().document, "dry_run") && has_closed_gate(reply.value().document) && !command_.force;
@@ -289,6 +286,8 @@ std::string Session::rendered(const json::value& document) const {
             return render_audit(document, glyphs_);
         case Verb::finish:
             return render_finish(document);
+        case Verb::fleet:
+            return render_fleet(document, around_.terminal);
         case Verb::schema_report:
             return render_schema_report(document);
         case Verb::schema_diff:
@@ -336,7 +335,7 @@ Exit Session::follow(Reply reply) {
                                  text(job, "migration"), text(job, "kind"), job_id, text(job, "migration")));
         return Exit::done;
     }
-    auto watched = watch(std::move(reply));
+    auto watched = watch_to_the_end(std::move(reply));
     if (const auto* end = std::get_if<Exit>(&watched)) return *end;
     return ended(std::get<Reply>(watched));
 }
@@ -354,7 +353,7 @@ std::variant<Reply, Exit> Session::watch(Reply reply) {
         pause = std::min(pause * 3 / 2, around_.poll_interval);
         if (is_late()) return Exit::refused;  // fall_back() says what becomes of it
         auto look = client_.send({Method::get, fmt::format("/v1/jobs/{}", job_id)});
-        const bool answered = look.has_value() && look.value().status != 503;
+        const bool answered = look.has_value() && !is_outage(look);
         if (!answered) {
             if (!look && clock.now() >= away_until) return lost(job_id, display, look.error());
             if (look && clock.now() >= away_until) return refused(look.value());
@@ -403,7 +402,9 @@ Exit Session::lost(std::uint64_t job, ProgressDisplay& display, const Error& err
 Exit Session::refused(const Reply& reply) {
     auto message = text(reply.document, "error/message");
     if (message == "-") message = fmt::format("the server answered with HTTP {} and did not say why", reply.status);
-    print(reply, "");
+    const auto* fleet =
+        command_.verb == Verb::status || command_.verb == Verb::top ? find(reply.document, "fleet") : nullptr;
+    print(reply, fleet ? render_fleet(*fleet, around_.terminal) : "");
     err_ << fmt::format("penumbra: {}\n", message);
     err_ << render_gates(reply.document, glyphs_) << remedy_of(reply.document, command_);
     return Exit::refused;
@@ -420,7 +421,9 @@ Exit Session::refuse(std::string_view code, const std::string& message, std::str
 }
 
 std::variant<Reply, Exit> Session::ask(const Request& request) {
-    auto reply = client_.send(request);
+    const bool is_long_command = command_.verb == Verb::run || command_.verb == Verb::job_watch;
+    const bool changes_nothing = request.method == Method::get || truth(request.body, "dry_run");
+    auto reply = is_long_command && changes_nothing ? send_patiently(request) : client_.send(request);
     if (!reply) return unreachable(reply.error(), request.method);
     if (reply.value().refused()) return refused(reply.value());
     return std::move(reply).value();

@@ -25,6 +25,9 @@ boost::json::object pace_of(const Command& command);
 /// The copy or verify of a migration that runs, as the answer of its own.
 std::optional<Reply> job_under_way(const boost::json::value& migration);
 
+/// Whether the reply says only that the server, or the leader of its fleet, is away.
+bool is_outage(const Result<Reply>& reply);
+
 /// One command against one server. A verb that is one request and its answer is in session.cc; those that take several
 /// have a file of their own.
 class Session {
@@ -95,15 +98,26 @@ class Session {
     Exit top();
 
     // session_jobs.cc
-    /// The job that was asked for runs already: it is watched, at the pace that was asked for. Nothing: it does not.
-    std::optional<Exit> join_running();
+    /// The running job, at the pace that was asked for. Empty unless it does what the command asks.
+    std::optional<std::variant<Reply, Exit>> join_running(std::string_view kind);
     /// watch, pause, resume, stop, pace.
     Exit order_job();
+
+    // session_retry.cc
+    /// True, after a pause, if the reply is an outage and the caller should try again. The first outage sets `until`.
+    bool waits_out(const Result<Reply>& reply, std::optional<SteadyTime>& until);
+    /// For a request that is safe to repeat.
+    Result<Reply> send_patiently(const Request& request);
+    /// Starts a copy or verify, or joins the one that runs.
+    std::variant<Reply, Exit> start_job(std::string_view kind);
+    /// Like watch(), but goes on with a new verify if a restart or a change of leader has ended this one.
+    std::variant<Reply, Exit> watch_to_the_end(Reply reply);
 
     Command command_;
     AdminClient client_;
     const Surroundings& around_;
     std::optional<SteadyTime> give_up_at_;  ///< by --timeout
+    bool has_answered_ = false;
     bool too_late_ = false;
     bool part_of_more_ = false;  ///< what comes next is not for the operator to type
     std::function<bool()> interrupted_;

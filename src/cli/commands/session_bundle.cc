@@ -23,10 +23,12 @@ constexpr std::size_t kMostLog = 4 << 20;
 struct Part {
     const char* file;
     const char* path;
+    bool needs_leader = true;
 };
-constexpr Part kDocuments[] = {{"status.json", "/v1/status"}, {"settings.json", "/v1/settings"},
-                               {"jobs.json", "/v1/jobs"},     {"journal.json", "/v1/journal"},
-                               {"audit.json", "/v1/audit"},   {"schema-diff.json", "/v1/schema/diff"}};
+constexpr Part kDocuments[] = {{"status.json", "/v1/status"},     {"settings.json", "/v1/settings"},
+                               {"jobs.json", "/v1/jobs"},         {"journal.json", "/v1/journal"},
+                               {"audit.json", "/v1/audit"},       {"schema-diff.json", "/v1/schema/diff"},
+                               {"fleet.json", "/v1/fleet", false}};
 
 }  // namespace
 
@@ -34,9 +36,11 @@ Exit Session::bundle() {
     if (!command_.log.empty() && !std::ifstream(command_.log))
         return refuse("not_found", fmt::format("cannot read {}", printable(command_.log)), "");
     // The names of tenants are needed first: they stand in all the others.
-    auto asked = ask({Method::get, "/v1/migrations"});
-    if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-    const auto migrations = std::get<Reply>(std::move(asked)).document;
+    const auto asked = client_.send({Method::get, "/v1/migrations"});
+    if (!asked) return unreachable(asked.error(), Method::get);
+    const auto& migrations = asked.value().document;
+    const bool has_leader = !find(migrations, "fleet");
+    if (has_leader && asked.value().refused()) return refused(asked.value());
     Redactor redactor({around_.token});
     redactor.learn_tenants(migrations);
 
@@ -49,6 +53,10 @@ Exit Session::bundle() {
     };
     add(migrations, "migrations.json");
     for (const auto& part : kDocuments) {
+        if (part.needs_leader && !has_leader) {
+            missing += fmt::format("{}: no proxy leads the fleet\n", part.file);
+            continue;
+        }
         const auto reply = client_.send({Method::get, part.path});
         if (reply) {
             add(reply.value().document, part.file);  // a refusal tells something as well
@@ -61,7 +69,11 @@ Exit Session::bundle() {
     } else {
         missing += fmt::format("metrics.txt: {}\n", metrics.error().what);
     }
-    if (!command_.log.empty()) archive.add("log.txt", redactor.lines(last_lines(command_.log, kMostLog)));
+    if (!command_.log.empty() && has_leader) {
+        archive.add("log.txt", redactor.lines(last_lines(command_.log, kMostLog)));
+    } else if (!command_.log.empty()) {
+        missing += "log.txt: the tenants' names cannot be removed from it without a leader\n";
+    }
     archive.add("machine.txt", machine_facts());
     archive.add("about.txt",
                 fmt::format("made {}\nby penumbra {}\nof {}\n{}", when, around_.version, to_string(client_.address()),

@@ -69,22 +69,19 @@ json::object pace_of(const Command& command) {
     return body;
 }
 
-std::optional<Exit> Session::join_running() {
+std::optional<std::variant<Reply, Exit>> Session::join_running(std::string_view kind) {
     const auto look = client_.send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
     if (!look || look.value().refused()) return std::nullopt;  // the refusal itself is told
     const auto* job = job_of(look.value().document);
-    if (!job || text(*job, "kind") != (command_.verb == Verb::copy ? "copy" : "verify")) return std::nullopt;
+    if (!job || text(*job, "kind") != kind) return std::nullopt;
     // One that only looks would leave the differences that were to be repaired.
     if (command_.discard_newer || (command_.repair && !truth(*job, "repair"))) return std::nullopt;
-    auto running = as_reply(*job);
     err_ << fmt::format("penumbra: {} {} runs already, as job {}\n", text(*job, "kind"), text(*job, "migration"),
                         count(*job, "id"));
     if (auto pace = pace_of(command_); !pace.empty()) {
-        auto changed = ask({Method::post, fmt::format("/v1/jobs/{}/pace", count(*job, "id")), std::move(pace)});
-        if (const auto* end = std::get_if<Exit>(&changed)) return *end;
-        running = std::get<Reply>(std::move(changed));
+        return ask({Method::post, fmt::format("/v1/jobs/{}/pace", count(*job, "id")), std::move(pace)});
     }
-    return follow(std::move(running));
+    return as_reply(*job);
 }
 
 Exit Session::order_job() {

@@ -127,6 +127,7 @@ Exit Session::run_until() {
     const auto& clock = Clock::system();
     std::set<std::string> tried;  // jobs that ran to open a gate of the next phase
     std::optional<SteadyTime> waits_until;
+    std::optional<SteadyTime> outage_until;
     for (;;) {
         if (is_late()) return Exit::refused;
         auto asked = ask({Method::get, path});
@@ -173,6 +174,13 @@ Exit Session::run_until() {
         }
         // Also past a gate that stays closed: the server then refuses, says why, and keeps it in the audit trail.
         auto moved = change_phase({Method::post, path + "/switch", {{"to", next}}});
+        if (waits_out(moved, outage_until)) {
+            // The phase tells whether the switch was made. A new leader may also need another verify.
+            tried.clear();
+            waits_until.reset();
+            continue;
+        }
+        outage_until.reset();
         if (!moved) return unreachable(moved.error(), Method::post);
         if (moved.value().refused()) {
             const auto end = refused(moved.value());
@@ -188,12 +196,9 @@ Exit Session::run_until() {
 }
 
 std::optional<Exit> Session::do_job(std::string_view kind) {
-    auto body = pace_of(command_);
-    if (kind == "verify") body["repair"] = command_.repair;
-    if (kind == "verify" && command_.discard_newer) body["discard_newer"] = true;
-    auto begun = ask({Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body});
+    auto begun = start_job(kind);
     if (const auto* end = std::get_if<Exit>(&begun)) return *end;
-    auto watched = watch(std::get<Reply>(std::move(begun)));
+    auto watched = watch_to_the_end(std::get<Reply>(std::move(begun)));
     if (const auto* end = std::get_if<Exit>(&watched)) return *end;
     const auto& job = std::get<Reply>(watched);
     const bool differ = differences_left(job.document) > 0;

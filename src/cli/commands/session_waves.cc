@@ -235,7 +235,7 @@ class Session::Run {
         const bool to_target = command_.to == "target_primary";
         for (const auto& name : names) {
             TRY(const auto look, self_.client_.send({Method::get, migration(name)}));
-            if (look.status == 503) return fail(Errc::unavailable, text(look.document, "error/message"));
+            if (is_outage(look)) return fail(Errc::unavailable, text(look.document, "error/message"));
             const auto phase = text(look.document, "phase");
             if (phase != command_.to) {
                 remedy_ = fmt::format("`penumbra audit {}` shows who changed it and why.\n", name);

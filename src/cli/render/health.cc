@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/fleet.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 
@@ -141,6 +142,9 @@ std::vector<std::string> alarms_of(const json::value& status) {
         if (state_of(side) == "replaced")
             alarms.push_back(
                 fmt::format("Another cluster answers as the {0}: penumbra cluster adopt {0} --dry-run", side));
+    }
+    if (const auto* fleet = find(status, "fleet")) {
+        if (auto alarm = fleet_alarm(*fleet); !alarm.empty()) alarms.push_back(std::move(alarm));
     }
     return alarms;
 }

@@ -37,7 +37,7 @@ std::string client_errors_of(const boost::json::value& migration);
 void add_health(Table& table, const boost::json::value& migration);
 
 bool is_retired(const boost::json::value& cluster);
-/// The first lines of `status` and `top`: tenants without a database, replaced clusters, and the next command.
+/// The first lines of `status` and `top`: tenants without a database, replaced clusters, and the fleet's problems.
 std::vector<std::string> alarms_of(const boost::json::value& status);
 
 }  // namespace penumbra::cli

@@ -598,6 +598,7 @@ TEST(Cli, EveryVerbHelpsWithExamples) {
                                                                                       {"reverse"},
                                                                                       {"complete"},
                                                                                       {"finish"},
+                                                                                      {"fleet"},
                                                                                       {"cancel"},
                                                                                       {"audit"},
                                                                                       {"schema", "report"}}) {

@@ -109,6 +109,22 @@ TEST(Archive, IsWhatTarUnpacks) {
     fs::remove(path);
 }
 
+TEST(Bundle, HasTheFleetAndNoLogWithoutALeader) {
+    const auto folder = fs::path(::testing::TempDir()) / fmt::format("leaderless-{}", ::getpid());
+    fs::create_directories(folder);
+    const auto log = folder / "penumbra.log";
+    std::ofstream(log) << "I control: migration created tenants=secret-corp\n";
+    FakeServer server(
+        in_turn({{503, R"({"fleet": {}})"}, {200, R"({"term": 4711})"}, {200, "penumbra_fleet_leader 0"}}));
+    const auto file = (folder / "out.tar.gz").string();
+    EXPECT_EQ(run_at(server, {"debug", "bundle", file, "--log", log.string()}).exit, Exit::refused);
+    EXPECT_THAT(lines_of(server), ::testing::ElementsAre("GET /v1/migrations", "GET /v1/fleet", "GET /metrics"));
+    EXPECT_THAT(
+        output_of("tar xzOf " + file),
+        AllOf(HasSubstr("\"term\":4711"), HasSubstr("status.json: no proxy leads"), Not(HasSubstr("secret-corp"))));
+    fs::remove_all(folder);
+}
+
 TEST(Bundle, HasNoSecretWhereverOneStood) {
     const std::string secret = "Geheim4711";
     const auto folder = fs::path(::testing::TempDir()) / fmt::format("bundle-{}", ::getpid());

@@ -1,0 +1,127 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cli/tests/played_migrations.h"
+#include "cli/tests/ran.h"
+
+namespace penumbra::cli {
+namespace {
+
+using namespace penumbra::cli::testing;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+constexpr const char* kTroubledFleet = R"({"term": 7, "leader": "a:9042",
+ "proxies": [{"address": "a:9042", "admin": "a:8080", "version": "0.1.0", "datacenter": "dc1", "role": "leader",
+              "self": true, "clusters_down": ["target"]},
+             {"address": "b:9042", "admin": null, "version": null, "datacenter": null, "role": "lost"}],
+ "journals": [{"proxy": "b:9042", "term": 6, "state": "missing", "migrations": ["a", "b", "c", "d", "e", "f", "g"]}],
+ "etcd": {"state": "ok", "address": "e:2379", "error": null, "bytes": 3145728},
+ "problems": [{"summary": "the journal of b:9042 is missing", "remedy": "start that proxy"},
+              {"summary": "proxy b:9042 is lost", "remedy": "start it"}]})";
+constexpr const char* kVerifyBegun = R"({"id": 4, "kind": "verify", "migration": "acme", "state": "running"})";
+constexpr const char* kVerifyCutOff =
+    R"({"id": 4, "kind": "verify", "migration": "acme", "state": "failed", "error": "cut off by a restart"})";
+
+Answered leaderless() {
+    return {503, fmt::format(R"({{"error": {{"code": "unavailable", "message": "no proxy leads"}}, "fleet": {}}})",
+                             kTroubledFleet)};
+}
+
+Surroundings with_patience() {
+    auto around = quick();
+    around.patience = Seconds(30);
+    return around;
+}
+
+TEST(Fleet, ShowsProblemsProxiesAndJournals) {
+    FakeServer server(always(kTroubledFleet));
+    const auto ran = run_at(server, {"fleet"});
+    EXPECT_EQ(ran.exit, Exit::done);
+    EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/fleet"));
+    EXPECT_EQ(ran.out,
+              "the journal of b:9042 is missing: start that proxy\n"
+              "proxy b:9042 is lost: start it\n\n"
+              "leader  a:9042, term 7\n"
+              "etcd    ok at e:2379, 3.0 MiB\n\n"
+              "PROXY     ROLE    VERSION  DATACENTER  ADMIN   CANNOT REACH\n"
+              "a:9042 *  leader  0.1.0    dc1         a:8080  target\n"
+              "b:9042    lost    -        -           -       -\n"
+              "* answered this request\n\n"
+              "JOURNAL OF  TERM  STATE    MIGRATIONS\n"
+              "b:9042         6  missing  a, b, c, d, e and 2 more\n");
+    EXPECT_EQ(boost::json::parse(run_at(server, {"fleet", "-o", "json"}).out), boost::json::parse(kTroubledFleet));
+    EXPECT_THAT(run_at(server, {"completion", "words", "fle"}).out, StartsWith("fleet"));
+}
+
+TEST(Fleet, ExplainsASingleProcessAndAnOlderProxy) {
+    const FakeServer server(in_turn({{200, R"({"etcd": null})"}, {404, R"({"error": {"code": "not_found"}})"}}));
+    EXPECT_THAT(run_at(server, {"fleet"}).out, HasSubstr("not part of a fleet"));
+    EXPECT_THAT(run_at(server, {"fleet"}).err, HasSubstr("too old"));
+}
+
+TEST(Fleet, StatusAndTopNameTheWorstProblem) {
+    const FakeServer server(always(fmt::format(R"({{"fleet": {}}})", kTroubledFleet)));
+    for (const auto* verb : {"status", "top"})
+        EXPECT_THAT(run_at(server, {verb}).out, HasSubstr("FLEET: the journal of b:9042 is missing (and 1 more)"));
+}
+
+TEST(Fleet, StatusPrintsTheFleetWithoutALeader) {
+    const FakeServer server(in_turn({leaderless()}));
+    const auto ran = run_at(server, {"status"});
+    EXPECT_EQ(ran.exit, Exit::refused);
+    EXPECT_THAT(ran.out, HasSubstr("b:9042    lost"));
+    EXPECT_THAT(ran.err, HasSubstr("no proxy leads"));
+    EXPECT_EQ(run_at(server, {"run", "acme"}).exit, Exit::refused) << "its patience ends";
+}
+
+TEST(LeaderChange, VerifyStartsAgain) {
+    FakeServer server(in_turn({{202, kVerifyBegun}, leaderless(), {200, kVerifyCutOff}, {202, kVerifyClean}}));
+    EXPECT_EQ(run_at(server, {"verify", "acme", "--repair"}, with_patience()).exit, Exit::done);
+    EXPECT_EQ(server.asked().back().body, R"({"repair":true})");
+}
+
+TEST(LeaderChange, DiscardingNewerValuesIsNotRepeated) {
+    FakeServer server(in_turn({{202, kVerifyBegun}, {200, kVerifyCutOff}, {202, kVerifyClean}}));
+    EXPECT_EQ(run_at(server, {"verify", "acme", "--repair", "--discard-newer"}).exit, Exit::refused);
+    EXPECT_EQ(server.asked().size(), 2U);
+}
+
+TEST(LeaderChange, WatchFollowsTheNextVerifyAndStartsNone) {
+    const Answered busy{200, fmt::format(R"({{"name": "acme", "job": {}}})", kVerifyBegun)};
+    FakeServer server(in_turn({leaderless(),
+                               busy,
+                               {500, R"({"error": {"code": "closed"}})"},
+                               {200, kVerifyCutOff},
+                               busy,
+                               {200, kVerifyClean}}));
+    EXPECT_EQ(run_at(server, {"job", "watch", "acme"}, with_patience()).exit, Exit::done);
+    EXPECT_THAT(lines_of(server), ::testing::Each(StartsWith("GET")));
+}
+
+TEST(LeaderChange, RunSurvivesTheLossOfAnyAnswer) {
+    FakeServer undisturbed{OneMigration()};
+    ASSERT_EQ(run_at(undisturbed, {"run", "acme"}).exit, Exit::done);
+    for (std::size_t lost = 1; lost < undisturbed.asked().size(); ++lost) {
+        const FakeServer server([lost, migration = OneMigration(), seen = std::size_t(0)](const Asked& asked) mutable {
+            const auto index = seen++;
+            if (index == lost + 1) return leaderless();
+            auto answer = migration(asked);
+            answer.hang_up = index == lost;
+            return answer;
+        });
+        const auto ran = run_at(server, {"run", "acme"}, with_patience());
+        EXPECT_THAT(ran.out, HasSubstr("acme is in target_primary")) << lost << ran.err;
+    }
+}
+
+TEST(LeaderChange, ARedirectToADeadLeaderIsAskedAgain) {
+    FakeServer dead(always("{}"));
+    const FakeServer follower(in_turn({{307, fmt::format(R"({{"leader": "{}"}})", dead.address())}, {200, kStatus}}));
+    dead.stop();
+    EXPECT_EQ(run_at(follower, {"status"}).exit, Exit::done);
+}
+
+}  // namespace
+}  // namespace penumbra::cli

@@ -1,0 +1,70 @@
+#include "cli/render/fleet.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+std::string first_names(const json::array& names) {
+    constexpr std::size_t kShown = 5;
+    std::string out;
+    for (std::size_t i = 0; i < std::min(kShown, names.size()); ++i) out += (i > 0 ? ", " : "") + text(names[i], "");
+    if (names.size() > kShown) out += fmt::format(" and {} more", grouped(names.size() - kShown));
+    return out.empty() ? "-" : out;
+}
+
+std::string proxy_table(const json::value& fleet, const Terminal& terminal) {
+    Table table({{"PROXY"}, {"ROLE"}, {"VERSION"}, {"DATACENTER"}, {"ADMIN"}, {"CANNOT REACH"}});
+    for (const auto& proxy : list(fleet, "proxies")) {
+        table.add({text(proxy, "address") + (truth(proxy, "self") ? " *" : ""), text(proxy, "role"),
+                   text(proxy, "version"), text(proxy, "datacenter"), text(proxy, "admin"),
+                   first_names(list(proxy, "clusters_down"))});
+        if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red();
+    }
+    return table.str() + "* answered this request\n";
+}
+
+std::string journal_table(const json::value& fleet) {
+    Table table({{"JOURNAL OF"}, {"TERM", Align::right}, {"STATE"}, {"MIGRATIONS"}});
+    for (const auto& one : list(fleet, "journals"))
+        table.add({text(one, "proxy"), text(one, "term"), text(one, "state"), first_names(list(one, "migrations"))});
+    return table.empty() ? "" : "\n" + table.str();
+}
+
+}  // namespace
+
+std::string render_fleet(const json::value& fleet, const Terminal& terminal) {
+    if (!find(fleet, "etcd/state")) return "This process is not part of a fleet.\n\n" + proxy_table(fleet, terminal);
+    std::string out;
+    for (const auto& problem : list(fleet, "problems")) {
+        const auto summary = text(problem, "summary");
+        out += fmt::format("{}: {}\n", terminal.colours ? red(summary) : summary, text(problem, "remedy"));
+    }
+    if (!out.empty()) out += "\n";
+    auto etcd = fmt::format("{} at {}", text(fleet, "etcd/state"), text(fleet, "etcd/address"));
+    if (const auto bytes = number(fleet, "etcd/bytes"); bytes > 0)
+        etcd += fmt::format(", {:.1f} MiB", bytes / (1 << 20));
+    if (const auto error = text(fleet, "etcd/error"); error != "-") etcd += ": " + error;
+    const auto leader = text(fleet, "leader");
+    Table facts({{""}, {""}});
+    facts.add({"leader", fmt::format("{}, term {}", leader == "-" ? "none" : leader, text(fleet, "term"))});
+    facts.add({"etcd", etcd});
+    return out + facts.str() + "\n" + proxy_table(fleet, terminal) + journal_table(fleet);
+}
+
+std::string fleet_alarm(const json::value& fleet) {
+    const auto& problems = list(fleet, "problems");
+    if (problems.empty()) return {};
+    return fmt::format("FLEET: {}{}; see `penumbra fleet`", text(problems.front(), "summary"),
+                       problems.size() > 1 ? fmt::format(" (and {} more)", problems.size() - 1) : "");
+}
+
+}  // namespace penumbra::cli

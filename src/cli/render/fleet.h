@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string>
+
+#include <boost/json.hpp>
+
+#include "cli/environment/surroundings.h"
+
+/// Formats the body of GET /v1/fleet.
+namespace penumbra::cli {
+
+std::string render_fleet(const boost::json::value& fleet, const Terminal& terminal);
+/// One line for `status` and `top`, or empty if the fleet has no problem.
+std::string fleet_alarm(const boost::json::value& fleet);
+
+}  // namespace penumbra::cli
