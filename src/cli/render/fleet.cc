@@ -67,4 +67,9 @@ std::string fleet_alarm(const json::value& fleet) {
                        problems.size() > 1 ? fmt::format(" (and {} more)", problems.size() - 1) : "");
 }
 
+std::optional<std::string> unknown_pending(const json::value& status) {
+    if (list(status, "fleet/journals").empty()) return std::nullopt;
+    return "unknown: a journal is missing; the leader has " + counted(count(status, "journal/owed"), "write");
+}
+
 }  // namespace penumbra::cli

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include <boost/json.hpp>
@@ -12,5 +13,7 @@ namespace penumbra::cli {
 std::string render_fleet(const boost::json::value& fleet, const Terminal& terminal);
 /// One line for `status` and `top`, or empty if the fleet has no problem.
 std::string fleet_alarm(const boost::json::value& fleet);
+/// Replaces the number of pending writes in a status while a journal is missing.
+std::optional<std::string> unknown_pending(const boost::json::value& status);
 
 }  // namespace penumbra::cli

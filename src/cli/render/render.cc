@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/fleet.h"
 #include "cli/render/health.h"
 #include "cli/render/progress.h"
 #include "cli/render/render_reads.h"
@@ -209,7 +210,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
     const auto rejected = count(status, "journal/set_aside");
     numbers.add(
         {"pending",
-         pending(journal ? *journal : none) +
+         unknown_pending(status).value_or(pending(journal ? *journal : none)) +
              (rejected ? fmt::format("; {} rejected: `penumbra rejected list`", counted(rejected, "write")) : "")});
     numbers.add({"all others", fmt::format("{} (tenants by column {})", text(status, "default_phase"),
                                            text(status, "tenant_column"))});

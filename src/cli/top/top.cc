@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/fleet.h"
 #include "cli/render/health.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
@@ -87,8 +88,10 @@ TopLine pending(const TopData& data) {
     auto line = writes == 0 ? std::string("pending no write")
                             : fmt::format("pending {}, the oldest for {}", counted(writes, "write"),
                                           duration(number(data.status, "journal/oldest_owed_seconds")));
+    const auto unknown = unknown_pending(data.status);
+    if (unknown) line = "pending " + *unknown;
     if (rejected > 0) line += fmt::format("; {} rejected", grouped(rejected));
-    return {line, rejected > 0 ? Tone::trouble : writes > 0 ? Tone::busy : Tone::plain};
+    return {line, unknown || rejected > 0 ? Tone::trouble : writes > 0 ? Tone::busy : Tone::plain};
 }
 
 /// How many tenants are in each phase, and how much of them is copied.

@@ -64,7 +64,9 @@ TEST(Fleet, ExplainsASingleProcessAndAnOlderProxy) {
 TEST(Fleet, StatusAndTopNameTheWorstProblem) {
     const FakeServer server(always(fmt::format(R"({{"fleet": {}}})", kTroubledFleet)));
     for (const auto* verb : {"status", "top"})
-        EXPECT_THAT(run_at(server, {verb}).out, HasSubstr("FLEET: the journal of b:9042 is missing (and 1 more)"));
+        EXPECT_THAT(run_at(server, {verb}).out,
+                    ::testing::AllOf(HasSubstr("FLEET: the journal of b:9042 is missing (and 1 more)"),
+                                     HasSubstr("unknown: a journal is missing")));
 }
 
 TEST(Fleet, StatusPrintsTheFleetWithoutALeader) {
