@@ -2,6 +2,7 @@
 
 import { act, setPace } from "./actions.js";
 import { api, ApiError, type Change, type Check, type Migration, type Snapshot, token } from "./api/api.js";
+import { fleetSection } from "./components/fleet.js";
 import { checkPage } from "./pages/check.js";
 import { h, show } from "./lib/dom.js";
 import { History } from "./lib/history.js";
@@ -63,6 +64,13 @@ function draw(): void {
     show(main, locked());
     return;
   }
+  const refusal = troubles.get("stream");
+  if (refusal instanceof ApiError && refusal.fleet) {
+    // The last snapshot is stale, and no button would work.
+    show(main, h("h1", { "data-mood": "trouble" }, h("span.dot", { "aria-hidden": "true" }), "The fleet has no leader"),
+      h("p", { role: "alert" }, refusal.message), fleetSection(refusal.fleet));
+    return;
+  }
   if (!snapshot) return;
   const name = chosen();
   const now = Date.now();
@@ -73,7 +81,7 @@ function draw(): void {
       h("p.error", {}, message), remedy ? h("p", {}, `What to do: ${remedy}`) : null)),
     isCheck ? checkPage(check) :
     name ? migrationPage(snapshot, name, details?.name === name ? details : null, runs.get(name), history, now) :
-    overview(snapshot, history, filter, now));
+    overview(snapshot, history, filter, now, connection === "live"));
   for (const button of Array.from(main.querySelectorAll<HTMLElement>("[data-act]"))) {
     if (underWay.has(keyOf(button))) button.setAttribute("aria-disabled", "true");
   }

@@ -71,6 +71,8 @@ export function headline({ status, migrations }: Snapshot): Standing {
     if (state === "replaced") return { mood: "trouble", text: `Another cluster answers as the ${side}` };
     if (state !== "retired" && nodes_up === 0) return { mood: "trouble", text: `The ${side} does not answer` };
   }
+  const problem = status.fleet?.problems[0];
+  if (problem) return { mood: "trouble", text: `Fleet: ${problem.summary}` };
   const troubled = moods.filter((mood) => mood === "trouble").length;
   if (troubled > 0) return { mood: "trouble", text: `${plural(troubled, "migration needs", "migrations need")} you` };
   const busy = moods.filter((mood) => mood === "busy").length;

@@ -32,3 +32,12 @@ export const away = (side) => status({ clusters: { ...status().clusters, [side]:
 
 export const snapshot = (migrations, more = {}) =>
   ({ status: status(), migrations, jobs: migrations.flatMap((one) => one.job ?? []), role: "operator", ...more });
+
+export const troubledFleet = {
+  term: 7, leader: "10.0.0.1:9042", etcd: { state: "ok", address: "etcd:2379", error: null, bytes: 3 * 2 ** 20 },
+  proxies: [
+    { address: "10.0.0.1:9042", admin: "10.0.0.1:8080", version: "0.1.0", datacenter: "dc1", role: "leader", clusters_down: [] },
+    { address: "10.0.0.2:9042", admin: null, version: null, datacenter: null, role: "lost", clusters_down: [] }],
+  journals: [{ proxy: "10.0.0.2:9042", term: 6, state: "missing", migrations: [..."abcdefg"] }],
+  problems: [{ summary: "the journal of 10.0.0.2:9042 is missing", remedy: "start that proxy on its own disk" }],
+};

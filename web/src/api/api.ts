@@ -9,9 +9,19 @@ export interface Cluster {
   name: string; release_version: string; scylla_version: string | null; nodes: number; nodes_up: number;
   down: { node: string; why: string }[]; latency: Latency | null; state?: "up" | "down" | "replaced" | "retired";
 }
+export interface FleetProxy {
+  address: string; admin: string | null; version: string | null; datacenter: string | null;
+  role: "leader" | "follower" | "lost"; clusters_down: Side[];
+}
+export interface Fleet {
+  term: number; leader: string | null; proxies: FleetProxy[];
+  journals: { proxy: string; term: number; state: "missing" | "lost"; migrations: string[] }[];
+  etcd: { state: "ok" | "down" | "full" | "older"; address: string | null; error: string | null; bytes: number | null } | null;
+  problems: { summary: string; remedy: string }[];
+}
 export interface Status {
   version: string; uptime_seconds: number; listen: string; default_phase: Phase; rest_served?: boolean;
-  clusters: Record<Side, Cluster>;
+  clusters: Record<Side, Cluster>; fleet?: Fleet | null;
   clients: { connections: number };
   requests: { total: number; errors: number };
   journal: { owed: number; oldest_owed_seconds: number; set_aside: number };
@@ -85,11 +95,12 @@ export interface AtRisk { entry: number; cluster: Side; at: string; table: strin
 export interface Check { can_begin: boolean; checks: { check: string; verdict: string; detail: string }[] }
 export interface Snapshot { status: Status; migrations: Migration[]; jobs: Job[]; role: "viewer" | "operator" }
 
-interface Problem extends Partial<Change> { error?: { message: string }; remedy?: string }
+interface Problem extends Partial<Change> { error?: { message: string }; remedy?: string; fleet?: Fleet }
 
-/** An answer that is no success. `change` has the gates of a refused change of phase. */
+/** An answer that is no success. `change` has the gates of a refused change of phase. `fleet` is set if no proxy leads. */
 export class ApiError extends Error {
-  constructor(readonly status: number, message: string, readonly remedy = "", readonly change: Change | null = null) {
+  constructor(readonly status: number, message: string, readonly remedy = "", readonly change: Change | null = null,
+    readonly fleet: Fleet | null = null) {
     super(message);
   }
 }
@@ -110,7 +121,7 @@ export async function failure(response: Response): Promise<ApiError> {
   try {
     const problem = JSON.parse(text) as Problem;
     const change = problem.gates ? (problem as Change) : null;
-    return new ApiError(response.status, problem.error?.message ?? text, problem.remedy, change);
+    return new ApiError(response.status, problem.error?.message ?? text, problem.remedy, change, problem.fleet);
   } catch {
     return new ApiError(response.status, text || `the server answered with status ${response.status}`);
   }

@@ -2,8 +2,8 @@
 
 import { authorization, failure, type Snapshot } from "./api.js";
 
-/** The server says something each second. Silence for this long means that it, or the way to it, is gone. */
-const SILENCE_MS = 10_000;
+/** The server says something each second, or waits 8 s for a leader. Longer silence means that it is unreachable. */
+const SILENCE_MS = 12_000;
 
 /** The events of which `text` has all of the data, and the rest, which waits for more. */
 export function eventsOf(text: string): { data: string[]; rest: string } {

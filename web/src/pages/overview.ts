@@ -3,12 +3,14 @@
 import type { Cluster, Latency, Migration, Side, Snapshot } from "../api/api.js";
 import { chart } from "../components/chart.js";
 import { failoverButton } from "../components/failover.js";
+import { fleetSection } from "../components/fleet.js";
 import { type Child, h, table } from "../lib/dom.js";
 import type { History } from "../lib/history.js";
 import { copied, headline, inOrder, isRestDown, primaryOf, rpo, shadowOf, type Standing, syncState, tenantShown, verified } from "../model.js";
 import { count, duration, millis, plural, shorten, words } from "../lib/text.js";
 
 const ROWS = 200;
+const STALE: Standing = { mood: "trouble", text: "This is the last known state" };
 
 function times(latency: Latency | null): Element {
   const term = (name: string, value?: number): Child => [h("dt", {}, name), h("dd", {}, value === undefined ? "–" : millis(value))];
@@ -32,11 +34,13 @@ function clusterCard(side: Side, cluster: Cluster): Element {
     down.length > 0 ? h("ul.plain", {}, down.slice(0, 5).map(({ node, why }) => h("li", {}, `${node}: ${why}`))) : null);
 }
 
-function pendingCard({ status: { journal } }: Snapshot): Element {
-  const mood = journal.set_aside > 0 ? "trouble" : journal.owed > 0 ? "busy" : "calm";
+export function pendingCard({ status: { journal, fleet } }: Snapshot): Element {
+  const isUnknown = (fleet?.journals.length ?? 0) > 0;
+  const known = journal.owed === 0 ? "none" : count(journal.owed);
+  const mood = isUnknown || journal.set_aside > 0 ? "trouble" : journal.owed > 0 ? "busy" : "calm";
   return h("section.card", { "data-mood": mood },
     h("h2", {}, "Pending writes"),
-    h("p", {}, h("span.dot", { "aria-hidden": "true" }), journal.owed === 0 ? "none" : count(journal.owed)),
+    h("p", {}, h("span.dot", { "aria-hidden": "true" }), isUnknown ? `unknown: a journal is missing; the leader has ${known}` : known),
     journal.owed > 0 ? h("p", {}, `the oldest is ${duration(journal.oldest_owed_seconds)} old`) : null,
     journal.set_aside > 0
       ? h("p", {}, `${plural(journal.set_aside, "write was", "writes were")} rejected: `, h("code", {}, "penumbra rejected list")) : null);
@@ -107,15 +111,16 @@ function failoverButtons({ role, status, migrations }: Snapshot): Child {
   });
 }
 
-export function overview(snapshot: Snapshot, history: History, filter: string, now: number): Child[] {
+export function overview(snapshot: Snapshot, history: History, filter: string, now: number, isLive: boolean): Child[] {
   const { clusters } = snapshot.status;
-  const { mood, text } = headline(snapshot);
+  const { mood, text } = isLive ? headline(snapshot) : STALE;
   return [
     h("div.bar", { "data-key": "headline" }, h("h1", { "data-mood": mood }, h("span.dot", { "aria-hidden": "true" }), text),
       failoverButtons(snapshot)),
     isRestDown(snapshot.status) && h("p.error", { "data-key": "rest-down" }, "Tenants and tables outside migrations have no database."),
     h("div.cards", { "data-key": "cards" },
       clusterCard("source", clusters.source), clusterCard("target", clusters.target), pendingCard(snapshot)),
+    fleetSection(snapshot.status.fleet),
     h("div.bar", { "data-key": "bar" },
       h("h2", {}, "Migrations ", h("span.quiet", {}, count(snapshot.migrations.length))),
       h("input", { type: "search", id: "filter", value: filter,
