@@ -95,6 +95,24 @@ def test_every_metric_of_the_alerts_and_the_dashboard_is_one_of_the_program() ->
     assert {re.sub(r"_(bucket|sum|count)$", "", name) for name in asked} - there == set()
 
 
+def start_policy(objects: list[dict[str, Any]]) -> str:
+    return next(one["spec"]["podManagementPolicy"] for one in objects if one["kind"] == "StatefulSet")
+
+
+def test_a_fleet_starts_in_any_order() -> None:
+    objects = render(CHART / "examples" / "fleet.yaml")
+    assert start_policy(objects) == start_policy(render(VALUES)) == "Parallel"
+    assert [one["metadata"]["name"] for one in objects
+            if one["kind"] == "Service" and not one["spec"].get("publishNotReadyAddresses")] == ["penumbra"]
+
+
+def test_an_upgrade_keeps_the_immutable_start_policy() -> None:
+    with api_server({"/apis/apps/v1/namespaces/shop/statefulsets/penumbra": {
+            "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "penumbra"},
+            "spec": {"podManagementPolicy": "OrderedReady"}}}) as address:
+        assert start_policy(render(VALUES, api_server=address)) == "OrderedReady"
+
+
 def secret_of(objects: list[dict[str, Any]]) -> dict[str, str]:
     return next(one["data"] for one in objects if one["kind"] == "Secret")
 

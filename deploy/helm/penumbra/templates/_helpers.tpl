@@ -54,6 +54,11 @@ etcd://{{ .Values.etcd.address }}/{{ .Release.Namespace }}-{{ include "penumbra.
 {{ ternary "advertised" (printf "%s.svc" .Release.Namespace) (ne .Values.cql.advertise "") }}:{{ .Values.cql.port }}
 {{- end -}}
 
+{{/* The field is immutable, so an existing StatefulSet keeps its value. */}}
+{{- define "penumbra.podManagementPolicy" -}}
+{{ dig "spec" "podManagementPolicy" "Parallel" (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "penumbra.name" .)) }}
+{{- end -}}
+
 {{- define "penumbra.image" -}}
 {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 {{- end -}}

@@ -28,6 +28,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.cql.service.type }}
+  publishNotReadyAddresses: true   # the pods reach each other before they are ready
   selector:
     {{- include "penumbra.selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $pod }}
@@ -64,6 +65,7 @@ metadata:
   labels: {{- include "penumbra.labels" . | nindent 4 }}
 spec:
   clusterIP: None
+  publishNotReadyAddresses: true
   selector: {{- include "penumbra.selector" . | nindent 4 }}
   ports:
     - name: cql

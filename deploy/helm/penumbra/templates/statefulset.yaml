@@ -25,6 +25,8 @@ metadata:
   labels: {{- include "penumbra.labels" . | nindent 4 }}
 spec:
   replicas: {{ $replicas }}
+  # The first pod may need the others to become ready. A single pod has the same policy, so that it can grow to a fleet.
+  podManagementPolicy: {{ include "penumbra.podManagementPolicy" . }}
   {{- if $fleet }}
   # Nothing moves and no lead is handed over while a new leader waits for requests of the one before: 15 s.
   minReadySeconds: 20
@@ -191,6 +193,10 @@ spec:
               path: /readyz
               port: admin
               scheme: {{ $scheme }}
+            {{- if $fleet }}
+            # Spaces out a rolling update: Kubernetes 1.30 ignores minReadySeconds under the Parallel policy.
+            initialDelaySeconds: 15
+            {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
