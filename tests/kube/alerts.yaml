@@ -66,3 +66,106 @@ tests:
         exp_samples:
           - {labels: '{alertname="PenumbraWritesAtRisk"}', value: 1}
           - {labels: '{alertname="PenumbraFailoverLeftWrites"}', value: 1}
+  - name: a healthy fleet whose leader is too old for the fleet metrics
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_term{instance="b"}', values: 3+0x15}
+      - {series: 'penumbra_fleet_leader{instance="b"}', values: 0+0x15}
+      - {series: 'penumbra_fleet_members_lost{instance="b"}', values: 0+0x15}
+      - {series: 'penumbra_fleet_journals_missing{instance="b"}', values: 0+0x15}
+      - {series: 'penumbra_etcd_state{instance="b",state="ok"}', values: 1+0x15}
+      - {series: 'penumbra_etcd_state{instance="b",state="down"}', values: 0+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+  - name: two proxies report one lost member and its journal
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_members_lost{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_members_lost{instance="b"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_journals_missing{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_journals_missing{instance="b"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraFleetMemberLost"}', value: 1}
+          - {labels: '{alertname="PenumbraJournalMissing"}', value: 1}
+  - name: a restart raises no alert
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_fleet_members_lost{instance="a"}', values: 0+0x13 1 1}
+      - {series: 'penumbra_fleet_journals_missing{instance="a"}', values: 0+0x13 1 1}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+  - name: no leader and no etcd
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_fleet_term{instance="a"}', values: 3+0x15}
+      - {series: 'penumbra_fleet_term{instance="b"}', values: 3+0x15}
+      - {series: 'penumbra_etcd_state{instance="a",state="down"}', values: 1+0x15}
+      - {series: 'penumbra_etcd_state{instance="b",state="down"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraFleetNoLeader"}', value: 1}
+          - {labels: '{alertname="PenumbraEtcdDown"}', value: 1}
+  - name: another fleet's leader does not count
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_fleet_term{job="one"}', values: 3+0x15}
+      - {series: 'penumbra_epoch{job="two"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraFleetNoLeader"}', value: 1}
+  - name: a full etcd
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_etcd_state{instance="a",state="full"}', values: 1+0x15}
+      - {series: 'penumbra_etcd_state{instance="b",state="full"}', values: 0+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraEtcdFull"}', value: 1}
+  - name: an older etcd
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_etcd_state{instance="a",state="older"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraEtcdOlder"}', value: 1}
+  - name: a follower does not report a retired cluster
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}
+      - {series: 'penumbra_cluster_retired{instance="a",cluster="source"}', values: 1+0x15}
+      - {series: 'penumbra_cluster_nodes{instance="b",cluster="source"}', values: 3+0x15}
+      - {series: 'penumbra_cluster_nodes_up{instance="b",cluster="source"}', values: 0+0x15}
+      - {series: 'penumbra_cluster_clock_ahead_seconds{instance="b",cluster="source"}', values: 2+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+  - name: no process answers
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraAbsent"}', value: 1}

@@ -2,13 +2,60 @@ groups:
   - name: penumbra
     rules:
       - alert: PenumbraAbsent
-        expr: absent(penumbra_epoch)
+        expr: absent(penumbra_epoch) and absent(penumbra_fleet_term)
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: No Penumbra answers
-          description: The applications' contact point is down, no pod of a fleet leads, or /metrics is not scraped.
+          description: The applications' contact point is down, or /metrics is not scraped.
           runbook: docs/operating.md#when-an-alert-fires
+      # The proxies of one fleet share `namespace` and `job`. Only the one with the workflow exports penumbra_epoch.
+      - alert: PenumbraFleetNoLeader
+        expr: max by (namespace, job) (penumbra_fleet_term) unless on (namespace, job) penumbra_epoch
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No proxy leads the fleet
+          description: Tenants that are being moved need a leader. `penumbra fleet` shows the proxies and etcd.
+          runbook: docs/several-proxies.md#lose-a-proxy
+      - alert: PenumbraFleetMemberLost
+        expr: max by (namespace, job) (penumbra_fleet_members_lost) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The fleet has lost {{ $value }} of its proxies
+          description: Start them, or remove them from `proxies`. `penumbra fleet` names them.
+          runbook: docs/several-proxies.md#lose-a-proxy
+      - alert: PenumbraJournalMissing
+        expr: max by (namespace, job) (penumbra_fleet_journals_missing) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal of a former leader is missing
+          description: Shadows may lack its pending writes. Start that proxy on its own disk. `penumbra fleet` names it.
+          runbook: docs/several-proxies.md#missing-journals
+      - alert: PenumbraEtcdDown
+        expr: max by (namespace, job) (penumbra_etcd_state{state="down"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A proxy cannot reach etcd
+          description: Changes of phase and of leader need etcd. `penumbra fleet` on that proxy has the error.
+          runbook: docs/several-proxies.md#lose-etcd
+      - alert: PenumbraEtcdFull
+        expr: max by (namespace, job) (penumbra_etcd_state{state="full"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: etcd is full
+          description: No change can be stored. Compact and defragment etcd, then run `etcdctl alarm disarm`.
+          runbook: docs/several-proxies.md#etcd-is-full
+      - alert: PenumbraEtcdOlder
+        expr: max by (namespace, job) (penumbra_etcd_state{state="older"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: etcd is older than the proxies' state
+          description: It was restored or emptied. Run `penumbra state rebuild`.
+          runbook: docs/several-proxies.md#etcd-is-older-or-empty
       - alert: PenumbraMigrationNotServed
         expr: penumbra_migration_served == 0
         for: 15s
@@ -72,7 +119,7 @@ groups:
           description: The clusters differ until somebody decides. `penumbra rejected list` names the writes and the reasons.
           runbook: docs/operating.md#writes-that-a-cluster-rejected
       - alert: PenumbraClusterNodesDown
-        expr: penumbra_cluster_nodes_up < penumbra_cluster_nodes unless penumbra_cluster_retired == 1
+        expr: penumbra_cluster_nodes_up < penumbra_cluster_nodes unless on (namespace, job, cluster) penumbra_cluster_retired == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -110,7 +157,7 @@ groups:
           description: Owed writes become ranges of tables, which cost a resync each.
           runbook: docs/operating.md#when-an-alert-fires
       - alert: PenumbraClockOff
-        expr: abs(penumbra_cluster_clock_ahead_seconds) > 0.25 unless penumbra_cluster_retired == 1
+        expr: abs(penumbra_cluster_clock_ahead_seconds) > 0.25 unless on (namespace, job, cluster) penumbra_cluster_retired == 1
         for: 10m
         labels: {severity: warning}
         annotations:
