@@ -463,83 +463,9 @@ cluster::TableRoute* Exchange::place_on(routing::Side side) {
     return place.get();
 }
 
-void Exchange::settle_repeated_names(cql::FrameEdit& edit) const {
-    // A PREPARE goes as it is: the client wants to hear how its own cluster numbers the values.
-    if (!repeats_names_ || opcode_ == cql::Opcode::prepare) return;
-    const std::size_t most = shard_.options().max_frame_bytes;
-    if (opcode_ == cql::Opcode::query) {
-        pieces_.front().plan->repeated_names->edit(cql::decode_query(view_).value(), most, edit);
-    } else if (opcode_ == cql::Opcode::execute) {
-        pieces_.front().plan->repeated_names->edit(cql::decode_execute(view_).value(), most, edit);
-    } else {
-        const auto batch = cql::decode_batch(view_);
-        std::size_t n = 0;
-        for (const auto& child : batch.value().children) {
-            if (const auto& names = pieces_[n++].plan->repeated_names) names->edit(child, most, edit);
-        }
-    }
-}
-
-bool Exchange::is_plain_execute(const BackendStatement& there, routing::Side side, Role role) const {
-    if (prefix_.size > 0 || page_side_ || repeats_names_ || there.id.size() != executed_.id.size()) return false;
-    if (executed_.result_metadata_id) return false;
-    if (parameters_.has(cql::query_flag::kSkipMetadata) && !pieces_[0].prepared->client_knows_columns(side))
-        return false;
-    if (role == Role::shadow && view_.header.has(cql::header_flag::kTracing)) return false;
-    if (parameters_.keyspace && version_ < cql::ProtocolVersion::v5) return false;
-    return !timestamp_ || !parameters_.timestamp;
-}
-
 std::optional<cql::Consistency> Exchange::level_on(Role role) const {
     if (role != Role::shadow || kind_ == Plan::Kind::read) return std::nullopt;
     return shard_.options().shadow_consistency;
-}
-
-void Exchange::write_request(Bytes& out, std::int16_t stream, routing::Side side, Role role) {
-    if (opcode_ == cql::Opcode::execute) {
-        const auto& there = pieces_[0].prepared->on_side(side);
-        if (is_plain_execute(there, side, role)) {
-            cql::append_execute(out, view_, executed_, parameters_, stream, there.id, timestamp_, level_on(role));
-            return;
-        }
-    }
-    auto& edit = shard_.edit();
-    edit.reset(view_);
-    edit.set_stream(stream);
-    // The trace that the client asks for is the primary's; who else takes a payload is for that cluster to say.
-    if (role == Role::shadow) edit.clear_flag(cql::header_flag::kTracing);
-    if (prefix_.size > 0) {
-        const auto& topology = shard_.pool(side).topology();
-        if (role == Role::shadow || !topology || topology->is_scylla) edit.strip_payload(prefix_);
-    }
-    if (opcode_ == cql::Opcode::execute) {
-        auto& prepared = *pieces_[0].prepared;
-        const auto& there = prepared.on_side(side);
-        edit.replace_id(executed_, there.id);
-        if (!executed_.result_metadata_id) {
-            if (!prepared.client_knows_columns(side)) edit.ask_for_metadata(parameters_);
-        } else if (equal(*executed_.result_metadata_id, there.columns)) {
-            // Otherwise the client's stays: it is no id of that cluster's, which sends its columns then.
-            edit.replace_result_metadata_id(executed_, there.result_metadata_id);
-        }
-    } else if (opcode_ == cql::Opcode::batch) {
-        std::size_t n = 0;
-        for (const auto& child : children_) {
-            if (child.prepared) edit.replace_id(child, pieces_[n].prepared->on_side(side).id);
-            ++n;
-        }
-    }
-    // In the order of the frame, which is the cheapest.
-    if (const auto level = level_on(role)) edit.replace_consistency(parameters_, *level);
-    settle_repeated_names(edit);
-    if (page_side_) {
-        const auto tagged = untag_paging_state(parameters_.paging_state->bytes());
-        edit.replace_paging_state(parameters_, cql::CellView(tagged->state));
-    }
-    if (timestamp_) edit.add_timestamp(parameters_, *timestamp_);
-    // Before v5 no server promises to know the field: the connection's own keyspace says the same.
-    if (parameters_.keyspace && version_ < cql::ProtocolVersion::v5) edit.remove_keyspace(parameters_);
-    edit.append_to(out);
 }
 
 void Exchange::report_strange_pieces() {

@@ -30,6 +30,7 @@ namespace penumbra::proxy {
 
 class ConditionalWrite;
 class ProxyShard;
+struct RequestEncoder;
 
 /// One client request in flight on one or two clusters: owns its deadline and the one answer.
 ///
@@ -184,16 +185,12 @@ class Exchange {
     /// Whether equal lists follow from both clusters taking the write.
     bool overwrites_lists_only() const;
     void count_failure();
-    /// Where a marker is named more than once: what any cluster understands.
-    void settle_repeated_names(cql::FrameEdit& edit) const;
     /// True when the primary would execute the write without its condition, unlike the cluster the client came from:
     /// the client was told that it was not executed.
     bool refuse_lost_condition();
-    /// Whether a frame goes to that cluster with no more changed in it than its stream, its id, its timestamp and its
-    /// consistency level.
-    bool is_plain_execute(const BackendStatement& there, routing::Side side, Role role) const;
     /// At which the operator wants it there; else the client's own.
     std::optional<cql::Consistency> level_on(Role role) const;
+    RequestEncoder encoder() const;
     void write_request(Bytes& out, std::int16_t stream, routing::Side side, Role role);
     /// Where the rows of its (first) statement are on that cluster; null where no table is known.
     cluster::TableRoute* place_on(routing::Side side);

@@ -7,11 +7,29 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/exchange.h"
+#include "proxy/request/request_encoder.h"
 
 // One request on its way to one of the clusters.
 namespace penumbra::proxy {
 
 using cluster::Applied;
+
+RequestEncoder Exchange::encoder() const {
+    return {.frame = view_,
+            .prefix = prefix_,
+            .parameters = parameters_,
+            .executed = executed_,
+            .children = children_,
+            .pieces = {pieces_.data(), pieces_.size()},
+            .timestamp = timestamp_,
+            .max_frame_bytes = shard_.options().max_frame_bytes,
+            .repeats_names = repeats_names_,
+            .has_tagged_paging_state = page_side_.has_value()};
+}
+
+void Exchange::write_request(Bytes& out, std::int16_t stream, routing::Side side, Role role) {
+    encoder().encode(out, {side, role, stream, level_on(role), shard_.pool(side).topology().get()}, shard_.edit());
+}
 
 void Exchange::Leg::send(routing::Side to) {
     side = to;

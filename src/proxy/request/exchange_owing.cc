@@ -9,6 +9,7 @@
 #include "proxy/request/conditional_write.h"
 #include "proxy/request/effect_writes.h"
 #include "proxy/request/exchange.h"
+#include "proxy/request/request_encoder.h"
 #include "sync/io/row_stream.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/ring_slice.h"
@@ -355,7 +356,7 @@ BytesView Exchange::owed_statement(Owed what) {
     edit.reset(view_);
     edit.set_stream(0);
     if (!prefix_.payload.empty()) edit.strip_payload(prefix_);
-    settle_repeated_names(edit);
+    encoder().expand_repeated_names(edit);
     auto level = level_on(Role::shadow);
     // On one replica of the primary it would be no surer than before.
     if (!level && what == Owed::for_both) level = cql::Consistency::local_quorum;
