@@ -71,14 +71,14 @@ listen: 10.0.0.1:9042
 #advertise: ''
 
 # All proxies that stand for this cluster, the same list in each:
-# ADDRESS[:PORT][;rack=R][;host_id=UUID][;token=T]. Names are looked up as for advertise.
+# ADDRESS[:PORT][;datacenter=D][;rack=R][;host_id=UUID][;token=T]. Names are looked up as for advertise.
 #proxies: []
 
 # Name of the cluster that drivers are told; empty for the source's, also when the target answers: some do not
 # come back to another name.
 #cluster-name: ''
 
-# Data centre that the proxies show, which drivers have as their local one; empty for the source's, also when
+# Data centre that this proxy shows, which drivers have as their local one; empty for the source's, also when
 # the target answers.
 #datacenter: ''
 
@@ -307,6 +307,9 @@ state: /var/lib/penumbra
 # clusters.
 # Allowed: at least 10ms, at most 10s
 #background.max-hold: 100ms
+
+# In a fleet, copy, verify and resync read only the local data centre. Safe only if all proxies use that one.
+#background.local-reads: off
 
 # Disk for writes that a shadow has not got yet.
 # Allowed: at least 1MiB

@@ -47,7 +47,7 @@ control::ClusterStatus LiveClusterView::status() const {
     if (const auto topology = cluster_.topology()) {
         status.name = topology->cluster_name;
         status.release_version = topology->release_version();
-        status.nodes = topology->nodes.size();
+        status.nodes = topology->local_node_count();
         status.scylla_version = topology->scylla_version;
         for (const auto& one : cluster_.pool().nodes_down()) status.down.push_back({to_string(one.node), one.why});
     } else {
@@ -74,6 +74,7 @@ Task<std::vector<std::string>> LiveClusterView::versions(Deadline by) {
     for (const auto& node : topology->nodes) {
         auto version = node.release_version;
         if (topology->is_scylla) {
+            if (node.datacenter != topology->local_datacenter) continue;
             if (std::ranges::find(down, node.endpoint, &cluster::Pool::DownNode::node) != down.end()) continue;
             auto asking = scylla_version_of(session_.get(), node.endpoint, by);
             version = co_await std::move(asking);

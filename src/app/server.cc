@@ -137,6 +137,7 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.contact_points = contacts;
     options.pool.checks_membership = true;
     options.probe_interval = 500ms;
+    options.expects_remote_writers = is_in_fleet() && !settings_.local_reads();
     options.remembered = remembered_handshake(directory_, side, !user.empty());
     options.accept = [this, side](const cluster::Topology& topology) {
         auto known = known_clusters_->check(side, topology);

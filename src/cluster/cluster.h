@@ -44,6 +44,8 @@ struct ClusterOptions {
     bool refuse_certificate_login = false;
     Nanos probe_interval{0};  ///< of the FailureDetector; 0 turns it off
     Handshake remembered;     ///< holds until the cluster answers
+    /// True if other proxies may write through any data centre: see Session::has_remote_writers().
+    bool expects_remote_writers = false;
 };
 
 /// One CQL cluster: knows its nodes and schema through a control connection, and gives each shard its Pool and
@@ -102,9 +104,9 @@ class Cluster final : Connection::Owner {
     const std::string& name() const { return options_.pool.cluster; }
     /// On the control shard: why there is no control connection; of an earlier time where there is one.
     const std::string& why_not_connected() const { return why_not_; }
-    /// Whether the control connection is up now. Any thread.
+    /// True if the control connection is up, in any data centre, and a node of the local one answers. Any thread.
     bool is_connected() const { return connected_ && !is_down(); }
-    /// True if nodes are known and none answers. Any thread.
+    /// True if nodes are known and none of the local data centre answers. Any thread.
     bool is_down() const { return detector_.is_down(); }
     /// Called on the control shard when that becomes true.
     void on_down(std::function<void()> listener) { detector_.on_down(std::move(listener)); }

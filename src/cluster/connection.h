@@ -40,6 +40,7 @@ struct ConnectionOptions {
     Nanos dead_after = std::chrono::seconds(15);
     std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
     TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
+    StartupOptions startup = {};
 };
 
 /// One connection to one node, shared by many clients' requests. Made by open(), which returns it ready for requests;

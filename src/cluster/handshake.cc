@@ -74,6 +74,7 @@ Task<Status> Connection::start_up(Deadline by) {
     supported_ = std::move(supported);
 
     cql::StringPairs startup{{"CQL_VERSION", "3.0.0"}, {"DRIVER_NAME", "Penumbra"}};
+    startup.insert(startup.end(), options_.startup.begin(), options_.startup.end());
     tablets_ = supported_.tablets_routing;
     if (tablets_) startup.emplace_back("TABLETS_ROUTING_V1", "");
     const auto compression = options_.compression;

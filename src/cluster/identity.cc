@@ -22,6 +22,8 @@ LoginPtr plain_login(const Credentials& credentials) {
 std::strong_ordering GroupKey::operator<=>(const GroupKey& other) const {
     if (const auto by_version = version <=> other.version; by_version != 0) return by_version;
     if (const auto by_keyspace = keyspace <=> other.keyspace; by_keyspace != 0) return by_keyspace;
+    if (const auto by_datacenter = datacenter <=> other.datacenter; by_datacenter != 0) return by_datacenter;
+    if (const auto by_startup = startup <=> other.startup; by_startup != 0) return by_startup;
     if (login == other.login) return std::strong_ordering::equal;
     if (!login || !other.login) return login ? std::strong_ordering::greater : std::strong_ordering::less;
     return *login <=> *other.login;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <compare>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -30,11 +31,16 @@ using LoginPtr = std::shared_ptr<const Login>;
 
 LoginPtr plain_login(const Credentials& credentials);
 
+/// Extra options of a STARTUP message.
+using StartupOptions = std::map<std::string, std::string>;
+
 /// What connections have in common that a request may leave on: they behave as the client's own one would.
 struct GroupKey {
     cql::ProtocolVersion version = cql::ProtocolVersion::v4;
-    std::string keyspace = {};  ///< USEd; empty for none
-    LoginPtr login = {};        ///< null: the cluster's configured service user
+    std::string keyspace = {};    ///< USEd; empty for none
+    LoginPtr login = {};          ///< null: the cluster's configured service user
+    std::string datacenter = {};  ///< of the coordinators; empty: the local one
+    StartupOptions startup = {};
 
     /// By what the login says, not by where it is.
     std::strong_ordering operator<=>(const GroupKey& other) const;

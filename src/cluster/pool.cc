@@ -52,6 +52,7 @@ ConnectionOptions Pool::connection_options(const GroupKey& key) const {
     ConnectionOptions options;
     options.version = key.version;
     options.keyspace = key.keyspace;
+    options.startup = key.startup;
     options.max_in_flight = options_.max_in_flight;
     options.max_unsent = options_.max_unsent;
     options.compression = options_.compression;
@@ -78,12 +79,13 @@ void Pool::set_topology(TopologyPtr topology) {
     std::vector<std::unique_ptr<NodeGroup>> leaving;
     for (auto& group : open_groups_) {
         auto had = std::exchange(group->nodes_, {});
-        group->nodes_.resize(nodes_.size());
+        assign_nodes(*group);
         for (auto& one : had) {
             if (!one) continue;
             const auto found = std::ranges::find(nodes_, one->node(), &NodeState::endpoint);
-            if (found != nodes_.end() && found->is_local) {
-                group->nodes_[static_cast<std::size_t>(found - nodes_.begin())] = std::move(one);
+            const auto index = static_cast<std::size_t>(found - nodes_.begin());
+            if (found != nodes_.end() && group->is_coordinator_[index]) {
+                group->nodes_[index] = std::move(one);
             } else {
                 leaving.push_back(std::move(one));
             }
@@ -184,10 +186,24 @@ Status Pool::open(Group& group) {
     }
     const auto known = groups_.find(group.key_);
     ASSERT(known != groups_.end());
-    group.nodes_.resize(nodes_.size());
+    assign_nodes(group);
+    group.next_ = next_++;
     group.open_ = true;
     open_groups_.push_back(known->second.lock());
     return ok();
+}
+
+void Pool::assign_nodes(Group& group) const {
+    if (!topology_) return;
+    const auto& datacenter = group.key_.datacenter.empty() ? topology_->local_datacenter : group.key_.datacenter;
+    group.nodes_.resize(nodes_.size());
+    group.is_coordinator_.assign(nodes_.size(), false);
+    group.coordinators_.clear();
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+        if (topology_->nodes[i].datacenter != datacenter) continue;
+        group.is_coordinator_[i] = true;
+        group.coordinators_.push_back(static_cast<NodeIndex>(i));
+    }
 }
 
 void Pool::close(Group& group) {
@@ -249,7 +265,7 @@ NodeGroup* Pool::replica_for(Group& group, const TableRoute& table, cql::Token t
     std::size_t fewest = 0;
     std::size_t equals = 0;
     table.for_each_replica(token, [&](const TableRoute::Replica& replica) {
-        if (replica.node >= nodes_.size() || !nodes_[replica.node].is_local) return;
+        if (replica.node >= nodes_.size() || !group.is_coordinator_[replica.node]) return;
         auto& candidate = at(group, replica.node);
         if (!candidate.is_up()) {
             candidate.open_missing();
@@ -306,14 +322,21 @@ Status Pool::submit_to(Request& request, Group& group, const Endpoint& node) {
 Status Pool::submit_anywhere(Request& request, Group& group, const NodeGroup::Place& place, bool only_hopeful) {
     if (local_nodes_.empty())
         return fail(Errc::unavailable, fmt::format("no node of the {} cluster is known yet", options_.cluster));
+    const auto& coordinators = group.coordinators_;
+    if (coordinators.empty()) {
+        return fail(
+            Errc::unavailable,
+            fmt::format("the {0} cluster has no node in data centre '{1}'; check --{0}-datacenter of each proxy",
+                        options_.cluster, group.key_.datacenter));
+    }
     // First those that are up: no request waits for a node that may never answer while another could have answered it.
     // Then those not known to be down, then the others: their pause may be over.
     enum class Try : std::uint8_t { up, hopeful, down };
     std::optional<Error> last;
     for (const auto now : {Try::up, Try::hopeful, Try::down}) {
         if (now == Try::down && only_hopeful) break;
-        for (std::size_t tries = 0; tries < local_nodes_.size(); ++tries) {
-            const auto node = local_nodes_[++next_ % local_nodes_.size()];
+        for (std::size_t tries = 0; tries < coordinators.size(); ++tries) {
+            const auto node = coordinators[++group.next_ % coordinators.size()];
             auto& candidate = at(group, node);
             const bool said_down = nodes_[node].said_down;
             const auto is = candidate.is_up() && !said_down        ? Try::up
@@ -359,8 +382,8 @@ std::size_t Pool::nodes_up() const {
 
 std::vector<Pool::DownNode> Pool::nodes_down() const {
     std::vector<DownNode> down;
-    for (NodeIndex node = 0; node < nodes_.size(); ++node) {
-        std::string why = nodes_[node].is_local ? "no connection yet" : "in a data centre that is not used";
+    for (const auto node : local_nodes_) {
+        std::string why = "no connection yet";
         bool up = false;
         for (const auto& group : open_groups_) {
             const auto& one = group->nodes_[node];

@@ -40,8 +40,8 @@ struct PoolOptions {
     bool checks_membership = false;                    ///< see ConnectionOptions::member_of
 };
 
-/// One identity, keyspace and protocol version on all nodes of a cluster: where a request's connection comes from.
-/// Opened when first used, closed when idle; whoever holds it may use it again at any time. One shard.
+/// One identity, keyspace and protocol version on the nodes of one data centre: where a request's connection comes
+/// from. Opened when first used, closed when idle; whoever holds it may use it again at any time. One shard.
 class Group {
   public:
     const GroupKey& key() const { return key_; }
@@ -51,13 +51,16 @@ class Group {
     friend class Pool;
     explicit Group(GroupKey key) : key_(std::move(key)) {}
     /// Of no login and no keyspace: what our own work and most clients use.
-    bool is_default() const { return !key_.login && key_.keyspace.empty(); }
+    bool is_default() const { return !key_.login && key_.keyspace.empty() && key_.datacenter.empty(); }
     bool is_busy() const;
 
     GroupKey key_;
     bool open_ = false;  ///< it is in Pool::open_groups_
     SteadyTime last_used_;
     std::vector<std::unique_ptr<NodeGroup>> nodes_;  ///< by NodeIndex; null until wanted
+    std::vector<NodeIndex> coordinators_;            ///< the nodes of its data centre
+    std::vector<bool> is_coordinator_;               ///< by NodeIndex
+    std::size_t next_ = 0;                           ///< round robin over coordinators_
 };
 using GroupPtr = std::shared_ptr<Group>;
 
@@ -91,7 +94,7 @@ class Pool {
         const Endpoint* node = nullptr;  ///< this node and no other
     };
     /// Sends the request to the replica with the fewest requests in flight, else to some node that is up (in turn), or,
-    /// where none is, to one that may come up; or says why it was sent nowhere. Only nodes of the local data centre.
+    /// where none is, to one that may come up; or says why it was sent nowhere. Only nodes of the group's data centre.
     /// A request that waits for a connection which is not made moves to another node by itself.
     Status submit(Request& request, const Placement& placement);
     /// The same for callers that do not care for a look-up of the group.
@@ -106,12 +109,13 @@ class Pool {
     /// All of it at once, for a login that is known (mapped credentials).
     Task<Result<LoginVerdict>> log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by);
 
+    /// Counts the local data centre only.
     std::size_t nodes_up() const;
     struct DownNode {
         Endpoint node;
         std::string why;
     };
-    /// The others, those of further data centres included.
+    /// The other nodes of the local data centre.
     std::vector<DownNode> nodes_down() const;
     std::size_t groups_open() const { return open_groups_.size(); }
     const PoolOptions& options() const { return options_; }
@@ -148,6 +152,7 @@ class Pool {
     Status submit_anywhere(Request& request, Group& group, const NodeGroup::Place& place, bool only_hopeful);
     Status submit_to(Request& request, Group& group, const Endpoint& node);
     Status open(Group& group);
+    void assign_nodes(Group& group) const;
     void close(Group& group);
     bool evict_one();
     void close_idle();

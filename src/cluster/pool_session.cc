@@ -126,7 +126,7 @@ class PoolSession final : public Session {
             prepared.push_back({std::move(statement), text});
         }
         SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
-        auto answered = co_await ask(request, placement, version, prepared, by);
+        auto answered = co_await ask(request, placement, version, options.datacenter, prepared, by);
         CO_TRY(const auto reply, std::move(answered));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
@@ -159,7 +159,7 @@ class PoolSession final : public Session {
         placement.table = known[0].statement->table.get();
         placement.token = token_of(*known[0].statement, statements[0].values);
         BatchRequest request(version, statements, known, prepared, parameters);
-        auto answered = co_await ask(request, placement, version, known, by);
+        auto answered = co_await ask(request, placement, version, options.datacenter, known, by);
         CO_TRY(const auto reply, std::move(answered));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
@@ -210,6 +210,21 @@ class PoolSession final : public Session {
         const auto topology = cluster_.topology();
         return topology && topology->is_scylla;
     }
+    bool has_remote_writers() const override {
+        const auto& topology = pool_.topology();
+        // A read that begins before the topology is known may be answered after it.
+        return cluster_.options().expects_remote_writers &&
+               (!topology || topology->local_node_count() < topology->nodes.size());
+    }
+    std::set<std::string> remote_datacenters(std::string_view keyspace, cql::Token token) const override {
+        const auto& topology = pool_.topology();
+        const auto replicas = topology && topology->token_map ? topology->token_map->keyspace(keyspace) : nullptr;
+        std::set<std::string> names;
+        if (!replicas) return names;
+        for (const auto node : replicas->of(token)) names.insert(topology->nodes[node].datacenter);
+        names.erase(topology->local_datacenter);
+        return names;
+    }
 
   private:
     static std::string key_of(cql::ProtocolVersion version, const std::string& text, const std::string& keyspace) {
@@ -239,8 +254,8 @@ class PoolSession final : public Session {
 
     /// The answer, whatever it says but UNPREPARED. All arguments are of the caller's frame.
     Task<Result<Bytes>> ask(StatementRequest& request, Pool::Placement placement, cql::ProtocolVersion version,
-                            const std::vector<Prepared>& statements, Deadline by) {
-        const auto group = pool_.group({version, {}, {}});
+                            const std::string& datacenter, const std::vector<Prepared>& statements, Deadline by) {
+        const auto group = pool_.group({.version = version, .datacenter = datacenter});
         placement.group = group.get();
         std::optional<Endpoint> node;
         for (int attempt = 1;; ++attempt) {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,6 +29,7 @@ struct QueryOptions {
     Deadline by = Deadline::never();        ///< never: the cluster's own request timeout from now
     /// The server evaluates TTLs as of this time. Errc::unsupported before protocol v5.
     std::optional<std::int32_t> now_in_seconds;
+    std::string datacenter = {};  ///< of the coordinator; empty: the local one
 };
 
 /// One write of a batch. The caller's until the answer.
@@ -75,6 +77,12 @@ class Session {
     /// Release version of the oldest node, e.g. "4.1.9"; ScyllaDB calls itself "3.0.8" (is_scylla tells).
     virtual std::string release_version() const = 0;
     virtual bool is_scylla() const = 0;
+    /// True if a write may have been acknowledged in another data centre. A read at LOCAL_QUORUM can miss it.
+    virtual bool has_remote_writers() const { return false; }
+    /// The other data centres that have a replica of this partition.
+    virtual std::set<std::string> remote_datacenters(std::string_view /*keyspace*/, cql::Token /*token*/) const {
+        return {};
+    }
 };
 
 }  // namespace penumbra::cluster

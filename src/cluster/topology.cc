@@ -14,6 +14,10 @@ std::vector<cql::Token> Topology::ring() const {
     return tokens;
 }
 
+std::size_t Topology::local_node_count() const {
+    return static_cast<std::size_t>(std::ranges::count(nodes, local_datacenter, &Node::datacenter));
+}
+
 namespace {
 std::vector<int> numbers(const std::string& version) {
     std::vector<int> parts;

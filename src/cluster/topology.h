@@ -40,6 +40,7 @@ struct Topology {
     std::vector<cql::Token> ring() const;
     /// The oldest one of any node.
     std::string release_version() const;
+    std::size_t local_node_count() const;
     bool is_murmur3() const { return partitioner.ends_with("Murmur3Partitioner"); }
 };
 using TopologyPtr = std::shared_ptr<const Topology>;

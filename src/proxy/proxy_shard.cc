@@ -172,8 +172,8 @@ std::optional<ShownNames> ProxyShard::shown_names(routing::Side side) const {
     // Applications know the source's names.
     static const decltype(cql::ddl::Options::datacenters) kNone;
     const auto& others = side == routing::Side::target ? context_.ddl[0].datacenters : kNone;
-    return ShownNames(*topology, virtual_tables_.datacenter(*topology), virtual_tables_.cluster_name(*topology),
-                      others);
+    return ShownNames(*topology, virtual_tables_.datacenter(*topology), virtual_tables_.cluster_name(*topology), others,
+                      virtual_tables_.peer_datacenters(side, *topology));
 }
 
 cql::ProtocolVersion ProxyShard::newest_version() const {

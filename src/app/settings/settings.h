@@ -103,8 +103,8 @@ struct Settings {
     config::Setting<std::vector<std::string>> proxies{registry,
                                                       "proxies",
                                                       "All proxies that stand for this cluster, the same list in each: "
-                                                      "ADDRESS[:PORT][;rack=R][;host_id=UUID][;token=T]. Names are "
-                                                      "looked up as for advertise.",
+                                                      "ADDRESS[:PORT][;datacenter=D][;rack=R][;host_id=UUID]"
+                                                      "[;token=T]. Names are looked up as for advertise.",
                                                       {}};
     config::Setting<std::string> cluster_name{
         registry, "cluster-name",
@@ -113,7 +113,7 @@ struct Settings {
         ""};
     config::Setting<std::string> datacenter{
         registry, "datacenter",
-        "Data centre that the proxies show, which drivers have as their local one; empty for the source's, also when "
+        "Data centre that this proxy shows, which drivers have as their local one; empty for the source's, also when "
         "the target answers.",
         ""};
     config::Setting<std::string> rack{registry, "rack",
@@ -311,6 +311,10 @@ struct Settings {
                                     "five round trips to the clusters.",
                                     100ms,
                                     {.min = 10ms, .max = 10s}};
+    config::Setting<bool> local_reads{
+        registry, "background.local-reads",
+        "In a fleet, copy, verify and resync read only the local data centre. Safe only if all proxies use that one.",
+        false};
     config::Setting<config::Size> journal_quota{
         registry, "journal.quota", "Disk for writes that a shadow has not got yet.", 8_GiB, {.min = 1_MiB}};
     config::Setting<std::string> durability{

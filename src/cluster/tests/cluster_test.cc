@@ -247,9 +247,8 @@ TEST_F(ClusterTest, ABatchIsPreparedAgainWhereAnyOfItWasForgotten) {
         }
     }
     EXPECT_EQ(applied, 8U) << "each batch once";
-    nodes[0]->on_request = nodes[1]->on_request = [](const auto& asked) {
-        asked.server->error(asked, cql::ErrorCode::overloaded);
-    };
+    nodes[0]->on_request =
+        nodes[1]->on_request = [](const auto& asked) { asked.server->error(asked, cql::ErrorCode::overloaded); };
     const auto refused = batch();
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().detail, static_cast<int>(cql::ErrorCode::overloaded));
@@ -297,6 +296,59 @@ TEST_F(ClusterTest, OnlyNodesOfTheLocalDataCentreAreUsed) {
     for (int i = 0; i < 6; ++i) ASSERT_TRUE(execute("SELECT 1"));
     EXPECT_TRUE(nodes[1]->asked.empty());
     EXPECT_EQ(cluster->topology()->nodes.size(), 2U);
+}
+
+TEST_F(ClusterTest, ARequestThatNamesADataCentreNeverLeavesIt) {
+    nodes[1]->datacenter = "far";
+    ASSERT_TRUE(start());
+    const auto session = loop.on([this] { return cluster->session(); });
+    const auto read_in = [&](const char* datacenter) {
+        QueryOptions there;
+        there.datacenter = datacenter;
+        return loop.run<Result<cql::Rows>>([&] { return session->execute("SELECT 1", {}, there); });
+    };
+    ASSERT_TRUE(read_in("far"));
+    const auto connections = nodes[1]->accepted;
+    ASSERT_TRUE(loop.run<Status>([this] { return cluster->refresh_schema(); }));  // publishes a new topology
+    ASSERT_TRUE(read_in("far"));
+    EXPECT_EQ(nodes[1]->accepted, connections);
+    EXPECT_EQ(read_in("moon").error().what,
+              "the source cluster has no node in data centre 'moon'; check --source-datacenter of each proxy");
+    loop.on([this] { nodes[1]->stop(); });
+    EXPECT_FALSE(read_in("far"));
+    EXPECT_TRUE(nodes[0]->asked.empty());
+}
+
+TEST_F(ClusterTest, OnlyTheLocalDataCentreCountsAsConnected) {
+    nodes[1]->datacenter = "far";
+    options.probe_interval = 20ms;
+    ASSERT_TRUE(start());
+    ASSERT_TRUE(execute("SELECT 1"));
+    EXPECT_TRUE(loop.on([this] { return cluster->pool().nodes_down().empty(); }));
+    loop.on([this] { nodes[0]->stop(); });
+    loop.until([this] { return cluster->is_down() && cluster->topology()->nodes.front().datacenter == "far"; });
+    ASSERT_TRUE(loop.run<Status>([this] { return cluster->refresh_schema(); }));  // the control connection is up
+    EXPECT_FALSE(cluster->is_connected());
+    loop.on([this] { nodes[0]->restart(); });
+    loop.until([this] { return cluster->is_connected(); });
+}
+
+TEST_F(ClusterTest, ASingleDataCentreHasNoRemoteWriters) {
+    options.expects_remote_writers = true;
+    ASSERT_TRUE(start());
+    EXPECT_FALSE(loop.on([this] { return cluster->session()->has_remote_writers(); }));
+}
+
+TEST_F(ClusterTest, KnowsWhichOtherDataCentresHaveAPartition) {
+    options.expects_remote_writers = true;
+    nodes[0]->tokens = {10};
+    nodes[1]->tokens = {20};
+    nodes[1]->datacenter = "far";
+    ASSERT_TRUE(start());
+    const auto session = loop.on([this] { return cluster->session(); });
+    EXPECT_TRUE(session->has_remote_writers());
+    EXPECT_EQ(session->remote_datacenters("app", cql::Token(15)), std::set<std::string>{"far"});
+    EXPECT_TRUE(session->remote_datacenters("app", cql::Token(5)).empty());
 }
 
 TEST_F(ClusterTest, TheLocalDataCentreCanBeSaid) {

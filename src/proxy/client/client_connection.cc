@@ -24,6 +24,23 @@ namespace {
 /// Of answers that are not read: what any client may let wait while memory is short.
 constexpr std::size_t kUnsentWhenTight = 4 * 1024;
 constexpr std::uint8_t kTlsHandshake = 0x16;  ///< the first byte of a TLS client, RFC 8446 5.1; no version of CQL
+
+/// Empty if it is not configured and the cluster has not answered yet.
+std::string_view local_datacenter(ProxyShard& shard, routing::Side side) {
+    const auto& topology = shard.pool(side).topology();
+    return topology ? topology->local_datacenter : shard.context().cluster(side).options().local_datacenter;
+}
+
+/// Empty for a proxy without peers.
+Location location_for_peers(ProxyShard& shard, const cluster::TopologyPtr& primary) {
+    const auto& tables = shard.virtual_tables();
+    if (tables.ring().nodes().size() == 1) return {};
+    const cluster::Topology unknown;
+    auto location = tables.location(tables.ring().self_index(), primary ? *primary : unknown);
+    for (const auto side : routing::kSides)
+        location.coordinators[static_cast<std::size_t>(side)] = local_datacenter(shard, side);
+    return location;
+}
 }  // namespace
 
 ClientConnection::ClientConnection(ProxyShard& shard, int fd, const Endpoint& peer)
@@ -260,9 +277,11 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
                 versions.push_back(fmt::format("{}/{}", static_cast<int>(spoken), cql::to_string(spoken)));
         }
         // Nothing that only one of the clusters can do; compression is ours to offer, whatever they speak.
-        const cql::StringLists options{{"COMPRESSION", {"snappy", "lz4"}},
-                                       {"CQL_VERSION", {cql_version}},
-                                       {"PROTOCOL_VERSIONS", {versions.begin(), versions.end()}}};
+        cql::StringLists options{{"COMPRESSION", {"snappy", "lz4"}},
+                                 {"CQL_VERSION", {cql_version}},
+                                 {"PROTOCOL_VERSIONS", {versions.begin(), versions.end()}}};
+        const auto location = location_for_peers(shard_, topology);
+        location.add_to(options);
         respond(stream, [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_supported(out, head, options); });
         return true;
     }
@@ -348,6 +367,11 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
             return;
         }
         compression = *known;
+    }
+    for (const auto side : routing::kSides) {
+        // A follower in our own data centre shares the connections of our clients.
+        const auto named = startup.value().option(kDatacenterOptions[static_cast<std::size_t>(side)]);
+        if (named && *named != local_datacenter(shard_, side)) identity_.set_datacenter(side, *named);
     }
     // A cluster that stands in does not decide whether clients need a password.
     login_side_ = routing::primary_of(shard_.router()->default_phase());
@@ -448,7 +472,9 @@ cluster::Group* ClientConnection::group(routing::Side side, Role role, std::stri
 }
 
 cluster::Group* ClientConnection::leader_group(cluster::Pool& leader, std::string_view keyspace) {
-    return identity_.leader_group(leader, login_side_, version_, keyspace);
+    return identity_.leader_group(
+        leader, login_side_, version_, keyspace,
+        {local_datacenter(shard_, routing::Side::source), local_datacenter(shard_, routing::Side::target)});
 }
 
 void ClientConnection::handle_register(const cql::FrameView& frame) {

@@ -73,7 +73,9 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     /// The connections on which a request of this client reaches a cluster.
     cluster::Group* group(routing::Side side, Role role, std::string_view keyspace);
     cluster::Pool& pool(routing::Side side);
-    /// The same to the leader of the fleet, who takes this client's login as a cluster does.
+    /// The data centre that coordinates this client's requests. Empty: the local one.
+    const std::string& datacenter(routing::Side side) const { return identity_.datacenter(side); }
+    /// Like group(), to the leader of the fleet, who takes this client's login as a cluster does.
     cluster::Group* leader_group(cluster::Pool& leader, std::string_view keyspace);
 
     void exchange_began() { ++in_flight_; }
@@ -144,8 +146,8 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     bool wants_status_events_ = false;
     std::size_t in_flight_ = 0;
     bool is_leaving_ = false;  ///< see take_no_more()
-    MemoryHold arriving_;  ///< for a long request that is not all there
-    MemoryHold kept_;      ///< of pieces of a short one that the reader holds
+    MemoryHold arriving_;      ///< for a long request that is not all there
+    MemoryHold kept_;          ///< of pieces of a short one that the reader holds
     cql::WireReader reader_;
     cql::WireWriter writer_;
     bool in_segments_ = false;

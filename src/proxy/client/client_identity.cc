@@ -1,5 +1,7 @@
 #include "proxy/client/client_identity.h"
 
+#include <algorithm>
+
 #include "cluster/login.h"
 
 namespace penumbra::proxy {
@@ -28,23 +30,33 @@ void ClientIdentity::accepted(routing::Side side, cluster::LoginPtr login, const
 }
 
 namespace {
-cluster::Group* kept_or_new(cluster::GroupPtr& kept, cluster::Pool& pool, cql::ProtocolVersion version,
-                            std::string_view keyspace, const cluster::LoginPtr& login) {
-    if (!kept || kept->key().keyspace != keyspace || kept->key().version != version)
-        kept = pool.group({version, std::string(keyspace), login});
-    return kept.get();
+bool is_group_for(const cluster::GroupPtr& group, cql::ProtocolVersion version, std::string_view keyspace) {
+    return group && group->key().keyspace == keyspace && group->key().version == version;
 }
 }  // namespace
 
 cluster::Group* ClientIdentity::group(cluster::Pool& pool, routing::Side side, Role role, cql::ProtocolVersion version,
                                       std::string_view keyspace) {
     auto& kept = groups_[index(side)][index(role)][keyspace.empty() ? 0 : 1];
-    return kept_or_new(kept, pool, version, keyspace, login(side, role));
+    if (!is_group_for(kept, version, keyspace))
+        kept = pool.group({version, std::string(keyspace), login(side, role), datacenter(side)});
+    return kept.get();
 }
 
 cluster::Group* ClientIdentity::leader_group(cluster::Pool& leader, routing::Side side, cql::ProtocolVersion version,
-                                             std::string_view keyspace) {
-    return kept_or_new(leader_groups_[keyspace.empty() ? 0 : 1], leader, version, keyspace, login(side, Role::primary));
+                                             std::string_view keyspace, std::array<std::string_view, 2> local) {
+    // A cluster that was down at the start reports its data centre later.
+    if (!std::ranges::equal(local, named_to_leader_)) {
+        std::ranges::copy(local, named_to_leader_.begin());
+        for (auto& group : leader_groups_) group.reset();
+    }
+    auto& kept = leader_groups_[keyspace.empty() ? 0 : 1];
+    if (!is_group_for(kept, version, keyspace)) {
+        cluster::GroupKey key{version, std::string(keyspace), login(side, Role::primary)};
+        for (std::size_t i = 0; i < local.size(); ++i) key.startup.emplace(kDatacenterOptions[i], local[i]);
+        kept = leader.group(key);
+    }
+    return kept.get();
 }
 
 }  // namespace penumbra::proxy

@@ -6,6 +6,7 @@
 
 #include "cluster/identity.h"
 #include "cluster/pool.h"
+#include "proxy/topology/location.h"
 #include "routing/phase.h"
 
 namespace penumbra::proxy {
@@ -32,14 +33,19 @@ class ClientIdentity {
     void accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks);
     /// Null: the configured user.
     const cluster::LoginPtr& login(routing::Side side, Role role) const { return logins_[index(side)][index(role)]; }
+    /// The client is a follower in another data centre, whose nodes coordinate its requests. Call it before group().
+    void set_datacenter(routing::Side side, std::string_view name) { datacenters_[index(side)] = name; }
+    /// Empty: the local one.
+    const std::string& datacenter(routing::Side side) const { return datacenters_[index(side)]; }
 
     /// Kept after the first time. The pool keeps a group that has requests under way; the pointer is for the next
     /// submit() alone.
     cluster::Group* group(cluster::Pool& pool, routing::Side side, Role role, cql::ProtocolVersion version,
                           std::string_view keyspace);
-    /// The same to another proxy, which the client's login on `side` tells who it is.
+    /// The same to another proxy, which the client's login on `side` tells who it is. The connections name
+    /// `local`, the data centres of this proxy by Side.
     cluster::Group* leader_group(cluster::Pool& leader, routing::Side side, cql::ProtocolVersion version,
-                                 std::string_view keyspace);
+                                 std::string_view keyspace, std::array<std::string_view, 2> local);
 
   private:
     template <class Enum>
@@ -47,8 +53,10 @@ class ClientIdentity {
         return static_cast<std::size_t>(value);
     }
     cluster::LoginPtr logins_[2][2];
-    cluster::GroupPtr groups_[2][2][2];  ///< by side, role, and whether it has a keyspace: then the last one used
+    cluster::GroupPtr groups_[2][2][2];   ///< by side, role, and whether it has a keyspace: then the last one used
     cluster::GroupPtr leader_groups_[2];  ///< the same
+    Datacenters datacenters_;
+    Datacenters named_to_leader_;  ///< by leader_groups_
 };
 
 }  // namespace penumbra::proxy

@@ -42,7 +42,7 @@ void ConditionalWrite::cancel() {
 
 void ConditionalWrite::copy(RowCopy row, routing::Side primary, Levels levels, std::function<void(LegOutcome)> ended) {
     copy_ended_ = std::move(ended);
-    shard_.tasks().spawn(run_copy(shared_from_this(), std::move(row), primary, levels));
+    shard_.tasks().spawn(run_copy(shared_from_this(), std::move(row), primary, std::move(levels)));
 }
 
 void ConditionalWrite::abort_copy() {

@@ -31,8 +31,8 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     std::int64_t effect_timestamp() const { return effect_timestamp_; }
 
     struct Levels {
-        cql::Consistency read;
-        cql::Consistency write;
+        RowCopy::Level read;
+        RowCopy::Level write;
     };
     /// Runs the RowCopy and ends the turn. `ended` gets the outcome on the shadow.
     void copy(RowCopy row, routing::Side primary, Levels levels, std::function<void(LegOutcome)> ended);

@@ -302,7 +302,8 @@ void Exchange::copy_row() {
                                                                                     : parameters_.consistency;
     conditional_->copy(
         RowCopy(*pieces_.front().plan, pieces_.front().values), primary_.side,
-        {first_read().value_or(committed), level_on(Role::shadow).value_or(cql::Consistency::local_quorum)},
+        {{first_read().value_or(committed), client_->datacenter(primary_.side)},
+         {level_on(Role::shadow).value_or(cql::Consistency::local_quorum), client_->datacenter(shadow_.side)}},
         [this](Outcome outcome) {
             shadow_.outcome = outcome;
             advance();

@@ -30,9 +30,10 @@ bool RowCopy::find_times() {
     return timestamp_.bytes().size() == sizeof(std::int64_t) && !equal(ttl_.bytes(), kNoTtl);
 }
 
-Task<std::optional<std::int64_t>> RowCopy::read(cluster::Session* primary, cql::Consistency level, Deadline by) {
+Task<std::optional<std::int64_t>> RowCopy::read(cluster::Session* primary, Level level, Deadline by) {
     cluster::QueryOptions options;
-    options.consistency = level;
+    options.consistency = level.consistency;
+    options.datacenter = std::move(level.datacenter);
     options.by = by;
     auto rows = co_await primary->execute(plan_->select, key_, std::move(options));
     if (!rows) co_return std::nullopt;  // the resync that follows reports a lasting error
@@ -41,7 +42,7 @@ Task<std::optional<std::int64_t>> RowCopy::read(cluster::Session* primary, cql::
     co_return load_be<std::int64_t>(timestamp_.bytes().data());
 }
 
-Task<Status> RowCopy::write(cluster::Session* shadow, cql::Consistency level, Deadline by) {
+Task<Status> RowCopy::write(cluster::Session* shadow, Level level, Deadline by) {
     std::vector<cql::CellView> values;
     values.reserve(is_unset_.size() + key_.size() + 1);
     for (std::size_t column = 0; column < is_unset_.size(); ++column)
@@ -50,7 +51,8 @@ Task<Status> RowCopy::write(cluster::Session* shadow, cql::Consistency level, De
     values.insert(plan_->is_insert ? values.end() : values.begin(),
                   ttl_.has_value() ? ttl_ : cql::CellView(BytesView(kNoTtl)));
     cluster::QueryOptions options;
-    options.consistency = level;
+    options.consistency = level.consistency;
+    options.datacenter = std::move(level.datacenter);
     options.timestamp = load_be<std::int64_t>(timestamp_.bytes().data());
     options.by = by;
     std::vector<cluster::BoundStatement> statement{{plan_->write, values}};

@@ -130,6 +130,7 @@ Task<Result<Tenants>> WriteParts::select(Side side, cql::BoundText query) {
         values.push_back(value.has_value() ? cql::Cell(copy_of(value.bytes())) : cql::Cell());
     cluster::QueryOptions options;
     options.by = request_.by;
+    options.datacenter = request_.client->datacenter(side);
     auto read = co_await request_.shard.session(side).execute(std::move(query.text), std::move(values), options);
     CO_TRY(const auto rows, std::move(read));
     Tenants tenants;

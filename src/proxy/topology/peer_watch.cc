@@ -28,6 +28,13 @@ std::optional<bool> PeerHealth::observe(bool answered) {
 
 namespace {
 
+Result<Location> location_in(const cql::FrameScan& scan) {
+    if (scan.verdict != cql::FrameVerdict::complete || scan.frame.header.opcode != cql::Opcode::supported)
+        return fail(Errc::malformed, "it answered OPTIONS with something else");
+    TRY(const auto supported, cql::decode_supported(scan.frame));
+    return Location::from(supported);
+}
+
 /// One connection that asks OPTIONS and waits for the first frame.
 class Question final : Stream::Handler {
   public:
@@ -36,25 +43,23 @@ class Question final : Stream::Handler {
         cql::encode_options(stream_.out(), {});
         stream_.flush_soon();
     }
-    const OneShot<Status>& answered() const { return answered_; }
+    const OneShot<Result<Location>>& answered() const { return answered_; }
     void close() { stream_.close(); }
 
   private:
     std::size_t on_data(MutableBytes data) override {
         const auto scan = cql::next_frame(data, cql::Direction::response);
         if (scan.verdict == cql::FrameVerdict::incomplete) return 0;
-        const bool fine =
-            scan.verdict == cql::FrameVerdict::complete && scan.frame.header.opcode == cql::Opcode::supported;
-        answered_.set(fine ? Status(ok()) : fail(Errc::malformed, "it answered OPTIONS with something else"));
+        answered_.set(location_in(scan));
         return data.size();
     }
     void on_closed(const Error& why) override { answered_.set(fail(why)); }
 
     Stream stream_;
-    OneShot<Status> answered_;
+    OneShot<Result<Location>> answered_;
 };
 
-Task<Status> answers(Endpoint to, PeerWatch::Options options) {
+Task<Result<Location>> answers(Endpoint to, PeerWatch::Options options) {
     const auto by = Deadline::in(Shard::here().clock(), options.timeout);
     auto connected = co_await connect(to, by);
     if (!connected) co_return fail(connected.error());
@@ -72,7 +77,7 @@ Task<Status> answers(Endpoint to, PeerWatch::Options options) {
 }  // namespace
 
 PeerWatch::PeerWatch(ProxyRingPtr ring, OnChange on_change, Options options)
-    : ring_(std::move(ring)), on_change_(std::move(on_change)), options_(options), health_(ring_->nodes().size()) {}
+    : ring_(std::move(ring)), on_change_(std::move(on_change)), options_(options), peers_(ring_->nodes().size()) {}
 
 void PeerWatch::start() {
     for (std::size_t i = 0; i < ring_->nodes().size(); ++i) {
@@ -88,21 +93,22 @@ Task<void> PeerWatch::stop() {
 
 Task<void> PeerWatch::watch(PeerWatch* self, std::size_t index) {
     const auto address = self->ring_->nodes()[index].address;
+    PeerHealth health;
     int failures = 0;
     while (!self->stop_.requested()) {
         const auto answered = co_await answers(address, self->options_);
         if (self->stop_.requested()) break;
         failures = answered ? 0 : failures + 1;
-        const auto change = self->health_[index].observe(answered.has_value());
+        const auto change = health.observe(answered.has_value());
         if (answered && change) self->log_.info("a proxy is up", {kv("proxy", address)});
         // Also of one that was never up: what is wrong with it may be our TLS.
         if (failures == PeerHealth::kFailuresUntilDown)
             self->log_.warn("a proxy is down", {kv("proxy", address), kv("error", answered.error().what)});
-        if (change) {
-            auto up = std::make_shared<std::vector<bool>>();
-            for (const auto& health : self->health_) up->push_back(health.is_up());
-            self->on_change_(std::move(up), {address, *change});
-        }
+        auto& peer = self->peers_[index];
+        peer.is_up = health.is_up();
+        const bool has_moved = answered && std::exchange(peer.location, answered.value()) != answered.value();
+        if (change || (has_moved && peer.is_up))
+            self->on_change_(std::make_shared<const std::vector<PeerState>>(self->peers_), {address, peer.is_up});
         co_await sleep(self->options_.every, &self->stop_);
     }
 }

@@ -40,7 +40,7 @@ struct PeerChange {
     bool up = false;
 };
 
-/// Asks every other proxy of the ring once a second whether it is there (OPTIONS on its CQL address) and tells of each
+/// Asks every other proxy of the ring once a second for its Location (OPTIONS on its CQL address) and tells of each
 /// change once. Lives on one shard of the process; start() and stop() there.
 class PeerWatch {
   public:
@@ -63,7 +63,7 @@ class PeerWatch {
     OnChange on_change_;
     Options options_;
     Log log_{"proxy"};
-    std::vector<PeerHealth> health_;  ///< by place in the ring
+    std::vector<PeerState> peers_;  ///< by place in the ring
     StopSignal stop_;
     Gate gate_;
 };

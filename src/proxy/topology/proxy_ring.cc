@@ -71,6 +71,8 @@ Result<ProxyNode> ProxyNode::parse(std::string_view text, std::uint16_t default_
         const auto value = part.substr(std::min(equals + 1, part.size()));
         if (name == "rack" && !value.empty()) {
             node.rack = value;
+        } else if (name == "datacenter" && !value.empty()) {
+            node.datacenter = value;
         } else if (name == "host_id") {
             TRY(node.host_id, cql::Uuid::parse(value));
         } else if (name == "token") {
@@ -78,7 +80,7 @@ Result<ProxyNode> ProxyNode::parse(std::string_view text, std::uint16_t default_
             node.tokens.push_back(token);
         } else {
             return fail(Errc::invalid_argument,
-                        fmt::format("'{}' of '{}' is none of rack=, host_id= and token=", part, whole));
+                        fmt::format("'{}' of '{}' is none of datacenter=, rack=, host_id= and token=", part, whole));
         }
     }
     return node;

@@ -18,8 +18,9 @@ struct ProxyNode {
     std::string rack;  ///< empty: the rack of the primary's node
     std::optional<cql::Uuid> host_id;
     std::vector<cql::Token> tokens;
+    std::string datacenter = {};  ///< empty: the one that the proxy reports
 
-    /// "10.0.0.5:9042", then what is to differ from the defaults: ";rack=r2;host_id=<uuid>;token=-123;token=456".
+    /// "10.0.0.5:9042", then any of ";datacenter=west;rack=r2;host_id=<uuid>;token=-123;token=456".
     static Result<ProxyNode> parse(std::string_view text, std::uint16_t default_port);
 };
 

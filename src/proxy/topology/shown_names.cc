@@ -1,5 +1,6 @@
 #include "proxy/topology/shown_names.h"
 
+#include <algorithm>
 #include <set>
 #include <vector>
 
@@ -16,7 +17,8 @@ constexpr std::string_view kStrategy = "NetworkTopologyStrategy";
 }  // namespace
 
 ShownNames::ShownNames(const cluster::Topology& topology, const std::string& datacenter,
-                       const std::string& cluster_name, const decltype(cql::ddl::Options::datacenters)& others)
+                       const std::string& cluster_name, const decltype(cql::ddl::Options::datacenters)& others,
+                       std::span<const Peer> peers)
     : cluster_(topology.cluster_name), shown_cluster_(cluster_name) {
     const auto add = [this](const std::string& own, const std::string& shown) {
         if (own == shown || shown_.contains(own) || own_.contains(shown)) return;
@@ -24,8 +26,18 @@ ShownNames::ShownNames(const cluster::Topology& topology, const std::string& dat
         own_.emplace(shown, own);
     };
     add(topology.local_datacenter, datacenter);
+    std::set<std::string> used{topology.local_datacenter};
+    std::set<std::string> with_proxies{datacenter};
+    for (const auto& peer : peers) {
+        if (!with_proxies.insert(peer.shown).second) continue;
+        if (used.insert(peer.own).second) {
+            add(peer.own, peer.shown);
+        } else {
+            aliases_.push_back(peer);
+        }
+    }
     for (const auto& [own, there] : others) {
-        if (own != topology.local_datacenter) add(own, there.name);
+        if (!used.contains(own)) add(own, there.name);
     }
     // A name that was given away may be another data centre's own: that one gets a name that is free now.
     std::set<std::string> all;
@@ -42,23 +54,34 @@ std::optional<Bytes> ShownNames::renamed_map(BytesView map) const {
     Reader in(map);
     const auto count = in.i32();
     if (!count || count.value() < 0 || static_cast<std::size_t>(count.value()) > map.size()) return std::nullopt;
+    using Option = std::pair<std::string_view, std::string_view>;
+    std::vector<Option> options;
+    for (std::int32_t i = 0; i < count.value(); ++i) {
+        const auto key = cql::read_bytes(in);
+        const auto value = cql::read_bytes(in);
+        if (!key || !key.value().has_value() || !value || !value.value().has_value()) return std::nullopt;
+        options.emplace_back(text_of(key.value().bytes()), text_of(value.value().bytes()));
+    }
+    const auto is_strategy = [](const Option& option) { return option.second.ends_with(kStrategy); };
+    if (in.left() != 0 || std::ranges::none_of(options, is_strategy)) return std::nullopt;
+    auto shown = options;
+    for (auto& option : shown) {
+        if (const auto found = shown_.find(option.first); found != shown_.end()) option.first = found->second;
+    }
+    for (const auto& alias : aliases_) {
+        const auto factor = std::ranges::find(options, std::string_view(alias.own), &Option::first);
+        if (factor != options.end() && std::ranges::count(shown, std::string_view(alias.shown), &Option::first) == 0)
+            shown.emplace_back(alias.shown, factor->second);
+    }
+    if (shown == options) return std::nullopt;
     Bytes renamed;
     renamed.reserve(map.size());
     Writer out(renamed);
-    out.i32(count.value());
-    bool of_datacenters = false;
-    bool changed = false;
-    for (std::int32_t i = 0; i < 2 * count.value(); ++i) {
-        const auto part = cql::read_bytes(in);
-        if (!part || !part.value().has_value()) return std::nullopt;
-        const auto text = text_of(part.value().bytes());
-        const bool is_key = i % 2 == 0;
-        if (!is_key) of_datacenters |= text.ends_with(kStrategy);
-        const auto found = is_key ? shown_.find(text) : shown_.end();
-        changed |= found != shown_.end();
-        cql::write_value(out, cql::CellView(found == shown_.end() ? part.value().bytes() : bytes_of(found->second)));
+    out.i32(static_cast<std::int32_t>(shown.size()));
+    for (const auto& [key, value] : shown) {
+        cql::write_value(out, cql::CellView(bytes_of(key)));
+        cql::write_value(out, cql::CellView(bytes_of(value)));
     }
-    if (!of_datacenters || !changed || in.left() != 0) return std::nullopt;
     return renamed;
 }
 

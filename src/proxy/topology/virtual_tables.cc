@@ -31,18 +31,37 @@ bool VirtualTables::is_ours(std::string_view column) {
     return std::ranges::find(kOurs, column) != kOurs.end() || is_private(column);
 }
 
-std::optional<Bytes> VirtualTables::node_value(std::string_view column, const ProxyNode& node,
+Location VirtualTables::location(std::size_t index, const cluster::Topology& primary) const {
+    const auto& listed = ring_->nodes()[index];
+    auto shown = up_ ? (*up_)[index].location : Location();
+    if (!listed.datacenter.empty()) shown.datacenter = listed.datacenter;
+    if (shown.datacenter.empty()) shown.datacenter = datacenter(primary);
+    if (!listed.rack.empty()) shown.rack = listed.rack;
+    if (shown.rack.empty()) shown.rack = rack_.empty() ? text_of(primary, "rack") : rack_;
+    return shown;
+}
+
+std::vector<ShownNames::Peer> VirtualTables::peer_datacenters(routing::Side side,
+                                                              const cluster::Topology& topology) const {
+    std::vector<ShownNames::Peer> peers;
+    for (std::size_t i = 0; i < ring_->nodes().size(); ++i) {
+        const auto peer = location(i, topology);
+        const auto& used = peer.coordinators[static_cast<std::size_t>(side)];
+        if (!used.empty()) peers.push_back({used, peer.datacenter});
+    }
+    return peers;
+}
+
+std::optional<Bytes> VirtualTables::node_value(std::string_view column, std::size_t index,
                                                const cluster::Topology& primary) const {
     static constexpr std::array<std::string_view, 5> kAddresses{"broadcast_address", "listen_address", "rpc_address",
                                                                 "native_address", "peer"};
     static constexpr std::array<std::string_view, 3> kPorts{"rpc_port", "native_port", "peer_port"};
+    const auto& node = ring_->nodes()[index];
     if (std::ranges::find(kAddresses, column) != kAddresses.end()) return node.address.address();
     if (std::ranges::find(kPorts, column) != kPorts.end()) return cql::encode_int(node.address.port());
-    if (column == "data_center") return cql::encode_text(datacenter(primary));
-    if (column == "rack") {
-        const auto& own = node.rack.empty() ? rack_ : node.rack;
-        return cql::encode_text(own.empty() ? text_of(primary, "rack") : own);
-    }
+    if (column == "data_center") return cql::encode_text(location(index, primary).datacenter);
+    if (column == "rack") return cql::encode_text(location(index, primary).rack);
     if (column == "host_id") return cql::encode_uuid(*node.host_id);
     if (column == "schema_version") return cql::encode_uuid(primary.schema_version);
     if (column == "tokens") {
@@ -57,7 +76,7 @@ std::optional<Bytes> VirtualTables::node_value(std::string_view column, const Pr
 std::optional<Bytes> VirtualTables::local_value(std::string_view column, const cluster::Topology& primary,
                                                 const cluster::Topology* shadow) const {
     if (is_private(column)) return std::nullopt;
-    if (auto value = node_value(column, ring_->self(), primary)) return value;
+    if (auto value = node_value(column, ring_->self_index(), primary)) return value;
     if (column == "cluster_name" && !cluster_name_.empty()) return cql::encode_text(cluster_name_);
     if (column == "bootstrapped") return cql::encode_text("COMPLETED");
     if (primary.system_local.empty()) return std::nullopt;
@@ -73,11 +92,11 @@ std::optional<Bytes> VirtualTables::local_value(std::string_view column, const c
     return Bytes(cell.bytes().begin(), cell.bytes().end());
 }
 
-std::optional<Bytes> VirtualTables::peer_value(std::string_view column, const ProxyNode& node,
+std::optional<Bytes> VirtualTables::peer_value(std::string_view column, std::size_t index,
                                                const cluster::Topology& primary) const {
     if (is_private(column)) return std::nullopt;
     if (column == "release_version") return cql::encode_text(text_of(primary, column));
-    return node_value(column, node, primary);
+    return node_value(column, index, primary);
 }
 
 std::vector<cql::MemoryRow> VirtualTables::rows(const cql::Table& table, const cluster::Topology& primary,
@@ -90,9 +109,9 @@ std::vector<cql::MemoryRow> VirtualTables::rows(const cql::Table& table, const c
     }
     const auto& nodes = ring_->nodes();
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-        if (i == ring_->self_index() || !up_ || !(*up_)[i]) continue;
+        if (i == ring_->self_index() || !up_ || !(*up_)[i].is_up) continue;
         cql::MemoryRow row;
-        for (const auto& column : table.columns) row.push_back(peer_value(column.name, nodes[i], primary));
+        for (const auto& column : table.columns) row.push_back(peer_value(column.name, i, primary));
         // system.peers has one row per address: of proxies that differ by their port only, peers_v2 alone can tell.
         const bool taken =
             table.name == "peers" &&

@@ -8,12 +8,19 @@
 #include "cluster/topology.h"
 #include "cql/schema/schema.h"
 #include "cql/select/memory_table.h"
+#include "proxy/topology/location.h"
 #include "proxy/topology/proxy_ring.h"
+#include "proxy/topology/shown_names.h"
+#include "routing/phase.h"
 
 namespace penumbra::proxy {
 
-/// Which proxies of the ring are up, in its order. Shared between shards as a whole, never changed.
-using ProxiesUp = std::shared_ptr<const std::vector<bool>>;
+struct PeerState {
+    bool is_up = false;
+    Location location = {};  ///< as last reported; kept while the peer is down
+};
+/// Which proxies of the ring are up and where, in its order. Shared between shards as a whole, never changed.
+using ProxiesUp = std::shared_ptr<const std::vector<PeerState>>;
 
 /// The proxies as a cluster of their own: the rows of system.local, system.peers and system.peers_v2. Drivers connect
 /// to what they read there, so that it must be proxies and nobody else. One per shard.
@@ -37,11 +44,17 @@ class VirtualTables {
     void set_up(ProxiesUp up) { up_ = std::move(up); }
     const ProxyRing& ring() const { return *ring_; }
     const std::string& datacenter(const cluster::Topology& primary) const {
+        if (!ring_->self().datacenter.empty()) return ring_->self().datacenter;
         return datacenter_.empty() ? primary.local_datacenter : datacenter_;
     }
     const std::string& cluster_name(const cluster::Topology& primary) const {
         return cluster_name_.empty() ? primary.cluster_name : cluster_name_;
     }
+    /// The data centre and rack that drivers see for the proxy at this index of the ring. Its entry in the ring wins
+    /// over its report. A proxy with neither is shown beside this one.
+    Location location(std::size_t index, const cluster::Topology& primary) const;
+    /// The data centres of that cluster which the peers have reported.
+    std::vector<ShownNames::Peer> peer_datacenters(routing::Side side, const cluster::Topology& topology) const;
 
     /// The rows of `table`, which is one of the three as the primary has it. `shadow`: what is known of the other
     /// cluster, null for nothing; no version is shown that only one of the two speaks.
@@ -51,11 +64,9 @@ class VirtualTables {
   private:
     std::optional<Bytes> local_value(std::string_view column, const cluster::Topology& primary,
                                      const cluster::Topology* shadow) const;
-    std::optional<Bytes> peer_value(std::string_view column, const ProxyNode& node,
-                                    const cluster::Topology& primary) const;
+    std::optional<Bytes> peer_value(std::string_view column, std::size_t index, const cluster::Topology& primary) const;
     /// What tells of a node the same way in all three tables.
-    std::optional<Bytes> node_value(std::string_view column, const ProxyNode& node,
-                                    const cluster::Topology& primary) const;
+    std::optional<Bytes> node_value(std::string_view column, std::size_t index, const cluster::Topology& primary) const;
 
     ProxyRingPtr ring_;
     std::string datacenter_, cluster_name_, rack_;

@@ -31,6 +31,19 @@ bool is_outage(const Error& error) {
                            {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded, cql::ErrorCode::is_bootstrapping});
 }
 
+/// A repair from a stale read would remove an acknowledged write from the shadow. ScyllaDB has no EACH_QUORUM reads.
+cql::Consistency default_read_level(const cluster::Session& session, const WorkOptions& options) {
+    if (options.read_consistency != cql::Consistency::local_quorum || !session.has_remote_writers())
+        return options.read_consistency;
+    return session.is_scylla() ? cql::Consistency::all : cql::Consistency::each_quorum;
+}
+
+/// The level that replaces ALL while a replica is down.
+cql::Consistency level_below_all(const cluster::Session& session) {
+    if (!session.has_remote_writers()) return cql::Consistency::local_quorum;
+    return session.is_scylla() ? cql::Consistency::quorum : cql::Consistency::each_quorum;
+}
+
 Result<cql::Rows> if_still_held(Result<cql::Rows> rows, const WorkOptions& options) {
     if (rows && options.hold && options.hold->is_expired())
         return fail(Errc::overloaded, "the clusters did not answer within background.max-hold");
@@ -126,6 +139,7 @@ Task<bool> Requester::answers() {
 Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Cell> values,
                                            cluster::QueryOptions options, TooMuch too_much) {
     options.now_in_seconds = as_of_;
+    options.datacenter = datacenter_;
     auto pause = kFirstPause;
     WaitNote::Wait wait(options_.note);
     std::size_t own_failures = 0;
@@ -139,7 +153,7 @@ Task<Result<cql::Rows>> Requester::attempt(std::string text, std::vector<cql::Ce
             if (options_.counted_replicas && is_outage(rows.error()))
                 options_.counted_replicas->did_not_answer(Shard::here().now());
             auto of_quorum = options;
-            of_quorum.consistency = cql::Consistency::local_quorum;
+            of_quorum.consistency = level_below_all(session_);
             rows = co_await session_.execute(text, values, std::move(of_quorum));
         }
         if (rows) {
@@ -192,7 +206,7 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
         auto whole = co_await read_at_all(&text, &values, options);
         if (whole) co_return if_still_held(std::move(*whole), options_);
     }
-    options.consistency = consistency.value_or(options_.read_consistency);
+    options.consistency = consistency.value_or(default_read_level(session_, options_));
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options));
     co_return if_still_held(std::move(rows), options_);
 }
@@ -206,7 +220,7 @@ Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::
         auto whole = co_await read_at_all(&text, &values, options);
         if (whole) co_return if_still_held(std::move(*whole), options_);
     }
-    options.consistency = consistency.value_or(options_.read_consistency);
+    options.consistency = consistency.value_or(default_read_level(session_, options_));
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options), TooMuch::tell);
     co_return if_still_held(std::move(rows), options_);
 }

@@ -49,7 +49,8 @@ class Requester {
               Report& report)
         : session_(session), side_(side), options_(options), stop_(stop), report_(report) {}
 
-    /// At the consistency of the options, unless another one is named.
+    /// At the consistency of the options, unless another one is named. If the cluster has remote writers, the
+    /// options' LOCAL_QUORUM becomes a quorum of every data centre.
     Task<Result<cql::Rows>> read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                  std::int32_t page_size, std::optional<cql::Consistency> consistency = std::nullopt);
     /// A page of several rows. What the replicas fail at, or do not answer in time though others do, comes back at
@@ -73,6 +74,8 @@ class Requester {
     void ask(AllReplicas* all) { all_ = all; }
     /// See QueryOptions::now_in_seconds.
     void read_as_of(std::int32_t seconds) { as_of_ = seconds; }
+    /// See QueryOptions::datacenter.
+    void read_in(std::string datacenter) { datacenter_ = std::move(datacenter); }
 
     cluster::Session& session() { return session_; }
     /// How many rows of that table went into the last page: where another page of it begins.
@@ -106,6 +109,7 @@ class Requester {
     Report& report_;
     AllReplicas* all_ = nullptr;
     std::optional<std::int32_t> as_of_;
+    std::string datacenter_;
     Permits bytes_{kMostBytes};   ///< of writes under way
     std::uint64_t answered_ = 0;  ///< requests, of the whole run
     std::map<std::string, std::int32_t> page_rows_;

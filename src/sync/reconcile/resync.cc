@@ -1,6 +1,7 @@
 #include "sync/reconcile/resync.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -58,7 +59,8 @@ struct Resync::State {
 
     static constexpr Seconds kTolerance{5};
 
-    static Task<Status> finish_conditional(Work* work, ShapePtr shape, OwedResync order, cql::Consistency serial);
+    static Task<Status> finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
+                                           cql::Consistency serial);
     /// Of a plan whose portions are tenants: those whose partition is not in the range.
     static void leave_out_tenants(Plan& plan, const TokenRange& range);
     static Task<Status> portion(Work* work, Equalizer* equalizer, Pace* pace, Plan::Item item, Bytes partition);
@@ -91,9 +93,10 @@ Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& key
 
 /// Who reads a partition at SERIAL finishes what was accepted there and not committed; what was not even accepted can
 /// no longer be. Such a read also brings the last commit to replicas that have not heard of it.
-Task<Status> Resync::State::finish_conditional(Work* work, ShapePtr shape, OwedResync order, cql::Consistency serial) {
+Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
+                                               cql::Consistency serial) {
     auto values = shape->key_values(order.partition_key, {});
-    auto read = co_await work->from.read(shape->select_key(), std::move(values), {}, 0, serial);
+    auto read = co_await primary->read(shape->select_key(), std::move(values), {}, 0, serial);
     if (!read && replicas_fail(read.error()) && !shape->clustering().empty()) {
         // Too many tombstones before its first row. Paxos is of the whole partition, and any row of it will do.
         const auto& column = shape->clustering().front();
@@ -102,8 +105,8 @@ Task<Status> Resync::State::finish_conditional(Work* work, ShapePtr shape, OwedR
             one.resize(1);
             auto of_row = shape->key_values(order.partition_key, one);
             auto again =
-                co_await work->from.read(shape->select_key(" AND " + cql::quote_identifier(column.name) + " = ?"),
-                                         std::move(of_row), {}, 0, serial);
+                co_await primary->read(shape->select_key(" AND " + cql::quote_identifier(column.name) + " = ?"),
+                                       std::move(of_row), {}, 0, serial);
             read = std::move(again);
         }
     }
@@ -175,8 +178,16 @@ Task<Status> Resync::State::row(Work* work, Equalizer* equalizer, Pace* pace, Sh
 Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop) {
     Work work(state_->pair, state_->options, stop);
     if (order.first_read && cql::is_serial(*order.first_read)) {
-        auto finished = co_await State::finish_conditional(&work, shape, order, *order.first_read);
-        CO_TRY(std::move(finished));
+        // LOCAL_SERIAL has one Paxos in each data centre, and the request does not record which one ran the write.
+        std::set<std::string> datacenters;
+        if (order.first_read == cql::Consistency::local_serial && work.pair.from.has_remote_writers())
+            datacenters = work.pair.from.remote_datacenters(order.keyspace, cql::murmur3_token(order.partition_key));
+        datacenters.emplace();  // the local one
+        for (const auto& datacenter : datacenters) {
+            work.from.read_in(datacenter);
+            auto finished = co_await State::finish_conditional(&work.from, shape, order, *order.first_read);
+            CO_TRY(std::move(finished));
+        }
     }
     const auto tokens = order.partition_key.empty() ? order.range.value_or(TokenRange{})
                                                     : TokenRange::of(cql::murmur3_token(order.partition_key));

@@ -24,6 +24,7 @@ class FakeSession final : public cluster::Session {
         std::optional<std::int64_t> timestamp;
         std::int32_t page_size = 0;
         Bytes paging_state = {};
+        std::string datacenter = {};
     };
     std::vector<Asked> asked;
     bool scylla = false;
@@ -40,8 +41,8 @@ class FakeSession final : public cluster::Session {
 
     Task<Result<cql::Rows>> execute(std::string text, std::vector<cql::Cell> values,
                                     cluster::QueryOptions options) override {
-        const Asked mine{std::move(text),   options.consistency, std::move(values),
-                         options.timestamp, options.page_size,   options.paging_state};
+        const Asked mine{std::move(text),   options.consistency,  std::move(values), options.timestamp,
+                         options.page_size, options.paging_state, options.datacenter};
         asked.push_back(mine);
         const auto held = hold(mine);
         if (!held) co_return answer(mine);
@@ -103,6 +104,9 @@ class FakeSession final : public cluster::Session {
     std::vector<cql::Token> ring() const override { return tokens; }
     std::string release_version() const override { return "4.1.9"; }
     bool is_scylla() const override { return scylla; }
+    std::set<std::string> remote;  ///< other data centres, each with writers
+    bool has_remote_writers() const override { return !remote.empty(); }
+    std::set<std::string> remote_datacenters(std::string_view, cql::Token) const override { return remote; }
 
   private:
     Endpoint next_node() { return nodes[turn_++ % nodes.size()]; }

@@ -37,10 +37,10 @@ class Client final : Stream::Handler {
         EXPECT_EQ(opcode(ask_startup(compression)), cql::Opcode::ready);
     }
     /// READY or AUTHENTICATE; from then on in what was agreed.
-    Bytes ask_startup(cql::Compression compression = cql::Compression::none) {
+    Bytes ask_startup(cql::Compression compression = cql::Compression::none, cql::StringPairs options = {}) {
         const bool segments = version == cql::ProtocolVersion::v5;
         const auto stream = send([&](Bytes& out, const cql::RequestHead& head) {
-            cql::StringPairs options{{"CQL_VERSION", "3.0.0"}};
+            options.emplace_back("CQL_VERSION", "3.0.0");
             if (compression != cql::Compression::none) options.emplace_back("COMPRESSION", cql::to_string(compression));
             cql::encode_startup(out, head, options);
         });

@@ -56,6 +56,7 @@ TEST(PeerWatchTest, TellsOfEachChangeOnce) {
     other.address = Endpoint::parse("127.0.0.1", port).value();
     const auto ring = ProxyRing::make(self, {other}).value();
     std::vector<bool> told;
+    Location location;
     std::unique_ptr<PeerWatch> watch;
     loop.on([&] {
         PeerWatch::Options options;
@@ -64,17 +65,24 @@ TEST(PeerWatchTest, TellsOfEachChangeOnce) {
         watch = std::make_unique<PeerWatch>(
             ring,
             [&](ProxiesUp up, PeerChange change) {
-                EXPECT_EQ((*up)[1], change.up);
+                EXPECT_EQ((*up)[1].is_up, change.up);
                 EXPECT_EQ(change.address.port(), port);
                 told.push_back(change.up);
+                location = (*up)[1].location;
             },
             options);
         watch->start();
     });
     loop.until([&] { return told.size() == 1; });
-    loop.on([&] { peer.reset(); });
+    const Location west{"west", "r2", {"old-west", "new-west"}};
+    cql::StringLists supported;
+    west.add_to(supported);
+    cql::encode_supported(peer->recorded.emplace_back("OPTIONS", Bytes()).second, {}, supported);
     loop.until([&] { return told.size() == 2; });
-    EXPECT_EQ(told, (std::vector{true, false}));
+    loop.on([&] { peer.reset(); });
+    loop.until([&] { return told.size() == 3; });
+    EXPECT_EQ(told, (std::vector{true, true, false}));
+    EXPECT_EQ(location, west);
     loop.run_void([&] { return watch->stop(); });
     loop.on([&] { watch.reset(); });
 }

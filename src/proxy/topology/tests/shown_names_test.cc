@@ -14,12 +14,13 @@ const cql::TypePtr& text() {
 }
 
 ShownNames names(std::vector<std::string> own, const std::string& shown,
-                 const decltype(cql::ddl::Options::datacenters)& others = {}) {
+                 const decltype(cql::ddl::Options::datacenters)& others = {},
+                 const std::vector<ShownNames::Peer>& peers = {}) {
     cluster::Topology topology;
     topology.cluster_name = "new";
     topology.local_datacenter = own.front();
     for (const auto& name : own) topology.nodes.emplace_back().datacenter = name;
-    return {topology, shown, "old", others};
+    return {topology, shown, "old", others, peers};
 }
 
 Bytes answer(const std::vector<std::pair<std::string, Bytes>>& cells, bool no_metadata = false) {
@@ -102,6 +103,18 @@ TEST(ShownNames, NoTwoDataCentresShareAName) {
     const auto told = shown.for_client(Client::view(answer({{"x", cql::encode_text(there)}})));
     ASSERT_TRUE(told);
     EXPECT_EQ(cells_of(told).front(), cql::encode_text(here));
+}
+
+TEST(ShownNames, EveryDataCentreWithAProxyHasReplicas) {
+    const auto frame =
+        answer({{"replication", cql::encode_text_map({{"class", kNetwork}, {"dc1", "3"}, {"far", "2"}})}});
+    const auto with_peer = [&](const ShownNames::Peer& peer) {
+        return cells_of(names({"dc1", "far"}, "east", {}, {peer}).for_client(Client::view(frame))).at(0);
+    };
+    EXPECT_EQ(with_peer({"far", "west"}), cql::encode_text_map({{"class", kNetwork}, {"east", "3"}, {"west", "2"}}));
+    EXPECT_EQ(with_peer({"dc1", "west"}),
+              cql::encode_text_map({{"class", kNetwork}, {"east", "3"}, {"far", "2"}, {"west", "3"}}));
+    EXPECT_EQ(with_peer({"far", "east"}), cql::encode_text_map({{"class", kNetwork}, {"east", "3"}, {"far", "2"}}));
 }
 
 }  // namespace

@@ -114,8 +114,8 @@ TEST_F(RequesterTest, WhatABatchDidNotDoIsWrittenRowByRow) {
     EXPECT_EQ(report.refused, 1U);
     ASSERT_EQ(report.samples.size(), 1U);
     EXPECT_EQ(report.samples[0].key, "k=7, c='c'");
-    const auto alone = std::ranges::count(session.asked, std::optional<std::int64_t>(10),
-                                          &testing::FakeSession::Asked::timestamp);
+    const auto alone =
+        std::ranges::count(session.asked, std::optional<std::int64_t>(10), &testing::FakeSession::Asked::timestamp);
     EXPECT_EQ(alone, 10) << "those of its batch, with their time in the frame";
 
     session.answer = [](const auto&) -> Result<cql::Rows> { return fail(server_says(ErrorCode::unauthorized)); };
@@ -143,9 +143,8 @@ TEST_F(RequesterTest, EveryReplicaIsReadWhileAllAnswer) {
         AllReplicas all(away_until);
         Requester requester(session, routing::Side::source, options, *stop, report);
         requester.ask(&all);
-        const auto read = loop.run<Result<cql::Rows>>([&] {
-            return page ? requester.read_page("SELECT", {}, {}, 100) : requester.read("SELECT", {}, {}, 0);
-        });
+        const auto read = loop.run<Result<cql::Rows>>(
+            [&] { return page ? requester.read_page("SELECT", {}, {}, 100) : requester.read("SELECT", {}, {}, 0); });
         EXPECT_TRUE(read);
         std::vector<cql::Consistency> asked;
         for (const auto& one : session.asked) asked.push_back(one.consistency);
@@ -164,6 +163,25 @@ TEST_F(RequesterTest, EveryReplicaIsReadWhileAllAnswer) {
 TEST_F(RequesterTest, NobodyIsAskedForEver) {
     options.attempts = 2;
     EXPECT_EQ(write_once({4, server_says(ErrorCode::unprepared)}), std::pair(std::size_t{2}, false));
+}
+
+TEST_F(RequesterTest, AReadNeverSettlesForTheLocalDataCentreIfOthersHaveWriters) {
+    using enum cql::Consistency;
+    options.attempts = 1;
+    session.answer = [](const auto&) -> Result<cql::Rows> { return fail(server_says(ErrorCode::unavailable)); };
+    const auto levels_tried = [&](std::optional<cql::Consistency> level) {
+        Requester requester(session, routing::Side::source, options, *stop, report);
+        EXPECT_FALSE(loop.run<Result<cql::Rows>>([&] { return requester.read_page("SELECT", {}, {}, 0, level); }));
+        std::vector<cql::Consistency> levels;
+        for (const auto& asked : std::exchange(session.asked, {})) levels.push_back(asked.consistency);
+        return levels;
+    };
+    EXPECT_EQ(levels_tried({}), std::vector{local_quorum});
+    session.remote = {"west"};
+    EXPECT_EQ(levels_tried({}), std::vector{each_quorum});
+    EXPECT_EQ(levels_tried(all), (std::vector{all, each_quorum}));
+    session.scylla = true;
+    EXPECT_EQ(levels_tried({}), (std::vector{all, quorum}));
 }
 
 }  // namespace

@@ -150,5 +150,27 @@ TEST_F(ResyncRowTest, AKeyOfOtherColumnsStandsForItsPartition) {
     EXPECT_EQ(places(from), std::set<std::string>{" WHERE k = ?"});
 }
 
+TEST_F(ResyncRowTest, ARowThatOnlyAnotherDataCentreHasStaysOnTheShadow) {
+    from.remote = {"west"};
+    from.answer = [](const auto& asked) -> Result<cql::Rows> {
+        return asked.consistency == cql::Consistency::each_quorum ? row() : cql::Rows();
+    };
+    to.answer = [](const auto&) -> Result<cql::Rows> { return row(); };
+    EXPECT_EQ(resync().statements, 0U);
+}
+
+TEST_F(ResyncRowTest, ALocalSerialWriteIsFinishedInEveryDataCentre) {
+    from.remote = {"west"};
+    order.first_read = cql::Consistency::local_serial;
+    const auto shape = TableShape::make(table(false), table(false), {}, "").value();
+    Resync one(Pair{from, to, traffic, transit, routing::ScopeId(1), {}, "", routing::Side::source, 1});
+    ASSERT_TRUE(loop.run<Status>([&] { return one.ready(shape, order, *stop); }));
+    std::set<std::string> datacenters;
+    for (const auto& asked : from.asked) {
+        if (asked.consistency == cql::Consistency::local_serial) datacenters.insert(asked.datacenter);
+    }
+    EXPECT_EQ(datacenters, (std::set<std::string>{"", "west"}));
+}
+
 }  // namespace
 }  // namespace penumbra::sync
