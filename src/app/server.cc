@@ -68,6 +68,7 @@ Server::~Server() {
 Status Server::open_state() {
     TRY(place_, state_place(settings_.state(), settings_.data(), settings_.state_access, tls_.state));
     place_.journal_is_lost = settings_.force() && !settings_.reason().empty();
+    place_.retention = {settings_.job_retention(), settings_.audit_retention()};
     directory_ = place_.directory;
     if (is_in_fleet()) {
         // Who leads the fleet has the store.
@@ -157,11 +158,14 @@ Status Server::load_certificates() {
 }
 
 Result<bool> Server::can_start_with_either() {
-    TRY(cluster_records_, store_ ? store_->clusters() : control::StateStore::peek_clusters(*place_.etcd));
+    std::shared_ptr<const control::RoutingState> stored;
+    if (!store_) {
+        TRY(stored, control::RoutingReader(*place_.etcd).read());
+    }
+    TRY(cluster_records_, store_ ? store_->clusters() : stored->clusters);
     for (const auto side : routing::kSides)
         known_clusters_->allow(side, cluster_records_[static_cast<std::size_t>(side)].adopted_hosts);
-    TRY(const auto migrations,
-        store_ ? store_->migrations() : control::StateStore::peek(*place_.etcd, *fleet_directory_));
+    TRY(const auto migrations, store_ ? store_->migrations() : stored->migrations);
     const auto alone = routing::only(routing::primary_of(routing::parse_phase(settings_.phase()).value()));
     return std::ranges::any_of(migrations, [alone](const auto& one) { return one.phase != alone; });
 }
@@ -422,9 +426,11 @@ void Server::make_roles() {
             .default_phase = routing::parse_phase(settings_.phase()).value(),
             .own_records = [this] { return coordinator_started_ ? &coordinator_->cluster_records() : nullptr; },
             .read_records =
-                [this] {
-                    return fleet_reader_.run(
-                        [etcd = *place_.etcd] { return control::StateStore::peek_clusters(etcd); });
+                [this, reader = std::make_shared<control::RoutingReader>(place_.etcd.value_or(etcd::Options()))] {
+                    return fleet_reader_.run([reader]() -> Result<control::ClusterRecords> {
+                        TRY(const auto stored, reader->read());
+                        return stored->clusters;
+                    });
                 },
             .router = [this] { return proxy_->router(); },
             .publish = [this] { return schema_loaded(); }},

@@ -9,9 +9,7 @@
 // This process as one proxy of several.
 namespace penumbra::app {
 
-namespace {
-constexpr int kTakeTries = 3;
-}
+namespace {}
 
 Result<std::unique_ptr<storage::StateDirectory>> Server::open_fleet_directory() const {
     if (!place_.etcd) {
@@ -53,10 +51,10 @@ std::string admin_for_others(const std::string& listen, const Endpoint& fleet_ad
 }
 
 /// A fleet that begins with a state that was moved into etcd.
-Result<fleet::Record> record_of(const etcd::Options& etcd, storage::StateDirectory& directory) {
-    TRY(const auto migrations, control::StateStore::peek(etcd, directory));
+Result<fleet::Record> record_of(const etcd::Options& etcd) {
+    TRY(const auto stored, control::RoutingReader(etcd).read());
     fleet::Record record;
-    for (const auto& migration : migrations) {
+    for (const auto& migration : stored->migrations) {
         if (migration.phase == routing::Phase::source_only) continue;
         fleet::ScopeRecord scope;
         scope.phase = migration.phase;
@@ -85,14 +83,10 @@ Task<Status> Server::join_fleet() {
             return fail(Errc::not_found, fmt::format("{} has no fleet yet: the first one of --proxies, {}, begins it",
                                                      settings_.state(), settings_.proxies().front()));
         }
-        return record_of(*place_.etcd, *fleet_directory_);
+        return record_of(*place_.etcd);
     };
     member::MemberProcess process;
-    process.leads = [this](bool goes_on) {
-        using enum control::StatePlace::Succession;
-        journal_is_old_ = !goes_on;
-        place_.succession = goes_on ? continued : member_->was_relieved() ? handed_over : taken_over;
-    };
+    process.leads = [this](bool goes_on) { journal_is_old_ = !goes_on; };
     process.is_calm = [this] { leading_.spawn(begin_to_lead(this)); };
     process.deposed = [this](const Error& why) { end_deposed(why); };
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
@@ -107,11 +101,10 @@ Task<Status> Server::follow(std::shared_ptr<const fleet::Record> record) {
     // The workflow publishes its routes itself, and nothing changes before it has begun.
     if (coordinator_started_ || !fleet_directory_) co_return ok();
     if (!followed_ || !record->has_same_scopes_as(*followed_)) {
-        auto reading = fleet_reader_.run([etcd = *place_.etcd, directory = fleet_directory_] {
-            return control::StateStore::peek(etcd, *directory);
-        });
+        auto reading = fleet_reader_.run([etcd = *place_.etcd] { return control::RoutingReader(etcd).read(); });
         auto read = co_await std::move(reading);
-        CO_TRY(known_migrations_, std::move(read));
+        CO_TRY(const auto stored, std::move(read));
+        known_migrations_ = stored->migrations;
     }
     followed_ = record;
     for (auto& migration : known_migrations_) {
@@ -193,16 +186,8 @@ Task<void> Server::begin_to_lead(Server* self) {
 
 Task<Status> Server::lead() {
     auto place = place_;
-    place.etcd->take_over = true;
-    place.journal_is_lost = true;  // process.leads has seen to ours
-    fleet_directory_.reset();
-    auto opening = fleet_reader_.run([place] {
-        // The lease of the process before may end while we look.
-        for (int tries = 1;; ++tries) {
-            auto opened = control::StateStore::open(place);
-            if (opened || opened.error().code != Errc::conflict || tries == kTakeTries) return opened;
-        }
-    });
+    place.fleet_directory = std::move(fleet_directory_);
+    auto opening = fleet_reader_.run([place = std::move(place)] { return control::StateStore::open(place); });
     auto opened = co_await std::move(opening);
     CO_TRY(auto store, std::move(opened));
     keep_store(std::move(store));

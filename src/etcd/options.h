@@ -20,7 +20,6 @@ struct Options {
     TlsContextPtr tls;           ///< none: in clear
     Nanos timeout = Seconds(1);  ///< longest wait for one member's answer; a call then tries the next member
     Nanos lease = Seconds(10);   ///< how long a process that died keeps the name
-    bool take_over = false;      ///< also from an owner whose lease has not ended: the fleet says that it leads no more
 };
 
 /// Whether `--state` means etcd: "etcd://HOST:2379,HOST2:2379/NAME".

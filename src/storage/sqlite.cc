@@ -89,19 +89,11 @@ std::string Database::Query::text(int column) const {
             static_cast<std::size_t>(sqlite3_column_bytes(statement_.get(), column))};
 }
 
-std::optional<std::string> Database::Query::optional_text(int column) const {
-    if (sqlite3_column_type(statement_.get(), column) == SQLITE_NULL) return std::nullopt;
-    return text(column);
-}
-
 Database::Transaction::~Transaction() {
     if (db_) (void)db_->execute("ROLLBACK");
 }
 
 Status Database::Transaction::commit() {
-    if (db_->keep_) {
-        TRY(db_->keep_());
-    }
     auto committed = db_->execute("COMMIT");
     if (!committed) return committed;  // the destructor rolls back
     db_ = nullptr;
@@ -126,14 +118,6 @@ Result<Database> Database::open_to_read(const std::filesystem::path& file) {
     Database db(raw);
     if (code != SQLITE_OK) return fail(error_of(raw, code).in(file.string()));
     sqlite3_busy_timeout(raw, 2000);
-    return db;
-}
-
-Result<Database> Database::in_memory() {
-    sqlite3* raw = nullptr;
-    const int code = sqlite3_open_v2(":memory:", &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
-    Database db(raw);
-    if (code != SQLITE_OK) return fail(error_of(raw, code));
     return db;
 }
 
@@ -170,10 +154,6 @@ Status Database::execute(const std::string& sql) {
 Result<Database::Transaction> Database::begin() {
     TRY(execute("BEGIN IMMEDIATE"));
     return Transaction(*this);
-}
-
-std::int64_t Database::last_id() const {
-    return sqlite3_last_insert_rowid(db_.get());
 }
 
 std::int64_t Database::changes() const {

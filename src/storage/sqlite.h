@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <filesystem>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,7 +32,6 @@ class Database {
         std::int64_t integer(int column) const;
         std::optional<std::int64_t> optional_integer(int column) const;
         std::string text(int column) const;
-        std::optional<std::string> optional_text(int column) const;
 
       private:
         friend class Database;
@@ -61,9 +59,6 @@ class Database {
 
     /// Makes it where it is missing, with mode 0600.
     static Result<Database> open(const std::filesystem::path& file);
-    /// Rows in memory, which `keep` has to store elsewhere: every commit() asks it first, and rolls back if it fails.
-    static Result<Database> in_memory();
-    void keep_by(std::function<Status()> keep) { keep_ = std::move(keep); }
     /// Somebody else's, of whom we take nothing: for a look while a process has it.
     static Result<Database> open_to_read(const std::filesystem::path& file);
 
@@ -71,7 +66,6 @@ class Database {
     /// Any number of statements without markers and rows.
     Status execute(const std::string& sql);
     Result<Transaction> begin();
-    std::int64_t last_id() const;
     /// Rows that the last statement inserted, updated or deleted.
     std::int64_t changes() const;
 
@@ -79,7 +73,6 @@ class Database {
     explicit Database(sqlite3* db) : db_(db, close) {}
     static void close(sqlite3* db);
     std::unique_ptr<sqlite3, void (*)(sqlite3*)> db_;
-    std::function<Status()> keep_;
 };
 
 }  // namespace penumbra::storage

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <filesystem>
+#include <string>
 #include <string_view>
 
 #include "base/result.h"
@@ -9,5 +10,7 @@ namespace penumbra::storage {
 
 /// Puts `text` in the place of the file's contents: all of it or nothing, also over a power cut.
 Status write_whole(const std::filesystem::path& file, std::string_view text);
+/// Errc::io has the errno in Error::detail.
+Result<std::string> read_whole(const std::filesystem::path& file);
 
 }  // namespace penumbra::storage

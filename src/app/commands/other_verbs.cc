@@ -46,6 +46,8 @@ std::vector<DeclaredOption> settings() {
 std::vector<cli::OtherVerb> other_verbs() {
     const auto flags = settings();
     const std::vector<DeclaredOption> state{{{"--state"}, "DIR", {}, "The directory of a server that is not running"}};
+    const DeclaredOption place{{"--state"}, "DIR or etcd://...", {}, "The server's --state"};
+    const DeclaredOption data{{"--data"}, "DIR", {}, "The --data of a server that is not running"};
     return {
         {"serve",
          "the proxy with its admin API, until SIGTERM",
@@ -63,13 +65,32 @@ std::vector<cli::OtherVerb> other_verbs() {
           {"journal dump", "", "Pending writes, one JSON object per line", "", state},
           {"journal replay", "", "Replay pending writes without serving applications, and end", "", flags}}},
         {"state",
-         "move the state of a server that is not running into etcd, or back",
+         "back up, restore, rebuild or move the stored state",
          {{"state move",
            "",
            "The state of a server that is not running: into etcd, or back into a directory",
            "",
            {{{"--from"}, "DIR or etcd://...", {}, "Where it is"},
-            {{"--to"}, "DIR or etcd://...", {}, "Where it goes; empty"}}}}},
+            {{"--to"}, "DIR or etcd://...", {}, "Where it goes; empty"}}},
+          {"state backup",
+           "",
+           "Write the state to one file, also beside a running server",
+           "",
+           {place, {{"--to"}, "FILE", {}, "The backup"}}},
+          {"state restore",
+           "",
+           "Replace the state of a stopped server with a backup",
+           "",
+           {place,
+            data,
+            {{"--from"}, "FILE", {}, "The backup"},
+            {{"--force"}, "", {}, "Replace an existing state"},
+            {{"--allow-rollback"}, "", {}, "Even if tenants return to a cluster that they left"}}},
+          {"state rebuild",
+           "",
+           "Refill an older or empty etcd from the proxies' disks",
+           "",
+           {place, data, {{"--force"}, "", {}, "Rebuild although a safety check fails"}}}}},
         {"convert",
          "operator manifests from Cassandra to ScyllaDB and back",
          {{"convert", "FILE", "Operator manifests from Cassandra to ScyllaDB and back", "", {}, kFiles}}},

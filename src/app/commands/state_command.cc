@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "app/settings/state_access.h"
+#include "control/store/state_recovery.h"
 #include "storage/sqlite.h"
 
 namespace penumbra::app {
@@ -13,7 +14,30 @@ namespace penumbra::app {
 namespace {
 
 constexpr const char* kHelp =
-    "penumbra state: where the state of a server is that does not run\n\n"
+    "penumbra state: back up, restore, rebuild or move the stored state\n\n"
+    "    penumbra state backup --state PLACE --to FILE          also beside a running server\n"
+    "    penumbra state restore --state PLACE --from FILE       for a stopped server\n"
+    "    penumbra state rebuild --state etcd://...              after etcd was restored or emptied\n"
+    "    penumbra state move --from PLACE --to PLACE            into etcd, or back\n\n"
+    "PLACE is a directory or etcd://HOST:2379,HOST2:2379/NAME. `penumbra state VERB --help` lists the flags.\n";
+
+constexpr const char* kBackupHelp =
+    "penumbra state backup --state PLACE --to FILE\n\n"
+    "Writes migrations, jobs and the audit log to one checksummed file. The server may be running.\n"
+    "The backup does not include the journal.\n\n";
+
+constexpr const char* kRestoreHelp =
+    "penumbra state restore --state PLACE [--data DIR] --from FILE\n\n"
+    "Replaces the state with a backup. Stop the server, or all proxies of a fleet, first.\n"
+    "Shadowed migrations are unknown afterwards, until they are verified again.\n\n";
+
+constexpr const char* kRebuildHelp =
+    "penumbra state rebuild --state etcd://HOST:2379/NAME [--data DIR]\n\n"
+    "Refills an older or empty etcd from the copy of the state that each proxy keeps in its --data.\n"
+    "Shadowed migrations are unknown afterwards, until they are verified again.\n\n";
+
+constexpr const char* kMoveHelp =
+    "penumbra state move: moves the state of a stopped server\n\n"
     "    penumbra state move --from DIR --to etcd://HOST:2379,HOST2:2379/NAME     into etcd\n"
     "    penumbra state move --from etcd://HOST:2379,HOST2:2379/NAME --to DIR     and back\n\n"
     "DIR is the server's directory. The journal and all else in it stay there: afterwards the server runs with\n"
@@ -31,6 +55,75 @@ struct MoveSettings {
     StateAccess access{registry};
 };
 
+struct PlaceSettings {
+    config::Registry registry;
+    config::Setting<std::string> state{
+        registry, "state", "The server's --state.", "etcd://10.0.0.1:2379/penumbra", {.required = true}};
+    config::Setting<std::filesystem::path> data{registry, "data", "The server's --data, if the state is in etcd.", ""};
+    StateAccess access{registry};
+};
+
+struct BackupSettings : PlaceSettings {
+    config::Setting<std::filesystem::path> to{registry, "to", "The backup file.", "state.backup", {.required = true}};
+};
+
+struct RestoreSettings : PlaceSettings {
+    config::Setting<std::filesystem::path> from{
+        registry, "from", "The backup file.", "state.backup", {.required = true}};
+    config::Setting<bool> force{registry, "force", "Replace an existing state.", false};
+    config::Setting<bool> allow_rollback{registry, "allow-rollback",
+                                         "Restore even if tenants return to a cluster that they left.", false};
+};
+
+struct RebuildSettings : PlaceSettings {
+    config::Setting<bool> force{registry, "force", "Rebuild although a safety check fails.", false};
+};
+
+/// Unlike a server, these verbs can use etcd without --data.
+Result<control::StatePlace> place_of(const PlaceSettings& settings) {
+    TRY(const auto tls, make_client_tls(settings.access.tls, "state-tls"));
+    if (!etcd::is_etcd(settings.state())) return state_place(settings.state(), settings.data(), settings.access, tls);
+    TRY(auto options, etcd_options(settings.state(), settings.access, tls));
+    options.timeout = Seconds(5);  // no request waits for these verbs
+    return control::StatePlace{settings.data(), std::move(options)};
+}
+
+std::string summary_of(const control::RoutingState& state) {
+    const auto count = state.migrations.size();
+    return fmt::format("{} migration{} at epoch {}", count, count == 1 ? "" : "s", state.epoch.value());
+}
+
+std::string recovered(std::string_view done, const control::RoutingState& state) {
+    const auto shadowed = std::ranges::count_if(state.migrations, routing::is_shadowed, &control::Migration::phase);
+    return fmt::format("{} {}{}", done, summary_of(state),
+                       shadowed == 0 ? "" : fmt::format("; {} unknown until verified again", shadowed));
+}
+
+Result<std::string> run_backup(const BackupSettings& settings) {
+    TRY(const auto place, place_of(settings));
+    TRY(const auto state, control::back_up_state(place, settings.to()));
+    return fmt::format("saved {} to {}", summary_of(state), settings.to().string());
+}
+
+Result<std::string> run_restore(const RestoreSettings& settings) {
+    TRY(const auto place, place_of(settings));
+    const control::RestoreOptions options{settings.force(), settings.allow_rollback()};
+    TRY(const auto state, control::restore_state(place, settings.from(), options, Clock::system().wall_micros()));
+    return recovered("restored", state);
+}
+
+Result<std::string> run_rebuild(const RebuildSettings& settings) {
+    TRY(const auto place, place_of(settings));
+    if (!place.etcd)
+        return fail(Errc::invalid_argument,
+                    "only a --state in etcd can be rebuilt; use `penumbra state restore` for a directory");
+    if (place.directory.empty())
+        return fail(Errc::invalid_argument, "--data is missing: give the directory of the stopped server");
+    TRY(const auto state,
+        control::rebuild_from_copy(*place.etcd, place.directory, settings.force(), Clock::system().wall_micros()));
+    return recovered("rebuilt", state);
+}
+
 /// Whether `error` says that there is nothing to do.
 bool is_done(const Error& error, const MoveSettings& settings) {
     if (error.code == Errc::not_found) return true;
@@ -47,7 +140,7 @@ bool is_done(const Error& error, const MoveSettings& settings) {
     return gone_to && to && gone_to.value().name == to.value().name;
 }
 
-Result<std::size_t> move(const MoveSettings& settings) {
+Result<std::string> run_move(const MoveSettings& settings) {
     const bool into_etcd = etcd::is_etcd(settings.to());
     const auto& directory = into_etcd ? settings.from() : settings.to();
     TRY(const auto tls, make_client_tls(settings.access.tls, "state-tls"));
@@ -56,39 +149,56 @@ Result<std::size_t> move(const MoveSettings& settings) {
     };
     TRY(const auto from, place(settings.from()));
     TRY(const auto to, place(settings.to()));
-    return control::StateStore::move(from, to);
+    auto moved = control::StateStore::move(from, to);
+    if (!moved && settings.if_any() && is_done(moved.error(), settings))
+        return fmt::format("nothing to move from {}", settings.from());
+    TRY(const auto rows, std::move(moved));
+    return fmt::format("{} rows moved. Start the server with --state {}{}", rows, settings.to(),
+                       into_etcd ? fmt::format(" --data {}", settings.from()) : "");
+}
+
+bool asks_for_help(const std::vector<std::string>& args) {
+    return std::ranges::any_of(args, [](const auto& arg) { return arg == "--help" || arg == "-h"; });
+}
+
+template <class Flags>
+int run_state_verb(Result<std::string> (*run)(const Flags&), std::string_view help,
+                   const std::vector<std::string>& args, std::ostream& out, std::ostream& err) {
+    Flags settings;
+    if (asks_for_help(args)) {
+        out << help << settings.registry.help();
+        return 0;
+    }
+    if (const auto loaded = settings.registry.load({args.begin() + 1, args.end()}); !loaded) {
+        err << fmt::format("penumbra: {}\nTry `penumbra state {} --help`.\n", loaded.error().what, args[0]);
+        return 2;
+    }
+    const auto done = run(settings);
+    if (!done) {
+        err << fmt::format("penumbra: {}\n", done.error().what);
+        return 1;
+    }
+    out << done.value() << '\n';
+    return 0;
 }
 
 }  // namespace
 
 int run_state(const std::vector<std::string>& args, std::ostream& out, std::ostream& err) {
-    MoveSettings settings;
-    const bool asks = std::ranges::any_of(args, [](const auto& arg) { return arg == "--help" || arg == "-h"; });
-    if (args.empty() || asks) {
-        (asks ? out : err) << kHelp << settings.registry.help();
-        return asks ? 0 : 2;
-    }
-    if (args[0] != "move") {
-        err << fmt::format("penumbra: there is no verb `state {}`\nTry `penumbra state --help`.\n", args[0]);
+    if (args.empty()) {
+        err << kHelp;
         return 2;
     }
-    if (const auto loaded = settings.registry.load({args.begin() + 1, args.end()}); !loaded) {
-        err << fmt::format("penumbra: {}\nTry `penumbra state --help`.\n", loaded.error().what);
-        return 2;
-    }
-    const auto moved = move(settings);
-    if (!moved && settings.if_any() && is_done(moved.error(), settings)) {
-        out << fmt::format("nothing to move from {}\n", settings.from());
+    if (args[0] == "backup") return run_state_verb(run_backup, kBackupHelp, args, out, err);
+    if (args[0] == "restore") return run_state_verb(run_restore, kRestoreHelp, args, out, err);
+    if (args[0] == "rebuild") return run_state_verb(run_rebuild, kRebuildHelp, args, out, err);
+    if (args[0] == "move") return run_state_verb(run_move, kMoveHelp, args, out, err);
+    if (asks_for_help(args)) {
+        out << kHelp;
         return 0;
     }
-    if (!moved) {
-        err << fmt::format("penumbra: {}\n", moved.error().what);
-        return 1;
-    }
-    const bool into_etcd = etcd::is_etcd(settings.to());
-    out << fmt::format("{} rows moved. Start the server with --state {}{}\n", moved.value(), settings.to(),
-                       into_etcd ? fmt::format(" --data {}", settings.from()) : "");
-    return 0;
+    err << fmt::format("penumbra: there is no verb `state {}`\nTry `penumbra state --help`.\n", args[0]);
+    return 2;
 }
 
 }  // namespace penumbra::app

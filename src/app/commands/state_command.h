@@ -6,8 +6,7 @@
 
 namespace penumbra::app {
 
-/// `penumbra state move`; `args` are the words behind `state`. The exit status: 0 it is moved, 1 it is not, 2 wrong
-/// usage.
+/// `penumbra state`; `args` are the words after `state`. Returns 0 on success, 1 on failure and 2 for wrong usage.
 int run_state(const std::vector<std::string>& args, std::ostream& out, std::ostream& err);
 
 }  // namespace penumbra::app

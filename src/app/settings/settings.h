@@ -278,6 +278,14 @@ struct Settings {
                                           "How long the values that repairs removed are kept.",
                                           std::chrono::days(30),
                                           {.min = 1s}};
+    config::Setting<Nanos> job_retention{registry,
+                                         "jobs.retention",
+                                         "How long finished copies and verifies are kept; 0s keeps them forever. The "
+                                         "last copy and verify of each migration always stay.",
+                                         0s,
+                                         {.min = 0s}};
+    config::Setting<Nanos> audit_retention{
+        registry, "audit.retention", "How long audit entries are kept; 0s keeps them forever.", 0s, {.min = 0s}};
     config::Setting<std::vector<std::string>> map_datacenter{
         registry,
         "map-datacenter",

@@ -4,6 +4,14 @@
 
 namespace penumbra::app {
 
+Result<etcd::Options> etcd_options(const std::string& place, const StateAccess& access, const TlsContextPtr& tls) {
+    TRY(auto options, etcd::parse_etcd(place));
+    options.user = access.user();
+    options.password = access.password();
+    options.tls = tls;
+    return options;
+}
+
 Result<control::StatePlace> state_place(const std::string& place, const std::filesystem::path& data,
                                         const StateAccess& access, const TlsContextPtr& tls) {
     if (!etcd::is_etcd(place)) {
@@ -23,10 +31,7 @@ Result<control::StatePlace> state_place(const std::string& place, const std::fil
                                 "which has what a cluster is owed",
                                 place));
     }
-    TRY(auto etcd, etcd::parse_etcd(place));
-    etcd.user = access.user();
-    etcd.password = access.password();
-    etcd.tls = tls;
+    TRY(auto etcd, etcd_options(place, access, tls));
     return control::StatePlace{data, std::move(etcd)};
 }
 

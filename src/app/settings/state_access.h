@@ -10,7 +10,7 @@
 
 namespace penumbra::app {
 
-/// How etcd lets us in where it has the state: settings of `penumbra serve` and of `penumbra state move`.
+/// How etcd lets us in where it has the state: settings of `penumbra serve` and of `penumbra state`.
 struct StateAccess {
     explicit StateAccess(config::Registry& registry)
         : user(registry, "state-user", "User for etcd; empty when it asks for none.", ""),
@@ -20,6 +20,8 @@ struct StateAccess {
     config::Setting<std::string> user, password;
     ClientTls tls;
 };
+
+Result<etcd::Options> etcd_options(const std::string& place, const StateAccess& access, const TlsContextPtr& tls);
 
 /// What `place` means, a directory or etcd://HOST:2379/NAME, which `data` belongs to. `tls` is that of etcd. An error
 /// says which flag is wrong.

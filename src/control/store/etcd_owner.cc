@@ -1,11 +1,8 @@
 #include "control/store/etcd_owner.h"
 
-#include <array>
 #include <random>
 
-#include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
+#include <boost/json.hpp>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -17,287 +14,158 @@ namespace json = boost::json;
 
 namespace {
 
-using etcd::flag;
-using etcd::number;
-using etcd::text;
-
-etcd::Operation assign(const std::string& key, const std::optional<std::string>& value) {
-    if (value) return etcd::Put{key, *value};
-    return etcd::Delete{key};
-}
-
 std::string host_name() {
     std::array<char, 256> name{};
     return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "an unknown host";
 }
+
 std::string fresh_id() {
     std::random_device random;
     return fmt::format("{:08x}{:08x}", random(), random());
 }
 
+/// Null if the text is not JSON.
+json::value json_of(const std::string& text) {
+    boost::system::error_code error;
+    return json::parse(text, error);
+}
+
+std::string describe_owner(const etcd::KeyValue& entry) {
+    if (entry.revision == 0) return "another process";
+    const auto owner = json_of(entry.value);
+    const auto directory = etcd::text(owner, "directory");
+    return fmt::format("penumbra on {} (process {}{}{})", etcd::text(owner, "host"), etcd::number(owner, "process"),
+                       directory.empty() ? "" : ", --data ", directory);
+}
+
+etcd::Unchanged still(const etcd::KeyValue& entry) {
+    if (entry.revision == 0) return {entry.key};
+    return {entry.key, entry.revision, entry.value};
+}
+
 }  // namespace
 
-struct EtcdOwner::Seen {
-    std::int64_t owner_revision = 0, owner_lease = 0, head_revision = 0;
-    json::value owner, head;
-    std::string who() const {
-        return fmt::format("penumbra on {} (process {}, --data {})", text(owner, "host"), number(owner, "process"),
-                           text(owner, "directory"));
-    }
-};
-
-EtcdOwner::EtcdOwner(etcd::Options options, storage::StateDirectory& directory, std::string directory_id)
-    : options_(std::move(options)),
-      host_(host_name()),
-      path_(std::filesystem::absolute(directory.path()).lexically_normal().string()),
-      directory_id_(std::move(directory_id)),
-      id_(fresh_id()),
-      client_(options_) {}
-
-std::string EtcdOwner::key(std::string_view below) const {
-    return fmt::format("/penumbra/{}/{}", options_.name, below);
-}
-std::vector<etcd::Unchanged> EtcdOwner::unchanged() const {
-    return {{key("owner"), owner_revision_}, {key("head"), head_revision_}};
-}
-etcd::Put EtcdOwner::put_owner() const {
-    const json::object owner{{"id", id_},
-                             {"host", host_},
-                             {"process", static_cast<std::int64_t>(::getpid())},
-                             {"directory", path_},
-                             {"directory_id", directory_id_}};
-    return {key("owner"), json::serialize(owner), lease_};
-}
-etcd::Put EtcdOwner::put_head(bool ended) const {
-    const json::object head{{"writer", id_},
-                            {"change", static_cast<std::int64_t>(change_)},
-                            {"ended", ended},
-                            {"directory", fmt::format("{}:{}", host_, path_)},
-                            {"directory_id", directory_id_}};
-    return {key("head"), json::serialize(head)};
-}
-std::vector<etcd::Operation> EtcdOwner::look() const {
-    return {etcd::Get{key("owner")}, etcd::Get{key("head")}};
+Error older_etcd(std::string_view etcd, std::string_view directory) {
+    return {Errc::corrupt, fmt::format("{0} is older than the state that was served from {1}: etcd was restored or "
+                                       "emptied. Run `penumbra state rebuild --state {0} --data {1}`, then start again",
+                                       etcd, directory)};
 }
 
-Result<EtcdOwner::Seen> EtcdOwner::see(const std::vector<etcd::KeyValue>& reads) const {
-    if (reads.size() != 2)
-        return fail(Errc::malformed, fmt::format("{}: a response is incomplete", to_string(options_)));
-    const auto parse = [&](const etcd::KeyValue& entry, json::value& into) -> Status {
-        if (entry.revision == 0) return ok();
-        boost::system::error_code error;
-        into = json::parse(entry.value, error);
-        if (!error && into.is_object()) return ok();
-        return fail(Errc::corrupt, fmt::format("{}: {} is not what penumbra writes: '{}'", to_string(options_),
-                                               entry.key, entry.value.substr(0, 80)));
-    };
-    Seen seen{.owner_revision = reads[0].revision, .owner_lease = reads[0].lease, .head_revision = reads[1].revision};
-    TRY(parse(reads[0], seen.owner));
-    TRY(parse(reads[1], seen.head));
-    return seen;
-}
+EtcdOwner::EtcdOwner(EtcdKeys& keys, OwnerRole role) : keys_(keys), role_(role), id_(fresh_id()) {}
 
-Error EtcdOwner::refusal(const Seen& seen) {
+Error EtcdOwner::in_use(const etcd::KeyValue& owner) {
     std::string wait;
-    if (const auto ttl = client_.lease_ttl(seen.owner_lease)) wait = fmt::format(" in {} s", ttl.value().count() + 1);
+    if (const auto ttl = keys_.client().lease_ttl(owner.lease)) wait = fmt::format(" in {} s", ttl.value().count() + 1);
     return {
         Errc::conflict,
         fmt::format("{} is in use by {}; stop that one, or give this one a NAME of its own. If it is dead, try again{}",
-                    to_string(options_), seen.who(), wait)};
+                    keys_.name(), describe_owner(owner), wait)};
 }
 
-Result<std::unique_ptr<EtcdOwner>> EtcdOwner::find(etcd::Options options, storage::StateDirectory& directory,
-                                                   Found* found) {
-    TRY(auto directory_id, directory.id());
-    std::unique_ptr<EtcdOwner> made(new EtcdOwner(std::move(options), directory, std::move(directory_id)));
-    TRY(auto addresses, etcd::look_up(made->options_));
-    made->client_.set_addresses(std::move(addresses));
-    TRY(const auto answer, made->client_.commit({.then = made->look()}));
-    TRY(const auto seen, made->see(answer.reads));
-    if (seen.owner_revision != 0) {
-        const bool was_here = text(seen.owner, "directory_id") == made->directory_id_ &&
-                              text(seen.owner, "host") == made->host_ && text(seen.owner, "directory") == made->path_;
-        if (!was_here && !made->options_.take_over) return fail(made->refusal(seen));
+Error EtcdOwner::went_back() const {
+    if (role_ == OwnerRole::single) return older_etcd(keys_.name(), etcd::text(json_of(owner_value_), "directory"));
+    return {Errc::corrupt, fmt::format("{0} is older than the state that this process has seen: etcd was restored or "
+                                       "emptied. Run `penumbra state rebuild --state {0}`",
+                                       keys_.name())};
+}
+
+Status EtcdOwner::inspect(const storage::StateDirectory* directory) {
+    const auto host = host_name();
+    std::string path, directory_id;
+    if (directory) {
+        path = std::filesystem::absolute(directory->path()).lexically_normal().string();
+        TRY(directory_id, directory->id());
     }
-    made->owner_revision_ = seen.owner_revision;
-    made->head_revision_ = seen.head_revision;
-    found->cut_off = seen.head_revision != 0 && !flag(seen.head, "ended");
-    found->directory_id = text(seen.head, "directory_id");
-    found->directory = text(seen.head, "directory");
-    TRY(made->read_rows(answer.revision, &found->rows));
-    return made;
-}
-
-Status EtcdOwner::read_rows(std::int64_t revision, std::vector<StoredRow>* rows) {
-    const auto prefix = key("rows/");
-    TRY(auto entries, client_.range(prefix, revision, Seconds(30)));  // a page can be 150 MB
-    for (auto& entry : entries) rows->push_back({entry.key.substr(prefix.size()), std::move(entry.value)});
-    return ok();
-}
-
-Status EtcdOwner::grant_lease() {
-    TRY(lease_, client_.grant_lease(std::chrono::ceil<Seconds>(options_.lease)));
-    return ok();
-}
-
-Status EtcdOwner::take() {
-    const std::lock_guard lock(mutex_);
-    TRY(grant_lease());
-    TRY(const auto answer, client_.commit({unchanged(), {put_owner(), put_head(false)}, look()}));
-    if (!answer.succeeded) {
-        TRY(const auto seen, see(answer.reads));
-        const bool taken = seen.owner_revision != 0 && seen.owner_revision != owner_revision_;
-        if (taken && text(seen.owner, "id") != id_) return fail(refusal(seen));
-        if (!taken)
-            return fail(Errc::conflict, fmt::format("{} changed while it was read; start again", to_string(options_)));
-        owner_revision_ = seen.owner_revision;  // a first try came through, and its answer did not
-        head_revision_ = seen.head_revision;
-    } else {
-        owner_revision_ = head_revision_ = answer.revision;
+    owner_value_ = json::serialize(json::object{
+        {"id", id_}, {"host", host}, {"process", ::getpid()}, {"directory", path}, {"directory_id", directory_id}});
+    TRY(known_, keys_.ownership());
+    for (const auto* entry : {&known_.owner, &known_.head}) {
+        if (entry->revision == 0 || json_of(entry->value).is_object()) continue;
+        return fail(Errc::corrupt, fmt::format("{}: {} is not what penumbra writes: '{}'", keys_.name(), entry->key,
+                                               entry->value.substr(0, 80)));
     }
-    renewer_ = std::thread([this] { keep_renewing(); });
+    const auto owner = json_of(known_.owner.value);
+    const auto head = json_of(known_.head.value);
+    const bool was_here = directory && etcd::text(owner, "directory_id") == directory_id &&
+                          etcd::text(owner, "host") == host && etcd::text(owner, "directory") == path;
+    if (known_.owner.revision != 0 && !was_here && !evicts()) return fail(in_use(known_.owner));
+
+    was_cut_off_ = known_.head.revision != 0 && !etcd::flag(head, "ended");
+    if (etcd::text(head, "directory_id") != directory_id) other_journal_ = etcd::text(head, "directory");
+    const bool has_journal = role_ == OwnerRole::single || role_ == OwnerRole::leader;
+    head_ = {{"writer", id_},
+             {"change", 0},
+             {"ended", false},
+             {"directory", has_journal ? fmt::format("{}:{}", host, path) : ""},
+             {"directory_id", has_journal ? directory_id : ""}};
     return ok();
 }
 
-Status EtcdOwner::own_again(const Seen& seen) {
-    TRY(grant_lease());
-    TRY(const auto answer, client_.commit({{{key("owner"), 0}, {key("head"), seen.head_revision}}, {put_owner()}}));
-    if (!answer.succeeded) return ok();  // our caller looks again
-    owner_revision_ = answer.revision;
-    head_revision_ = seen.head_revision;
-    log_.info("the lease had ended while etcd was away; nobody took the state over", {kv("state", options_.name)});
-    return ok();
-}
-
-Status EtcdOwner::commit(std::vector<etcd::Operation> operations, bool ended) {
+Result<etcd::Revision> EtcdOwner::confirm() {
     if (lost_) return fail(*lost_);
-    ++change_;
-    operations.push_back(put_head(ended));
-    // The first may find that an earlier change came late, the second that the lease has ended.
-    constexpr int kTries = 4;
-    for (int tried = 0; tried < kTries; ++tried) {
-        TRY(const auto answer, client_.commit({unchanged(), operations, look()}));
-        if (answer.succeeded) {
-            head_revision_ = answer.revision;
-            return ok();
-        }
-        TRY(const auto seen, see(answer.reads));
-        const bool by_us = text(seen.head, "writer") == id_;
-        if (by_us && number(seen.head, "change") == static_cast<std::int64_t>(change_)) {
-            head_revision_ = seen.head_revision;  // another member had done it when the first one's answer was lost
-            return ok();
-        }
-        if (!by_us || (seen.owner_revision != 0 && text(seen.owner, "id") != id_)) {
+    TRY(auto seen, keys_.ownership());
+    if (relies_on_rows_ || !evicts()) {
+        const bool is_same_head = seen.head.value == known_.head.value;
+        const bool has_other_writer = !is_same_head && etcd::text(json_of(seen.head.value), "writer") != id_;
+        const bool has_other_owner =
+            seen.owner.revision != 0 && seen.owner.value != owner_value_ && seen.owner.value != known_.owner.value;
+        if (!is_same_head && seen.head.revision <= known_.head.revision) {
+            lost_ = went_back();
+        } else if (has_other_writer || has_other_owner) {
             lost_ = {Errc::conflict,
-                     fmt::format("{}: {} has taken this state over while this process could not renew its lease. This "
-                                 "one decides nothing any more",
-                                 to_string(options_), seen.owner_revision != 0 ? seen.who() : "another process")};
-            wake_.notify_all();
-            return fail(*lost_);
+                     fmt::format("{}: {} has taken this state over. This process can no longer change it", keys_.name(),
+                                 describe_owner(seen.owner))};
         }
-        if (seen.owner_revision == 0) {
-            TRY(own_again(seen));
-        } else {
-            owner_revision_ = seen.owner_revision;
-            head_revision_ = seen.head_revision;
-        }
+        if (lost_) return fail(*lost_);
     }
-    return fail(Errc::conflict, fmt::format("{} changes under our hands; try again", to_string(options_)));
+    known_ = std::move(seen);
+    return known_.revision;
 }
 
-Status EtcdOwner::settle() {
-    if (doubtful_.empty()) return ok();
-    std::vector<etcd::Operation> back;
-    for (const auto& change : doubtful_) {
-        // Portions of a copy that are gone are copied once more.
-        if (change.all_below) continue;
-        const auto at = key("rows/" + change.key);
-        back.push_back(assign(at, change.before));
+/// Errc::conflict if `owner` or `head` has changed.
+Status EtcdOwner::attempt(std::vector<etcd::Operation> operations, const std::string& head) {
+    const bool releases = head_.at("ended").as_bool();
+    etcd::LeaseId lease = 0;
+    if (releases) {
+        operations.emplace_back(etcd::Delete{known_.owner.key});
+    } else if (known_.owner.value != owner_value_) {
+        TRY(lease, keys_.client().grant_lease(std::chrono::ceil<Seconds>(keys_.options().lease)));
+        operations.emplace_back(etcd::Put{known_.owner.key, owner_value_, lease});
     }
-    TRY(commit(std::move(back), false));
-    doubtful_.clear();
-    log_.info("a change that etcd had not confirmed is undone", {kv("state", options_.name)});
+    operations.emplace_back(etcd::Put{known_.head.key, head});
+    TRY(const auto answer, keys_.client().commit({{still(known_.owner), still(known_.head)}, std::move(operations)}));
+    if (!answer.succeeded) return fail(Errc::conflict, fmt::format("{} keeps changing; try again", keys_.name()));
+    relies_on_rows_ = true;
+    known_.head = {known_.head.key, head, answer.revision};
+    if (lease != 0) known_.owner = {known_.owner.key, owner_value_, answer.revision, lease};
     return ok();
 }
 
-Status EtcdOwner::write(const std::vector<RowChange>& changes) {
-    const std::lock_guard lock(mutex_);
-    TRY(settle());
-    std::vector<etcd::Operation> operations;
-    for (const auto& change : changes) {
-        const auto at = key("rows/" + change.key);
-        operations.push_back(change.all_below ? etcd::DeletePrefix{at} : assign(at, change.after));
+Status EtcdOwner::commit(const std::vector<etcd::Operation>& operations) {
+    if (lost_) return fail(*lost_);
+    head_["change"] = ++changes_;
+    const auto head = json::serialize(head_);
+    // A comparison fails after a late transaction of ours, an expired lease, or a write of the owner that we evict.
+    constexpr int kAttempts = 8;
+    for (int attempts = 1;; ++attempts) {
+        auto done = attempt(operations, head);
+        if (done || (done.error().code != Errc::conflict && !etcd::is_full(done.error()))) return done;
+        // etcd may have applied it: through a member whose answer was lost, or as the write that crossed the quota.
+        TRY(confirm());
+        if (known_.head.value == head) return ok();
+        if (etcd::is_full(done.error()) || attempts == kAttempts) return done;
     }
-    auto written = commit(std::move(operations), false);
-    if (!written && etcd::may_have_applied(written.error())) {
-        doubtful_ = changes;
-        wake_.notify_all();
-    }
-    return written;
-}
-
-void EtcdOwner::when_lost(std::function<void(const Error&)> tell) {
-    const std::lock_guard lock(mutex_);
-    tell_lost_ = std::move(tell);
-    if (lost_) wake_.notify_all();
 }
 
 Status EtcdOwner::renew() {
-    TRY(settle());
-    if (auto renewed = client_.renew_lease(lease_); !renewed && renewed.error().code != Errc::not_found) return renewed;
-    TRY(const auto answer, client_.commit({.then = look()}));
-    TRY(const auto seen, see(answer.reads));
-    // A change of nothing finds out what happened, and gets the name back where no other process has it.
-    return seen.owner_revision == owner_revision_ ? ok() : commit({}, false);
+    TRY(confirm());
+    if (known_.owner.value != owner_value_) return commit({});
+    return keys_.client().renew_lease(known_.owner.lease);
 }
 
-void EtcdOwner::keep_renewing() {
-    std::unique_lock lock(mutex_);
-    bool away = false;
-    while (!ending_) {
-        if (lost_) {
-            if (const auto tell = std::exchange(tell_lost_, nullptr)) {
-                lock.unlock();
-                tell(*lost_);  // written once, before this
-                lock.lock();
-            }
-            wake_.wait(lock);
-            continue;
-        }
-        wake_.wait_for(lock, away ? std::min<Nanos>(Seconds(1), options_.lease / 4) : options_.lease / 4);
-        if (ending_ || lost_) continue;
-        const auto renewed = renew();
-        if (!renewed && !lost_) {
-            if (!std::exchange(away, true))
-                log_.warn("no migration can change until etcd answers; applications are served as before",
-                          {kv("error", renewed.error())});
-            lock.unlock();
-            auto addresses = etcd::look_up(options_);
-            lock.lock();
-            if (addresses) client_.set_addresses(std::move(addresses).value());
-        } else if (renewed && std::exchange(away, false)) {
-            log_.info("etcd answers again", {kv("state", options_.name)});
-        }
-    }
-}
-
-EtcdOwner::~EtcdOwner() {
-    {
-        const std::lock_guard lock(mutex_);
-        ending_ = true;
-        wake_.notify_all();
-    }
-    if (!renewer_.joinable()) return;  // it was never ours
-    renewer_.join();
-    if (lost_) return;
-    auto ended = settle();
-    if (ended) ended = commit({etcd::Delete{key("owner")}}, true);
-    if (ended) {
-        (void)client_.revoke_lease(lease_);  // it ends by itself otherwise
-    } else {
-        log_.warn("etcd was not told that this process ends; the next one has verifies repeated",
-                  {kv("error", ended.error())});
-    }
+Status EtcdOwner::release() {
+    head_["ended"] = true;
+    return commit({});  // the lease has no key then, and expires
 }
 
 }  // namespace penumbra::control

@@ -1,90 +1,66 @@
 #pragma once
 
-#include <condition_variable>
-#include <functional>
-#include <mutex>
-#include <optional>
-#include <string>
-#include <thread>
-#include <vector>
+#include <boost/json/object.hpp>
 
-#include "base/log.h"
-#include "control/store/state_tables.h"
-#include "etcd/client.h"
+#include "control/store/etcd_keys.h"
 #include "storage/state_directory.h"
 
 namespace penumbra::control {
 
-/// One NAME in etcd, which one process owns at a time. Its keys, below /penumbra/NAME/:
+enum class OwnerRole : std::uint8_t {
+    single,   ///< refuses a state that has a live owner
+    leader,   ///< of a fleet; evicts any owner
+    restore,  ///< refuses like `single`, and has no journal
+    rebuild,  ///< evicts like `leader`, and has no journal
+};
+
+/// The right to write one state in etcd. One thread at a time.
 ///
-///     owner     the process, on a lease that a thread here renews
-///     head      the process that changed the rows last, and the directory with the journal that belongs to them
-///     rows/...  the rows of the state store as JSON
-///
-/// Every change compares the revisions of `owner` and `head` that it knows and writes `head` anew, so that two
-/// processes cannot overwrite each other, and a change whose answer was lost is told from one that never came. Any
-/// thread.
+/// Every transaction compares `owner` and `head` and rewrites `head`. Two processes therefore cannot overwrite each
+/// other, and `head` shows whether a transaction without an answer was applied.
 class EtcdOwner {
   public:
-    /// What a process finds before it takes the name.
-    struct Found {
-        std::vector<StoredRow> rows;
-        bool cut_off = false;      ///< the last owner did not end in good order
-        std::string directory_id;  ///< of the directory that the last owner had its journal in; empty: there was none
-        std::string directory;     ///< "HOST:/PATH" of it
-    };
-    /// Errc::conflict when another process owns the name: says which one and for how long at most. One of this very
-    /// directory is dead, since we have the directory's lock.
-    static Result<std::unique_ptr<EtcdOwner>> find(etcd::Options options, storage::StateDirectory& directory,
-                                                   Found* found);
-    /// Becomes the owner of what find() found. Errc::conflict when it has changed since.
-    Status take();
-    /// Gives the name back, where etcd can be reached; else the lease ends by itself.
-    ~EtcdOwner();
-    EtcdOwner(const EtcdOwner&) = delete;
+    EtcdOwner(EtcdKeys& keys, OwnerRole role);
 
-    /// All of it or nothing. What failed without a clear answer is undone as soon as etcd answers again, before any
-    /// other change.
-    Status write(const std::vector<RowChange>& changes);
-    /// `tell` is called once, on a thread of ours, when another process has taken the name over.
-    void when_lost(std::function<void(const Error&)> tell);
+    /// Reads the current owner and writes nothing. Errc::conflict if the role must not evict it. An owner with the same
+    /// `directory` is dead, because the caller holds that directory's lock. `directory` may be null.
+    Status inspect(const storage::StateDirectory* directory);
+    /// Applies the operations. The first call also takes the state.
+    Status commit(const std::vector<etcd::Operation>& operations);
+    /// Checks that no other process has written and that etcd has not gone back. Returns etcd's revision.
+    Result<etcd::Revision> confirm();
+    /// Renews the lease. Writes only if the lease has expired.
+    Status renew();
+    Status release();
+
+    /// Once set, every call fails with it.
+    const std::optional<Error>& lost() const { return lost_; }
+    bool evicts() const { return role_ == OwnerRole::leader || role_ == OwnerRole::rebuild; }
+    bool was_cut_off() const { return was_cut_off_; }
+    /// "HOST:/PATH" of the previous owner's journal if that is another directory, otherwise empty.
+    const std::string& other_journal() const { return other_journal_; }
+    /// Until this call or its first commit, a role that evicts ignores the writes of other processes.
+    void rely_on_rows() { relies_on_rows_ = true; }
 
   private:
-    struct Seen;  // owner and head as they are in etcd
-    EtcdOwner(etcd::Options options, storage::StateDirectory& directory, std::string directory_id);
+    Status attempt(std::vector<etcd::Operation> operations, const std::string& head);
+    Error in_use(const etcd::KeyValue& owner);
+    Error went_back() const;
 
-    std::string key(std::string_view below) const;
-    std::vector<etcd::Unchanged> unchanged() const;
-    etcd::Put put_owner() const;
-    etcd::Put put_head(bool ended) const;
-    std::vector<etcd::Operation> look() const;
-    Result<Seen> see(const std::vector<etcd::KeyValue>& reads) const;
-    Error refusal(const Seen& seen);
-    Status read_rows(std::int64_t revision, std::vector<StoredRow>* rows);
-    Status grant_lease();
-    Status own_again(const Seen& seen);
-    Status commit(std::vector<etcd::Operation> operations, bool ended);
-    Status settle();
-    Status renew();
-    void keep_renewing();
-
-    const etcd::Options options_;
-    const std::string host_, path_, directory_id_;
-    const std::string id_;  // of this process as an owner
-    Log log_{"state"};
-
-    std::mutex mutex_;  // guards all that follows but the thread
-    etcd::Client client_;
-    std::int64_t lease_ = 0;
-    std::int64_t owner_revision_ = 0;  // at which `owner` was made; 0: there is none
-    std::int64_t head_revision_ = 0;   // at which `head` was written last
-    std::uint64_t change_ = 0;         // number of our last change
-    std::vector<RowChange> doubtful_;  // of a change that etcd may have made, or may still make
+    EtcdKeys& keys_;
+    const OwnerRole role_;
+    const std::string id_;
+    std::string owner_value_;
+    boost::json::object head_;
+    EtcdKeys::Ownership known_;
+    std::int64_t changes_ = 0;
+    bool was_cut_off_ = false;
+    bool relies_on_rows_ = false;
+    std::string other_journal_;
     std::optional<Error> lost_;
-    std::function<void(const Error&)> tell_lost_;
-    std::condition_variable wake_;
-    bool ending_ = false;
-    std::thread renewer_;
 };
+
+/// The error for a single process whose etcd has lost changes.
+Error older_etcd(std::string_view etcd, std::string_view directory);
 
 }  // namespace penumbra::control

@@ -3,11 +3,16 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "etcd/json_fields.h"
+
 namespace penumbra::control {
 
 namespace json = boost::json;
 
 namespace {
+
+/// By SyncRecord::Cause.
+constexpr std::array<std::string_view, 3> kCauses{"other", "lost_journal", "in_flight"};
 
 template <class Record, class Fill>
 Result<Record> decode_note(std::string_view text, Fill fill) {
@@ -28,6 +33,7 @@ std::string encode_sync(const SyncRecord& record) {
     return json::serialize(json::object{{"partial", record.is_partial},
                                         {"doubt", record.doubt},
                                         {"doubt_since", record.doubt_since},
+                                        {"cause", kCauses.at(static_cast<std::size_t>(record.cause))},
                                         {"failed_over_at", record.failed_over_at.value_or(0)}});
 }
 
@@ -35,6 +41,9 @@ Result<SyncRecord> decode_sync(std::string_view text) {
     return decode_note<SyncRecord>(text, [](const json::value& in, SyncRecord& record) {
         record = {in.at("partial").as_bool(), std::string(in.at("doubt").as_string()), in.at("doubt_since").as_int64()};
         if (const auto at = in.at("failed_over_at").as_int64(); at != 0) record.failed_over_at = at;
+        for (std::size_t cause = 0; cause < kCauses.size(); ++cause) {
+            if (etcd::text(in, "cause") == kCauses[cause]) record.cause = static_cast<SyncRecord::Cause>(cause);
+        }
     });
 }
 

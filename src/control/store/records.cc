@@ -19,7 +19,9 @@ auto damaged(std::string_view what) {
 
 Result<json::value> parse(std::string_view text, std::string_view what) {
     boost::system::error_code error;
-    auto value = json::parse(json::string_view(text.data(), text.size()), error);
+    json::parse_options options;
+    options.allow_invalid_utf8 = true;  // a sample or a shape may be cut inside a character
+    auto value = json::parse(json::string_view(text.data(), text.size()), error, {}, options);
     if (error) return damaged(what);
     return value;
 }
@@ -188,11 +190,8 @@ std::string encode_observations(const sync::Observations::Seen& seen) {
 }
 
 Result<sync::Observations::Seen> decode_observations(std::string_view text) {
-    json::parse_options options;
-    options.allow_invalid_utf8 = true;  // a shape may be cut inside a character
-    boost::system::error_code error;
-    const auto value = json::parse(view(text.empty() ? "[]" : text), error, {}, options);
-    if (error || !value.is_array()) return damaged("the list of observations");
+    TRY(const auto value, parse(text.empty() ? "[]" : text, "the list of observations"));
+    if (!value.is_array()) return damaged("the list of observations");
     sync::Observations::Seen seen;
     for (const auto& one : value.get_array()) {
         const auto kind = static_cast<sync::Observation::Kind>(etcd::number(one, "kind"));

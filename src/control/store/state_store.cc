@@ -1,23 +1,168 @@
 #include "control/store/state_store.h"
 
-#include <charconv>
-#include <system_error>
+#include <thread>
 
 #include <fmt/format.h>
 
-#include "control/store/etcd_rows.h"
+#include "base/inject.h"
+#include "base/log.h"
+#include "control/store/audit_store.h"
+#include "control/store/checkpoint_store.h"
 #include "control/store/failover_records.h"
-#include "control/store/file_rows.h"
+#include "control/store/job_store.h"
+#include "control/store/open_place.h"
+#include "control/store/record_rows.h"
 #include "control/store/records.h"
-#include "control/store/state_parts.h"
-#include "etcd/client.h"
-#include "etcd/json_fields.h"
+#include "control/store/sqlite_backend.h"
 
 namespace penumbra::control {
 
 using routing::Epoch;
 using routing::Phase;
 using routing::ScopeId;
+
+namespace {
+
+/// Takes the migration's record of this kind of job from `from`.
+void copy_job_summary(const JobRecord& job, const Migration& from, Migration& to) {
+    const auto take = [&](const auto& record, auto& into) {
+        into = record;
+        if (into.state != decltype(into.state)::failed) {
+            into.error.clear();
+        } else if (into.error.empty()) {
+            into.error = job.error;
+        }
+    };
+    if (job.kind == JobKind::copy) {
+        take(from.copy, to.copy);
+    } else {
+        take(from.verify, to.verify);
+    }
+}
+
+}  // namespace
+
+struct StateStore::State {
+    State(const StatePlace& place, std::shared_ptr<storage::StateDirectory> locked, OpenPlace taken)
+        : directory(std::move(locked)),
+          opened(std::move(taken)),
+          retention(place.retention),
+          keeps_copy(place.etcd && !place.fleet_directory) {}
+    State(const State&) = delete;
+
+    Status open_jobs();
+    Status commit(Batch batch, RowStore::Write how = RowStore::Write::atomic);
+    void update_copy();
+    Result<Epoch> next_epoch(Batch& batch) const;
+    Status update(ScopeId id, const std::function<void(Migration&)>& change);
+    Status update_progress(Batch& batch, const JobRecord& job);
+    void prune_if_due();
+    Result<bool> prune();
+
+    std::shared_ptr<storage::StateDirectory> directory;  // unlocked last
+    OpenPlace opened;
+    RowStore& rows = *opened.rows;
+    MigrationStore& migrations = *opened.migrations;
+    CheckpointStore checkpoints{rows.backend()};
+    JobStore jobs{rows};
+    AuditStore audit{rows};
+    const Retention retention;
+    SteadyTime next_prune{};
+    const bool keeps_copy;
+    bool is_copy_stale = true;
+    bool has_copy_failed = false;
+    Log log{"state"};
+};
+
+Status StateStore::State::open_jobs() {
+    Batch index;
+    TRY(const bool was_stale, jobs.open(index));
+    if (!was_stale) return ok();
+    // Older releases may have stored the reason of a failure with the job alone.
+    Batch reasons;
+    for (auto& migration : migrations.all()) {
+        if (migration.copy.state != CopyState::failed && migration.verify.state != VerifyState::failed) continue;
+        for (const auto kind : {JobKind::copy, JobKind::verify}) {
+            TRY(const auto job, jobs.last(migration.id, kind));
+            if (job) copy_job_summary(*job, migration, migration);
+        }
+        migrations.update(reasons, migration.id, [&](Migration& stored) { stored = migration; });
+    }
+    TRY(commit(std::move(reasons), RowStore::Write::recovery));
+    return commit(std::move(index), RowStore::Write::recovery);
+}
+
+Status StateStore::State::commit(Batch batch, RowStore::Write how) {
+    TRY(rows.commit(std::move(batch), how));
+    update_copy();
+    return ok();
+}
+
+/// etcd has the change already, so a failure here does not fail the change. The next commit tries again.
+void StateStore::State::update_copy() {
+    is_copy_stale |= rows.take_advanced();
+    if (!keeps_copy || !is_copy_stale) return;
+    auto saved = save_routing_rows(directory->path(), rows.routing());
+    if (!saved && directory->room().give_up()) saved = save_routing_rows(directory->path(), rows.routing());
+    if (!saved && !has_copy_failed)
+        log.error("cannot update the local copy of the state; a restored etcd may go undetected",
+                  {kv("error", saved.error())});
+    is_copy_stale = has_copy_failed = !saved;
+}
+
+Result<Epoch> StateStore::State::next_epoch(Batch& batch) const {
+    TRY(const auto epoch, rows.next(batch, kEpochNote));
+    return Epoch(epoch);
+}
+
+Status StateStore::State::update(ScopeId id, const std::function<void(Migration&)>& change) {
+    Batch batch;
+    migrations.update(batch, id, change);
+    return commit(std::move(batch));
+}
+
+Status StateStore::State::update_progress(Batch& batch, const JobRecord& job) {
+    return jobs.update(batch, job.id, [&](JobRecord& stored) {
+        stored.state = job.state;
+        stored.finished_at = job.finished_at;
+        stored.done = job.done;
+        stored.total = job.total;
+        stored.report = job.report;
+        stored.error = job.error;
+    });
+}
+
+/// Returns true if it removed something.
+Result<bool> StateStore::State::prune() {
+    constexpr std::size_t kLimit = 500;  // the caller waits
+    const auto cutoff = [](Nanos age) {
+        return Clock::system().wall_micros() - std::chrono::duration_cast<std::chrono::microseconds>(age).count();
+    };
+    const auto exists = [this](ScopeId id) { return migrations.contains(id); };
+    Batch batch;
+    if (retention.jobs > Nanos(0)) {
+        TRY(jobs.prune(batch, cutoff(retention.jobs), kLimit, exists));
+    }
+    if (retention.audit > Nanos(0)) {
+        TRY(audit.prune(batch, cutoff(retention.audit), kLimit));
+    }
+    if (batch.changes.empty()) return false;
+    TRY(commit(std::move(batch), RowStore::Write::in_steps));
+    return true;
+}
+
+/// Runs when the history grows or is listed, so neither a takeover nor an idle store pays for it.
+void StateStore::State::prune_if_due() {
+    const auto now = Clock::system().now();
+    if (now < next_prune) return;
+    const auto pruned = prune();
+    if (!pruned) {
+        log.warn("cannot remove expired jobs and audit entries", {kv("error", pruned.error())});
+        next_prune = now + Seconds(60);
+    } else if (!pruned.value()) {
+        next_prune = now + Seconds(1);
+    }
+}
 
 StateStore::StateStore(std::unique_ptr<State> state) : state_(std::move(state)) {}
 StateStore::StateStore(StateStore&&) noexcept = default;
@@ -31,9 +176,14 @@ std::string to_string(const StatePlace& place) {
 
 Result<StateStore> StateStore::open(const StatePlace& place) {
     const auto open_once = [&]() -> Result<StateStore> {
-        TRY(auto directory, storage::StateDirectory::open(place.directory));
-        TRY(auto state, State::open(std::move(directory), place));
-        TRY(state->check_not_moved(place));
+        auto directory = place.fleet_directory;
+        if (!directory) {
+            TRY(directory, storage::StateDirectory::open(place.directory));
+        }
+        TRY(auto taken, open_place(place, *directory, OpenFor::serving));
+        auto state = std::make_unique<State>(place, std::move(directory), std::move(taken));
+        TRY(state->open_jobs());
+        state->update_copy();
         return StateStore(std::move(state));
     };
     auto opened = open_once();
@@ -42,32 +192,14 @@ Result<StateStore> StateStore::open(const StatePlace& place) {
     return opened;
 }
 
-Result<std::unique_ptr<StateStore::State>> StateStore::State::open(std::shared_ptr<storage::StateDirectory> directory,
-                                                                   const StatePlace& place) {
-    std::unique_ptr<RowKeeper> keeper;
-    if (place.etcd) {
-        TRY(keeper, EtcdRows::open(*place.etcd, *directory, place.journal_is_lost));
-    } else {
-        TRY(keeper, FileRows::open(directory->path() / "state.db"));
-    }
-    auto state = std::make_unique<State>(std::move(directory), std::move(keeper));
-    using enum StatePlace::Succession;
-    const bool lacks_journal =
-        place.succession == taken_over || (place.succession == continued && state->keeper->was_elsewhere());
-    if (lacks_journal) {
-        TRY(state->doubt_shadows("the journal of another proxy may have had pending writes"));
-    }
-    if (lacks_journal || state->keeper->was_cut_off()) {
-        TRY(state->in_steps(
-            "INSERT INTO notes (key, value) SELECT 'verify_outdated:' || id, 'penumbra did not end in good order, so "
-            "that a request may have reached one cluster only' FROM migrations WHERE verify_state <> 'none' AND "
-            "'verify_outdated:' || id NOT IN (SELECT key FROM notes) LIMIT 100"));
-    }
-    return state;
+Result<std::vector<Migration>> StateStore::peek(const std::filesystem::path& directory) {
+    TRY(const auto backend, SqliteBackend::snapshot(directory));
+    TRY(const auto rows, backend->routing_rows());
+    return migrations_in(rows);
 }
 
-void StateStore::when_lost(std::function<void(const Error&)> tell) {
-    state_->keeper->when_lost(std::move(tell));
+void StateStore::when_lost(const std::function<void(const Error&)>& tell) {
+    state_->rows.backend().when_lost(tell);
 }
 
 storage::DiskRoom& StateStore::disk() {
@@ -75,164 +207,246 @@ storage::DiskRoom& StateStore::disk() {
 }
 
 Result<StateStore::Rest> StateStore::rest() {
-    Rest rest;
-    auto query = state_->db.query(
-        "SELECT key, value FROM notes WHERE key IN ('default_phase', 'default_since', 'tenant_column', 'epoch')");
-    for (;;) {
-        TRY(const bool row, query.step());
-        if (!row) return rest;
-        const auto key = query.text(0);
-        const auto value = query.text(1);
-        if (key == "tenant_column") {
-            rest.tenant_column = value;
-        } else if (key == "default_phase") {
-            TRY(rest.phase, routing::parse_phase(value));
-        } else {
-            std::int64_t number = 0;
-            const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
-            if (error != std::errc() || end != value.data() + value.size() || number < 0) {
-                return fail(Errc::corrupt,
-                            fmt::format("state store: the note {} is '{}', which is no number; put back a copy of "
-                                        "state.db from before it was changed",
-                                        key, value.substr(0, 80)));
-            }
-            if (key == "epoch") {
-                rest.epoch = Epoch(static_cast<std::uint64_t>(number));
-            } else {
-                rest.since = number;
-            }
-        }
-    }
+    TRY(const auto state, routing_notes_in(state_->rows.routing()));
+    return Rest{state.default_phase, state.tenant_column, state.default_since, state.epoch};
 }
 
 Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_column, WallMicros now) {
-    TRY(auto transaction, state_->db.begin());
-    TRY(auto rest, this->rest());
-    if (rest.phase == phase && rest.tenant_column == tenant_column && rest.epoch.value() > 0) return rest;
-    if (rest.phase && rest.tenant_column != tenant_column) {
-        auto query = state_->db.query("SELECT 1 FROM migrations LIMIT 1");
-        TRY(const bool any, query.step());
-        if (any) {
-            return fail(
-                Errc::conflict,
-                fmt::format("the migrations of this state directory go by the tenant column '{}', and --tenant-column "
-                            "says '{}'",
-                            rest.tenant_column, tenant_column));
-        }
+    TRY(auto before, rest());
+    if (before.phase == phase && before.tenant_column == tenant_column && before.epoch.value() > 0) return before;
+    if (before.phase && before.tenant_column != tenant_column && !state_->migrations.empty()) {
+        return fail(
+            Errc::conflict,
+            fmt::format(
+                "the migrations of this state directory go by the tenant column '{}', and --tenant-column says '{}'",
+                before.tenant_column, tenant_column));
     }
-    const auto set = [this](std::string_view key, std::string_view value) {
-        auto query = state_->db.query("INSERT OR REPLACE INTO notes (key, value) VALUES (?, ?)");
-        return query.bind(key).bind(value).run();
-    };
-    TRY(set("default_phase", routing::to_string(phase)));
-    TRY(set("default_since", std::to_string(now)));
-    TRY(set("tenant_column", tenant_column));
-    TRY(const auto epoch, state_->next_epoch());
-    TRY(transaction.commit());
-    return Rest{phase, std::string(tenant_column), now, epoch};
-}
-
-Status StateStore::mark_interrupted(WallMicros now) {
-    TRY(state_->in_steps(
-        "DELETE FROM notes WHERE key IN (SELECT notes.key FROM notes JOIN jobs ON notes.key = 'job_pace:' || jobs.id "
-        "WHERE state = 'running' AND kind = 'verify' LIMIT 100)"));
-    TRY(state_->in_steps(
-        fmt::format("UPDATE jobs SET state = 'failed', finished_at = {}, error = 'cut off by a restart; run it again' "
-                    "WHERE id IN (SELECT id FROM jobs WHERE state = 'running' AND kind = 'verify' LIMIT 100)",
-                    now)));
-    TRY(
-        state_->in_steps(fmt::format("UPDATE migrations SET verify_state = 'failed', verify_finished_at = {} "
-                                     "WHERE id IN (SELECT id FROM migrations WHERE verify_state = 'running' LIMIT 100)",
-                                     now)));
-    return state_->in_steps(
-        "UPDATE audit SET outcome = 'interrupted' "
-        "WHERE id IN (SELECT id FROM audit WHERE outcome = 'started' LIMIT 100)");
-}
-
-Result<Epoch> StateStore::State::next_epoch() {
-    auto query = db.query(
-        "INSERT INTO notes (key, value) VALUES ('epoch', '1') "
-        "ON CONFLICT (key) DO UPDATE SET value = CAST(CAST(value AS INTEGER) + 1 AS TEXT) RETURNING CAST(value AS "
-        "INTEGER)");
-    TRY(const bool row, query.step());
-    if (!row) return fail(Errc::internal, "state store: no epoch came back");
-    const Epoch epoch(static_cast<std::uint64_t>(query.integer(0)));
-    TRY(query.run());
-    return epoch;
-}
-
-Result<std::string> StateStore::State::note(std::string_view key) {
-    auto query = db.query("SELECT value FROM notes WHERE key = ?");
-    query.bind(key);
-    TRY(const bool row, query.step());
-    return row ? query.text(0) : std::string();
-}
-
-Status StateStore::State::write_note(std::string_view key, std::string_view text) {
-    if (text.empty()) {
-        auto query = db.query("DELETE FROM notes WHERE key = ?");
-        return query.bind(key).run();
-    }
-    auto query = db.query("INSERT OR REPLACE INTO notes (key, value) VALUES (?, ?)");
-    return query.bind(key).bind(text).run();
-}
-
-Status StateStore::State::in_steps(const std::string& sql) {
-    for (;;) {
-        TRY(auto transaction, db.begin());
-        TRY(db.execute(sql));
-        if (db.changes() == 0) return ok();
-        TRY(transaction.commit());
-    }
-}
-
-Status StateStore::State::run_for(std::string_view sql, ScopeId scope) {
-    auto query = db.query(sql);
-    return query.bind(static_cast<std::int64_t>(scope.value())).run();
+    Batch batch;
+    batch.add(note_change(kDefaultPhaseNote, routing::to_string(phase)));
+    batch.add(note_change(kDefaultSinceNote, std::to_string(now)));
+    batch.add(note_change(kTenantColumnNote, tenant_column));
+    TRY(state_->next_epoch(batch));
+    TRY(state_->commit(std::move(batch)));
+    return rest();
 }
 
 Result<sync::Observations::Seen> StateStore::observations() {
-    TRY(const auto text, state_->note("observations"));
+    TRY(const auto text, read_note(state_->rows.routing(), kObservationsNote));
     return decode_observations(text);
 }
 
 Status StateStore::set_observations(const sync::Observations::Seen& seen) {
-    TRY(auto transaction, state_->db.begin());
-    TRY(state_->write_note("observations", encode_observations(seen)));
-    return transaction.commit();
+    Batch batch;
+    batch.add(note_change(kObservationsNote, encode_observations(seen)));
+    return state_->commit(std::move(batch));
 }
 
 Result<ClusterRecords> StateStore::clusters() {
-    TRY(const auto text, state_->note("clusters"));
+    TRY(const auto text, read_note(state_->rows.routing(), kClustersNote));
     return decode_clusters(text);
 }
 
-Result<ClusterRecords> StateStore::peek_clusters(const etcd::Options& etcd) {
-    etcd::Client client(etcd);
-    TRY(auto addresses, etcd::look_up(etcd));
-    client.set_addresses(std::move(addresses));
-    TRY(const auto row, client.get(fmt::format("/penumbra/{}/rows/notes/clusters", etcd.name)));
-    boost::system::error_code absent;
-    return decode_clusters(etcd::text(boost::json::parse(row.value, absent), "value"));
-}
-
 Status StateStore::set_clusters(const ClusterRecords& records) {
-    TRY(auto transaction, state_->db.begin());
-    TRY(state_->write_note("clusters", encode_clusters(records)));
-    return transaction.commit();
+    Batch batch;
+    batch.add(note_change(kClustersNote, encode_clusters(records)));
+    batch.raises_version = true;
+    return state_->commit(std::move(batch));
 }
 
 Result<FailoverRecord> StateStore::failover() {
-    TRY(const auto text, state_->note("failover"));
+    TRY(const auto text, read_note(state_->rows.routing(), kFailoverNote));
     return decode_failover(text);
 }
 
 Result<Epoch> StateStore::set_failover(FailoverRecord record) {
-    TRY(auto transaction, state_->db.begin());
-    TRY(record.epoch, state_->next_epoch());
-    TRY(state_->write_note("failover", encode_failover(record)));
-    TRY(transaction.commit());
+    Batch batch;
+    TRY(record.epoch, state_->next_epoch(batch));
+    batch.add(note_change(kFailoverNote, encode_failover(record)));
+    TRY(state_->commit(std::move(batch)));
     return record.epoch;
+}
+
+Status StateStore::set_sync(ScopeId id, const SyncRecord& record) {
+    return state_->update(id, [&](Migration& stored) { stored.sync = record; });
+}
+
+Status StateStore::set_sync(const std::vector<std::pair<ScopeId, SyncRecord>>& records) {
+    constexpr std::size_t kPerTransaction = 100;
+    const std::map<ScopeId, SyncRecord> last_of_each(records.rbegin(), records.rend());
+    Batch batch;
+    for (const auto& one : last_of_each) {
+        state_->migrations.update(batch, one.first, [&](Migration& stored) { stored.sync = one.second; });
+        if (batch.changes.size() < kPerTransaction) continue;
+        TRY(state_->rows.commit(std::exchange(batch, {})));
+    }
+    return state_->commit(std::move(batch));
+}
+
+Result<std::vector<Migration>> StateStore::migrations() {
+    return state_->migrations.all();
+}
+
+Result<Migration> StateStore::create(Migration migration) {
+    Batch batch;
+    TRY(migration.epoch, state_->next_epoch(batch));
+    TRY(auto created, state_->migrations.create(batch, std::move(migration)));
+    TRY(state_->commit(std::move(batch)));
+    return created;
+}
+
+Result<Epoch> StateStore::set_scope(const Migration& migration) {
+    Batch batch;
+    TRY(const auto epoch, state_->next_epoch(batch));
+    state_->migrations.update(batch, migration.id, [&](Migration& stored) {
+        stored.scope = migration.scope;
+        stored.epoch = epoch;
+    });
+    TRY(state_->commit(std::move(batch)));
+    return epoch;
+}
+
+Result<Epoch> StateStore::advance(const Migration& migration, Work work, std::optional<Epoch> decided) {
+    if (!state_->migrations.contains(migration.id))
+        return fail(Errc::not_found, fmt::format("state store: migration '{}' is gone", migration.name));
+    Batch batch;
+    TRY(const auto epoch, decided ? Result<Epoch>(*decided) : state_->next_epoch(batch));
+    state_->migrations.update(batch, migration.id, [&](Migration& stored) {
+        stored.phase = migration.phase;
+        stored.epoch = epoch;
+        stored.shadow_since = migration.shadow_since;
+        stored.last_switch = migration.last_switch;
+        stored.sync = migration.sync;
+        if (work != Work::forget_all) return;
+        stored.copy = {};
+        stored.verify = {};
+    });
+    if (work != Work::keep) CheckpointStore::forget(batch, migration.id);
+    // A test makes the disk slow here, while the fence is up: requests that the fence does not hold then show.
+    if (INJECT("control.slow_disk")) std::this_thread::sleep_for(Millis(300));
+    TRY(state_->commit(std::move(batch)));
+    return epoch;
+}
+
+Status StateStore::set_last_switch(ScopeId id, const LastSwitch& last) {
+    return state_->update(id, [&](Migration& stored) { stored.last_switch = last; });
+}
+
+Result<Epoch> StateStore::remove(ScopeId id) {
+    Batch batch;
+    TRY(const auto epoch, state_->next_epoch(batch));
+    state_->migrations.remove(batch, id);
+    CheckpointStore::forget(batch, id);
+    TRY(state_->commit(std::move(batch)));
+    return epoch;
+}
+
+Result<std::uint64_t> StateStore::begin_audit(const AuditEntry& entry) {
+    Batch batch;
+    TRY(const auto id, state_->audit.begin(batch, entry));
+    TRY(state_->commit(std::move(batch)));
+    return id;
+}
+
+Status StateStore::end_audit(const AuditEntry& entry) {
+    Batch batch;
+    TRY(state_->audit.end(batch, entry));
+    TRY(state_->commit(std::move(batch)));
+    state_->prune_if_due();
+    return ok();
+}
+
+Result<std::vector<AuditEntry>> StateStore::audit(std::optional<std::string_view> migration, std::size_t limit) {
+    state_->prune_if_due();
+    return state_->audit.list(migration, limit);
+}
+
+Result<JobId> StateStore::begin_job(const JobRecord& job, const Migration& migration, const sync::PaceOrder& pace) {
+    Batch batch;
+    auto paced = job;
+    paced.pace = pace;
+    TRY(const auto id, state_->jobs.create(batch, std::move(paced)));
+    state_->migrations.update(batch, migration.id,
+                              [&](Migration& stored) { copy_job_summary(job, migration, stored); });
+    TRY(state_->commit(std::move(batch)));
+    return id;
+}
+
+Status StateStore::end_job(const JobRecord& job, const Migration& migration) {
+    Batch batch;
+    TRY(state_->update_progress(batch, job));
+    state_->migrations.update(batch, migration.id,
+                              [&](Migration& stored) { copy_job_summary(job, migration, stored); });
+    TRY(state_->commit(std::move(batch)));
+    state_->prune_if_due();
+    return ok();
+}
+
+Status StateStore::outdate(ScopeId id, JobKind kind, std::string_view why) {
+    return state_->update(
+        id, [&](Migration& stored) { (kind == JobKind::copy ? stored.copy.outdated : stored.verify.outdated) = why; });
+}
+
+Status StateStore::add_portions(const std::vector<sync::Portion>& portions, const JobRecord& counts) {
+    // The counts come last, so they never include a checkpoint that is not stored.
+    Batch batch;
+    CheckpointStore::add(batch, counts.scope, portions);
+    TRY(state_->update_progress(batch, counts));
+    return state_->commit(std::move(batch), RowStore::Write::in_steps);
+}
+
+Result<std::vector<sync::Portion>> StateStore::portions(ScopeId scope) {
+    return state_->checkpoints.of(scope);
+}
+
+Status StateStore::forget_portions(ScopeId scope) {
+    Batch batch;
+    CheckpointStore::forget(batch, scope);
+    return state_->commit(std::move(batch));
+}
+
+Result<std::optional<JobRecord>> StateStore::job(JobId id) {
+    return state_->jobs.find(id);
+}
+
+Result<std::optional<JobRecord>> StateStore::last_job(ScopeId scope, JobKind kind) {
+    return state_->jobs.last(scope, kind);
+}
+
+Result<std::vector<JobRecord>> StateStore::running_jobs() {
+    return state_->jobs.running();
+}
+
+Status StateStore::set_job_pace(JobId id, const sync::PaceOrder& order) {
+    Batch batch;
+    const auto set = [&](JobRecord& stored) { stored.pace = order; };
+    TRY(state_->jobs.update(batch, id, set));
+    return state_->commit(std::move(batch));
+}
+
+Result<sync::PaceOrder> StateStore::job_pace(JobId id) {
+    TRY(const auto found, job(id));
+    return found ? found->pace : sync::PaceOrder();
+}
+
+Result<std::vector<JobRecord>> StateStore::latest_jobs(std::size_t limit) {
+    return state_->jobs.latest(limit);
+}
+
+Status StateStore::mark_interrupted(WallMicros now) {
+    static constexpr std::string_view kWhy = "cut off by a restart; run it again";
+    const auto cut_off = [now](JobRecord& stored) { fail_job(stored, kWhy, now); };
+    Batch batch;
+    for (const auto& running : state_->jobs.running()) {
+        if (running.kind != JobKind::verify) continue;
+        TRY(state_->jobs.update(batch, running.id, cut_off));
+    }
+    for (const auto& migration : state_->migrations.all()) {
+        if (migration.verify.state != VerifyState::running) continue;
+        state_->migrations.update(batch, migration.id,
+                                  [now](Migration& stored) { fail_running_verify(stored, kWhy, now); });
+    }
+    TRY(state_->commit(std::move(batch), RowStore::Write::recovery));
+    return state_->audit.mark_interrupted();
 }
 
 }  // namespace penumbra::control

@@ -12,6 +12,8 @@
 #include "base/result.h"
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
+#include "control/store/history_records.h"
+#include "control/store/routing_state.h"
 #include "etcd/options.h"
 #include "storage/disk_room.h"
 #include "storage/state_directory.h"
@@ -21,41 +23,10 @@
 
 namespace penumbra::control {
 
-/// One command as the audit log has it. Written when it begins, completed when it ends: one without an outcome was cut
-/// off.
-struct AuditEntry {
-    std::uint64_t id = 0;
-    WallMicros at = 0;
-    std::string migration;
-    std::string command;  ///< create, edit, delete, switch, reverse, complete, cancel, copy, verify, and of a
-                          ///< job pause, resume, pace, stop
-    std::optional<routing::Phase> from;
-    std::optional<routing::Phase> to;
-    std::vector<GateResult> gates;
-    bool forced = false;
-    std::string reason;
-    std::string outcome;  ///< started, done, refused, failed, interrupted
-    std::string error;
-    std::optional<std::uint64_t> epoch;
-    std::optional<Nanos> wait;
-    std::uint64_t held_requests = 0;
-    std::string by = {};  ///< the operator whose token it was; empty: not known
-};
-
-/// A copy or verify as it is stored.
-struct JobRecord {
-    JobId id;
-    JobKind kind = JobKind::copy;
-    bool repair = false;
-    routing::ScopeId scope;
-    std::string migration;
-    JobState state = JobState::running;
-    WallMicros started_at = 0;
-    std::optional<WallMicros> finished_at;
-    std::uint64_t done = 0;
-    std::uint64_t total = 0;
-    sync::Report report;
-    std::string error;
+/// How long finished jobs and audit entries are kept. Zero keeps them forever.
+struct Retention {
+    Nanos jobs{0};
+    Nanos audit{0};
 };
 
 /// Where a state is: in the file state.db of a directory, or in etcd beside a directory that has the journal.
@@ -63,17 +34,15 @@ struct StatePlace {
     std::filesystem::path directory;
     std::optional<etcd::Options> etcd = {};
     bool journal_is_lost = false;  ///< etcd's state may be taken over without the journal that belongs to it
-    /// How this proxy became the leader of its fleet.
-    enum class Succession : std::uint8_t {
-        continued,    ///< it led before, or there is no fleet
-        handed_over,  ///< the former leader had nothing pending
-        taken_over,
-    } succession = Succession::continued;
+    /// Set by a fleet's leader, which has locked `directory` already. The store then takes over from any owner. It
+    /// leaves doubts, outdated verifies and the copy of the RoutingState to the caller.
+    std::shared_ptr<storage::StateDirectory> fleet_directory = {};
+    Retention retention = {};
 };
 std::string to_string(const StatePlace& place);
 
 /// What a process that died must find again: phases, epoch, finished work, audit. One process at a time has it.
-/// RowKeeper is the interface to where the rows are: an SQLite file, or etcd.
+/// It combines the stores of migrations, checkpoints, jobs and audit entries over one Backend: SQLite or etcd.
 ///
 /// Every call is one transaction that is kept when it returns, so a kill between any two lines leaves what was before
 /// or after it. Blocks, on etcd for some seconds at most: the coordinator calls it on its worker, one call at a time.
@@ -82,19 +51,22 @@ class StateStore {
     /// Makes the directory where it is missing. Errc::conflict when another process has it, or the name in etcd. Where
     /// the last process did not end in good order, every verify in it is outdated: requests that were under way may be
     /// on one cluster only.
+    /// On a full etcd, open() and mark_interrupted() succeed. Other writes fail (etcd::is_full) until there is room.
     static Result<StateStore> open(const StatePlace& place);
     static Result<StateStore> open(const std::filesystem::path& directory) { return open(StatePlace{directory}); }
     /// Takes all of a state into etcd, or back into its directory; both have that directory. Errc::conflict when `to`
     /// has a state. One that was cut off is taken up by the next call; until then neither place opens. The number of
     /// rows.
     static Result<std::size_t> move(const StatePlace& from, const StatePlace& to);
-    /// `tell` is called once, on another thread, when another process has taken the state over, which only etcd allows.
-    /// From then on every write is refused.
-    void when_lost(std::function<void(const Error&)> tell);
+    /// Replaces the routing state in etcd and evicts its owner. Drops checkpoints, fails running jobs, puts shadowed
+    /// migrations in doubt and adds an audit entry. The epoch and the ids never decrease, and the version rises. Does
+    /// not touch the keys below fleet/. After an interruption the store does not open until the call is repeated.
+    static Status rebuild(const etcd::Options& etcd, const RoutingState& state, WallMicros now);
+    /// Calls `tell` once, on another thread, when another process has taken the state over (Errc::conflict) or etcd
+    /// has gone back in time (Errc::corrupt). The store refuses every later write.
+    void when_lost(const std::function<void(const Error&)>& tell);
     /// The migrations as they are in a directory that somebody else may have; changes nothing.
     static Result<std::vector<Migration>> peek(const std::filesystem::path& directory);
-    /// The same in etcd; `directory` is the caller's own.
-    static Result<std::vector<Migration>> peek(const etcd::Options& etcd, storage::StateDirectory& directory);
     StateStore(StateStore&&) noexcept;
     ~StateStore();
 
@@ -117,13 +89,14 @@ class StateStore {
     Status set_observations(const sync::Observations::Seen& seen);
 
     Result<ClusterRecords> clusters();
-    static Result<ClusterRecords> peek_clusters(const etcd::Options& etcd);
     Status set_clusters(const ClusterRecords& records);
     /// The last one.
     Result<FailoverRecord> failover();
     /// Stores it under the next epoch.
     Result<routing::Epoch> set_failover(FailoverRecord record);
     Status set_sync(routing::ScopeId id, const SyncRecord& record);
+    /// Uses one transaction for about 100 records, so a failure may leave some stored. Skips unknown scopes.
+    Status set_sync(const std::vector<std::pair<routing::ScopeId, SyncRecord>>& records);
 
     Result<std::vector<Migration>> migrations();
     /// Gives it its id, which is never given out again, and the next epoch.

@@ -171,13 +171,7 @@ TEST(EtcdState, AFullEtcdSaysHowToEmptyIt) {
     ASSERT_FALSE(changed);
     EXPECT_EQ(changed.error().code, Errc::overloaded);
     EXPECT_THAT(changed.error().what, AllOf(HasSubstr("NOSPACE"), HasSubstr("etcdctl alarm disarm")));
-    const auto status = server.call("/v3/maintenance/status", {});
-    server.call("/v3/kv/compaction", {{"revision", status.at("header").at("revision")}, {"physical", true}});
-    server.call("/v3/maintenance/defragment", {});
-    const auto alarms = server.call("/v3/maintenance/alarm", {{"action", "GET"}});
-    server.call(
-        "/v3/maintenance/alarm",
-        {{"action", "DEACTIVATE"}, {"alarm", "NOSPACE"}, {"memberID", alarms.at("alarms").at(0).at("memberID")}});
+    server.make_room();
     EXPECT_TRUE(store.set_scope(acme));
     EXPECT_THAT(store.migrations().value(), SizeIs(1));
 }

@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "control/store/sqlite_backend.h"
 #include "control/store/state_store.h"
-#include "control/store/state_tables.h"
 #include "control/tests/fakes.h"
 #include "etcd/gateway.h"
 #include "etcd/tests/etcd_server.h"
@@ -23,12 +23,8 @@ using ::testing::HasSubstr;
 using testing::TempDirectory;
 
 /// Everything that a file holds, in an order of its own.
-std::map<std::string, std::string> rows_in(const std::filesystem::path& directory) {
-    auto db = storage::Database::open_to_read(directory / "state.db").value();
-    std::map<std::string, std::string> rows;
-    const auto read = read_rows(db).value();
-    for (const auto& row : read) rows.emplace(row.key, row.json);
-    return rows;
+Rows rows_in(const std::filesystem::path& directory) {
+    return SqliteBackend::snapshot(directory).value()->scan("").value();
 }
 
 /// A state.db as the first release (8aa4295) left it: tests/data/released_state.sql.
@@ -64,6 +60,8 @@ TEST(StateMove, TakesAReleasedStateIntoEtcdAndBackWhole) {
     auto after = rows_in(directory.path());
     EXPECT_EQ(after.erase("migrations/4"), 1u);
     EXPECT_EQ(after.erase("notes/whole_partitions:4"), 1u);
+    EXPECT_EQ(after.erase("notes/version"), 1u);
+    EXPECT_EQ(after.erase("notes/jobs_indexed"), 1u);
     after["sequence/migrations"] = before.at("sequence/migrations");
     after["notes/epoch"] = before.at("notes/epoch");
     EXPECT_EQ(after, before);

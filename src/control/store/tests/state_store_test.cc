@@ -290,8 +290,7 @@ TEST(StateStore, ADamagedNumberIsNamedAndEndsNothing) {
         auto db = storage::Database::open(directory.path() / "state.db").value();
         ASSERT_TRUE(db.execute("UPDATE notes SET value = 'yesterday' WHERE key = 'default_since'"));
     }
-    auto store = StateStore::open(directory.path()).value();
-    const auto begun = store.begin(Phase::shadow_async, "tenant", 200);
+    const auto begun = StateStore::open(directory.path());
     ASSERT_FALSE(begun);
     EXPECT_EQ(begun.error().code, Errc::corrupt);
     EXPECT_THAT(begun.error().what, HasSubstr("default_since is 'yesterday'"));

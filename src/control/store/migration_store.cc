@@ -1,0 +1,81 @@
+#include "control/store/migration_store.h"
+
+#include <fmt/format.h>
+
+#include "control/store/record_rows.h"
+
+namespace penumbra::control {
+
+MigrationStore::MigrationStore(RowStore& rows, std::vector<Migration> stored) : rows_(rows) {
+    for (auto& migration : stored) {
+        const auto id = migration.id;
+        migrations_.emplace(id, std::move(migration));
+    }
+}
+
+std::vector<Migration> MigrationStore::all() const {
+    std::vector<Migration> list;
+    list.reserve(migrations_.size());
+    for (const auto& [id, migration] : migrations_) list.push_back(migration);
+    return list;
+}
+
+Result<Migration> MigrationStore::create(Batch& batch, Migration migration) {
+    for (const auto& [id, other] : migrations_) {
+        if (other.name == migration.name)
+            return fail(Errc::already_exists, fmt::format("migration '{}' exists already", migration.name));
+    }
+    TRY(const auto id, rows_.next(batch, kLastMigrationId));
+    migration.id = routing::ScopeId(static_cast<std::uint32_t>(id));
+    put(batch, {}, migration);
+    return migration;
+}
+
+void MigrationStore::update(Batch& batch, routing::ScopeId id, const std::function<void(Migration&)>& change) {
+    const auto found = migrations_.find(id);
+    if (found == migrations_.end()) return;
+    auto changed = found->second;
+    change(changed);
+    put(batch, rows_of(found->second), std::move(changed));
+}
+
+void MigrationStore::update_all(Batch& batch, const std::function<void(Migration&)>& change) {
+    for (const auto& [id, migration] : migrations_) update(batch, id, change);
+}
+
+void MigrationStore::remove(Batch& batch, routing::ScopeId id) {
+    if (!contains(id)) return;
+    batch.replace(rows_of(migrations_.at(id)), {});
+    batch.raises_version = true;
+    batch.on_commit.emplace_back([this, id] { migrations_.erase(id); });
+}
+
+void MigrationStore::put(Batch& batch, const Rows& before, Migration migration) {
+    const auto after = rows_of(migration);
+    if (after == before) return;
+    batch.replace(before, after);
+    batch.raises_version = true;
+    batch.on_commit.emplace_back([this, stored = std::move(migration)] { migrations_[stored.id] = stored; });
+}
+
+void put_in_doubt(Migration& migration, std::string_view why, WallMicros now) {
+    if (!routing::is_shadowed(migration.phase)) return;
+    migration.sync.doubt = why;
+    // The clock of this host may be behind the clock that timed the last verify.
+    migration.sync.doubt_since = std::max(now, migration.verify.started_at.value_or(0) + 1);
+    migration.sync.cause = SyncRecord::Cause::other;
+}
+
+void outdate_verify(Migration& migration, std::string_view why) {
+    if (migration.verify.state != VerifyState::none && migration.verify.outdated.empty())
+        migration.verify.outdated = why;
+}
+
+void fail_running_verify(Migration& migration, std::string_view why, WallMicros now) {
+    if (migration.verify.state != VerifyState::running) return;
+    migration.verify.state = VerifyState::failed;
+    migration.verify.finished_at = now;
+    migration.verify.error = why;
+}
+
+}  // namespace penumbra::control

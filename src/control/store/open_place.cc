@@ -1,0 +1,127 @@
+#include "control/store/open_place.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "control/store/etcd_backend.h"
+#include "control/store/record_rows.h"
+#include "control/store/sqlite_backend.h"
+
+namespace penumbra::control {
+
+namespace {
+
+Status check_no_local_state(const StatePlace& place) {
+    if (!place.etcd || !SqliteBackend::exists(place.directory)) return ok();
+    TRY(const auto local, SqliteBackend::snapshot(place.directory));
+    TRY(const auto moved, local->scan(kMovedToNote));
+    TRY(const auto epoch, local->scan(kEpochNote));
+    if (epoch.empty() || !moved.empty()) return ok();
+    return fail(Errc::conflict, fmt::format("{0} has a state of its own: take it along by `penumbra state move --from "
+                                            "{0} --to {1}`, or remove {0}/state.db if it is of no use",
+                                            place.directory.string(), to_string(place)));
+}
+
+Status check_not_older(const StatePlace& place, const RoutingState& state) {
+    TRY(const auto copy, load_routing_copy(place.directory));
+    if (!is_older(state, copy)) return ok();
+    auto error = place.etcd ? older_etcd(to_string(place), place.directory.string())
+                            : Error{Errc::conflict,
+                                    fmt::format("{0} belongs to a state in etcd. Start with --state etcd://... --data "
+                                                "{0}, or run `penumbra state move --from etcd://... --to {0}`",
+                                                to_string(place))};
+    error.what +=
+        fmt::format(". To give up that state instead, remove {}", routing_copy_path(place.directory).string());
+    return fail(std::move(error));
+}
+
+/// Returns true if pending writes may be in a journal that the operator has declared lost.
+Result<bool> check_journal(const StatePlace& place, const RoutingState& state, const std::string& other_journal) {
+    const bool has_shadows = (state.default_phase && routing::is_shadowed(*state.default_phase)) ||
+                             std::ranges::any_of(state.migrations, routing::is_shadowed, &Migration::phase);
+    if (other_journal.empty() || !has_shadows) return false;
+    if (place.journal_is_lost) return true;
+    return fail(
+        Errc::conflict,
+        fmt::format(
+            "{}: writes may be pending that are only in the journal of {}; start there, or bring that directory here "
+            "as --data. If it is lost: --force with a --reason, then `penumbra verify --repair` of every migration",
+            to_string(place), other_journal));
+}
+
+Status record_crash(const OpenPlace& opened, bool lacks_journal) {
+    Batch batch;
+    const auto now = Clock::system().wall_micros();
+    opened.migrations->update_all(batch, [&](Migration& migration) {
+        if (lacks_journal) put_in_doubt(migration, "the journal of another proxy may have had pending writes", now);
+        outdate_verify(migration,
+                       "penumbra did not end in good order, so that a request may have reached one cluster only");
+    });
+    return opened.rows->commit(std::move(batch), RowStore::Write::recovery);
+}
+
+Result<RoutingState> checked_state(const StatePlace& place, const Rows& rows, OpenFor purpose) {
+    TRY(check_complete(rows, to_string(place)));
+    TRY(auto state, routing_state_in(rows));
+    if (purpose == OpenFor::serving) {
+        TRY(check_present(rows, to_string(place)));
+        TRY(check_no_local_state(place));
+    }
+    if (!place.fleet_directory && !rows.contains(kMovedToNote)) {
+        TRY(check_not_older(place, state));
+    }
+    return state;
+}
+
+}  // namespace
+
+Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& directory, OpenFor purpose) {
+    const bool leads = place.fleet_directory != nullptr;
+    std::unique_ptr<Backend> backend;
+    EtcdBackend* not_taken = nullptr;
+    if (place.etcd) {
+        TRY(auto remote, EtcdBackend::inspect(*place.etcd, leads ? OwnerRole::leader : OwnerRole::single, &directory));
+        // A leader evicts the owner before it reads. A single process changes nothing until its checks have passed.
+        if (leads) {
+            TRY(remote->take());
+        } else {
+            not_taken = remote.get();
+        }
+        backend = std::move(remote);
+    } else {
+        TRY(backend, SqliteBackend::open(directory.path()));
+    }
+    TRY(auto rows, backend->routing_rows());
+    TRY(auto state, checked_state(place, rows, purpose));
+    bool lacks_journal = false;
+    if (not_taken) {
+        TRY(lacks_journal, check_journal(place, state, not_taken->other_journal()));
+        TRY(not_taken->take());
+    }
+    OpenPlace opened;
+    opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
+    opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
+    if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
+        TRY(record_crash(opened, lacks_journal));
+    }
+    return opened;
+}
+
+Status begin_replacing(Backend& backend, std::string_view origin, Rows stored, const Rows& wanted) {
+    auto mark = note_change(kMovingFromNote, origin);
+    mark.before = mark.after;  // a rollback must not remove the mark of an earlier attempt
+    TRY(backend.write({mark, {.key = std::string(kCheckpointRows), .is_prefix = true}}));
+    std::erase_if(
+        stored, [](const auto& row) { return row.first == kMovingFromNote || row.first.starts_with(kCheckpointRows); });
+    for (const auto& step : in_steps(difference(stored, wanted))) {
+        TRY(backend.write(step));
+    }
+    return ok();
+}
+
+Status finish_replacing(Backend& backend) {
+    return backend.write({note_change(kMovingFromNote, "")});
+}
+
+}  // namespace penumbra::control
