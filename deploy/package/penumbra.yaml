@@ -284,6 +284,15 @@ state: /var/lib/penumbra
 # Allowed: at least 1s
 #undo.retention: 30d
 
+# How long finished copies and verifies are kept; 0s keeps them forever. The last copy and verify of each
+# migration always stay.
+# Allowed: at least 0s
+#jobs.retention: 0s
+
+# How long audit entries are kept; 0s keeps them forever.
+# Allowed: at least 0s
+#audit.retention: 0s
+
 # SOURCE=TARGET[:RF]: how the target calls a datacenter that a schema change names; several with commas.
 #map-datacenter: []
 
