@@ -1,0 +1,122 @@
+"""The stored state of a single proxy: backup, restore, rebuild, and a change of release.
+
+PENUMBRA_BIN_BEFORE   the release that writes the state first. Without it, those tests cover a restart.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import uuid
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import support
+from load import TABLE, Load
+from members import Etcd
+from support import CassandraCluster, CommandFailed, Penumbra, eventually
+from test_phases import bring_to, change, create, phase_of
+
+OLDER = Path(before) if (before := os.environ.get("PENUMBRA_BIN_BEFORE")) else None
+FOLLOWING = (None, OLDER, None) if OLDER else (None,)
+
+
+class Single(Penumbra):
+    place: tuple[str, ...] = ()
+
+    def serve_flags(self) -> list[str]:
+        flags = super().serve_flags()
+        at = flags.index("--state")
+        return [*flags[:at], *self.place, *flags[at + 2 :]]
+
+
+@pytest.fixture
+def etcd(tmp_path: Path) -> Iterator[Etcd]:
+    server = Etcd(tmp_path, f"{support.NET}.6").start()
+    yield server
+    server.kill()
+
+
+@pytest.fixture(params=["directory", "etcd"])
+def proxy(
+    request: pytest.FixtureRequest, tmp_path: Path, keyspace: str, source: CassandraCluster, target: CassandraCluster
+) -> Iterator[Single]:
+    for session in request.getfixturevalue("both"):
+        session.execute(TABLE.replace("{ks}", keyspace), timeout=60)
+    process = Single(tmp_path / "proxy", source.contact_point, target.contact_point)
+    process.place = ("--state", str(process.state))
+    if request.param == "etcd":
+        address = request.getfixturevalue("etcd").address
+        process.place = ("--state", f"etcd://{address}/single", "--data", str(process.state))
+    yield process
+    process.kill9()
+
+
+@pytest.mark.parametrize("proxy", ["etcd"], indirect=True)
+def test_an_emptied_etcd_returns_no_tenant(proxy: Single, etcd: Etcd, keyspace: str, tmp_path: Path) -> None:
+    backup = str(tmp_path / "backup")
+    create(proxy.start(), "acme", uuid.uuid4(), keyspace)
+    assert "saved 1 migration" in proxy.cli("state", "backup", *proxy.place, "--to", backup)
+    bring_to(proxy, "acme", "target_primary")
+    proxy.stop()
+    etcd.kill()
+    shutil.rmtree(tmp_path / "etcd")
+    etcd.start()
+
+    with pytest.raises(AssertionError, match=r"is older .* `penumbra state rebuild"):
+        proxy.start()
+    restore = ("state", "restore", *proxy.place, "--from", backup, "--force")
+    with pytest.raises(CommandFailed, match="that they left: acme"):
+        proxy.cli(*restore)
+    assert "1 unknown" in proxy.cli("state", "rebuild", *proxy.place)
+    assert phase_of(proxy.start(), "acme") == "target_primary"
+    proxy.stop()
+    proxy.cli(*restore, "--allow-rollback")
+    assert phase_of(proxy.start(), "acme") == "source_only"
+
+
+def stored(proxy: Single) -> list[Any]:
+    """The members of each record that every release shows."""
+    found = []
+    for table, members in {
+        "migrations": ("name", "phase", "epoch", "copy", "verify", "last_switch"),
+        "jobs": ("id", "kind", "state", "migration", "progress", "pace"),
+        "audit": ("at", "migration", "command", "outcome", "epoch"),
+    }.items():
+        status, body = proxy.http("GET", f"/v1/{table}")
+        assert status == 200, body
+        (records,) = (value for value in body.values() if isinstance(value, list))
+        assert records
+        found.append([{member: record[member] for member in members} for record in records])
+    return found
+
+
+def test_releases_take_turns_on_one_state(proxy: Single, keyspace: str) -> None:
+    proxy.program = OLDER
+    proxy.start()
+    for turn, following in enumerate(FOLLOWING):
+        create(proxy, f"tenant{turn}", uuid.uuid4(), keyspace)
+        bring_to(proxy, f"tenant{turn}", "target_primary")
+        written = stored(proxy)
+        proxy.program = following
+        assert stored(proxy.restart()) == written
+        change(proxy, f"tenant{turn}", "reverse")
+
+
+def test_each_release_resumes_the_copy_of_the_other(proxy: Single, keyspace: str, connect: Callable[..., Any]) -> None:
+    tenant = uuid.uuid4()
+    proxy.program = OLDER
+    with Load(connect(proxy.start()), keyspace, [tenant]) as load:
+        load.more(200)
+    create(proxy, "acme", tenant, keyspace)
+    change(proxy, "acme", "switch", "--to", "shadow_async")
+    for following in FOLLOWING:
+        job = f"/v1/jobs/{proxy.cli('copy', 'acme', '--rate', '1', '--detach', '-o', 'json')['id']}"
+        proxy.kill9()
+        proxy.program = following
+        resumed = proxy.start().http("GET", job)[1]
+        assert (resumed["state"], resumed["pace"]["rows_per_second"]) == ("running", 1)
+        eventually(lambda job=job: proxy.http("POST", f"{job}/pace", {"rows_per_second": 0})[0] == 200, "the copy runs")
+        eventually(lambda job=job: proxy.http("GET", job)[1]["state"] == "done", "the copy ends")
