@@ -53,7 +53,7 @@ bool ClusterRoles::needs_stand_in(routing::Side side) const {
 }
 
 routing::Availability ClusterRoles::choose(const std::vector<routing::ScopeRoute>& migrations) {
-    if (const auto* own = with_.own_records()) records_ = *own;
+    records_ = with_.records();
     routing::Availability next;
     for (const auto side : routing::kSides) {
         if (records_[static_cast<std::size_t>(side)].is_retired) next.retired = side;
@@ -74,7 +74,6 @@ routing::Availability ClusterRoles::choose(const std::vector<routing::ScopeRoute
 void ClusterRoles::start() {
     for (auto* cluster : with_.clusters) cluster->on_down([this] { gate_.spawn(update()); });
     gate_.spawn(run());
-    gate_.spawn(follow_records());
 }
 
 Task<void> ClusterRoles::update() {
@@ -92,17 +91,7 @@ Task<void> ClusterRoles::update() {
 Task<void> ClusterRoles::run() {
     while (!stop_.requested()) {
         co_await update();
-        co_await sleep(Millis(100), &stop_);
-    }
-}
-
-Task<void> ClusterRoles::follow_records() {
-    while (!stop_.requested()) {
-        if (!with_.own_records()) {
-            auto read = co_await with_.read_records();
-            if (read) records_ = std::move(read).value();  // the membership reports an etcd that is down
-        }
-        co_await sleep(Seconds(2), &stop_);
+        co_await sleep(Millis(100), &stop_);  // only the loss of a cluster is signalled
     }
 }
 

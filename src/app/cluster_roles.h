@@ -26,15 +26,12 @@ class ClusterRoles {
         const schema::OwedSchema& pending_schema;
         std::filesystem::path directory;
         routing::Phase default_phase;
-        /// Null on a follower.
-        std::function<const control::ClusterRecords*()> own_records;
-        std::function<Task<Result<control::ClusterRecords>>()> read_records;
+        std::function<control::ClusterRecords()> records;
         std::function<routing::RouterPtr()> router;
         std::function<Task<void>()> publish;
     };
 
-    ClusterRoles(Dependencies with, control::ClusterRecords records)
-        : with_(std::move(with)), records_(std::move(records)) {}
+    explicit ClusterRoles(Dependencies with) : with_(std::move(with)) {}
 
     /// For the next router.
     routing::Availability choose(const std::vector<routing::ScopeRoute>& migrations);
@@ -44,7 +41,7 @@ class ClusterRoles {
   private:
     Task<void> run();
     Task<void> update();
-    Task<void> follow_records();
+
     void remember_handshake(routing::Side side);
     bool needs_stand_in(routing::Side side) const;
 

@@ -16,6 +16,7 @@
 #include "app/settings/admin_tokens.h"
 #include "app/settings/login_map.h"
 #include "cql/ddl/datacenter_names.h"
+#include "member/founding.h"
 
 namespace penumbra::app {
 
@@ -50,32 +51,34 @@ Server::Server(const Settings& settings, Shard& control, Build build, std::size_
         shard->memory().set_limit(memory_.per_shard);
         shard->start();
     }
-    background_.start();
+
     auto background = settings.background_shards();
     if (background == 0) background = std::max<std::size_t>(machine_.processors / 4, 1);
-    for (std::size_t i = 1; i < background; ++i) {
-        background_helpers_.push_back(std::make_unique<BackgroundHelper>(i));
-        background_helpers_.back()->shard.start();
+    for (std::size_t i = 0; i < background; ++i) {
+        background_.push_back(std::make_unique<Shard>(i == 0 ? "background" : fmt::format("background-{}", i)));
+        background_.back()->start();
     }
 }
 
 Server::~Server() {
-    background_.stop();
-    for (auto& helper : background_helpers_) helper->shard.stop();
+    for (auto& shard : background_) shard->stop();
     for (auto& shard : shards_) shard->stop();
 }
 
 Status Server::open_state() {
     TRY(place_, state_place(settings_.state(), settings_.data(), settings_.state_access, tls_.state));
-    place_.journal_is_lost = settings_.force() && !settings_.reason().empty();
+    if (settings_.force() && settings_.reason().empty())
+        return fail(Errc::invalid_argument, "--force wants a --reason TEXT, which is kept in the audit trail");
+    place_.journal_is_lost = settings_.force();
     place_.retention = {settings_.job_retention(), settings_.audit_retention()};
     directory_ = place_.directory;
-    if (is_in_fleet()) {
-        // Who leads the fleet has the store.
-        TRY(fleet_directory_, open_fleet_directory());
+    if (!settings_.fleet_address().empty()) {
+        TRY(fleet_, FleetNode::open(settings_, tls_, place_));
     } else {
         TRY(auto store, control::StateStore::open(place_));
-        keep_store(std::move(store));
+        TRY(member::dissolve_fleet(place_));
+        store_.emplace(std::move(store));
+        store_->when_lost([this](const Error& why) { control_.post([this, why] { end_without_state(why); }); });
     }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
     TRY(undo_log_, sync::UndoLog::open(directory_, {settings_.undo_quota().bytes, settings_.undo_retention()}));
@@ -111,13 +114,8 @@ Status Server::open_state() {
     return ok();
 }
 
-void Server::keep_store(control::StateStore store) {
-    store_.emplace(std::move(store));
-    store_->when_lost([this](const Error& why) { control_.post([this, why] { end_deposed(why); }); });
-}
-
-void Server::end_deposed(const Error& why) {
-    log_.error("the state belongs to another process now; this one ends", {kv("error", why)});
+void Server::end_without_state(const Error& why) {
+    log_.error("this process cannot use the state, and ends", {kv("error", why)});
     if (state_lost_) state_lost_();
 }
 
@@ -138,7 +136,7 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.contact_points = contacts;
     options.pool.checks_membership = true;
     options.probe_interval = 500ms;
-    options.expects_remote_writers = is_in_fleet() && !settings_.local_reads();
+    options.expects_remote_writers = fleet_ && !settings_.local_reads();
     options.remembered = remembered_handshake(directory_, side, !user.empty());
     options.accept = [this, side](const cluster::Topology& topology) {
         auto known = known_clusters_->check(side, topology);
@@ -158,10 +156,7 @@ Status Server::load_certificates() {
 }
 
 Result<bool> Server::can_start_with_either() {
-    std::shared_ptr<const control::RoutingState> stored;
-    if (!store_) {
-        TRY(stored, control::RoutingReader(*place_.etcd).read());
-    }
+    const auto* stored = fleet_ ? &fleet_->state() : nullptr;
     TRY(cluster_records_, store_ ? store_->clusters() : stored->clusters);
     for (const auto side : routing::kSides)
         known_clusters_->allow(side, cluster_records_[static_cast<std::size_t>(side)].adopted_hosts);
@@ -171,14 +166,18 @@ Result<bool> Server::can_start_with_either() {
 }
 
 Task<Status> Server::start_clusters() {
+    if (fleet_) {
+        auto read = co_await fleet_->read_state();
+        CO_TRY(std::move(read));
+    }
     auto asked = can_start_with_either();
     CO_TRY(const bool either_will_do, std::move(asked));
     auto source_contacts = contact_points(settings_.source(), "source");
     CO_TRY(const auto source, std::move(source_contacts));
     auto target_contacts = contact_points(settings_.target(), "target");
     CO_TRY(const auto target, std::move(target_contacts));
-    std::vector<Shard*> users{&control_, &background_};
-    for (auto& helper : background_helpers_) users.push_back(&helper->shard);
+    std::vector<Shard*> users{&control_};
+    for (auto& shard : background_) users.push_back(shard.get());
     for (auto& shard : shards_) users.push_back(shard.get());
     auto source_options = cluster_options(routing::Side::source, source, settings_.source_user(),
                                           settings_.source_password(), tls_.source);
@@ -242,10 +241,6 @@ cluster::Cluster& Server::primary() const {
     return is_source ? *source_ : *target_;
 }
 
-cluster::Cluster& Server::other() const {
-    return &primary() == source_.get() ? *target_ : *source_;
-}
-
 void Server::choose_names(proxy::ProxyOptions& options) const {
     const auto first = [](const std::string& said, const std::string& known) { return said.empty() ? known : said; };
     options.datacenter = first(settings_.datacenter(), identity_->datacenter());
@@ -253,28 +248,18 @@ void Server::choose_names(proxy::ProxyOptions& options) const {
     options.rack = first(settings_.rack(), identity_->rack());
 }
 
-std::vector<std::string> Server::schema_problems(const routing::Scope& scope) const {
-    auto problems = context_->owed_schema->problems_of(scope);
-    const auto target = target_->schema();
-    if (!target) return problems;
-    for (const auto& [keyspace, table] : context_->condition_use->tables()) {
-        if (!scope.covers_table(keyspace, table) || !target->refuses_conditions(keyspace)) continue;
-        problems.push_back(
-            fmt::format("{}.{} is written to conditionally (IF), and this ScyllaDB refuses that where a keyspace uses "
-                        "tablets: make "
-                        "the keyspace with tablets = {{'enabled': false}}, or upgrade to ScyllaDB 2025.4",
-                        keyspace, table));
-    }
-    return problems;
+Task<void> Server::schema_loaded() {
+    return fleet_ ? fleet_->publish() : workflow_->on_schema();
 }
 
-Task<void> Server::schema_loaded() {
-    if (!coordinator_started_) {
-        co_await follow_schema();
-        co_return;
-    }
-    co_await coordinator_->on_schema();
-    if (schema_keeper_) schema_keeper_->look();
+Task<Status> Server::start_routing() {
+    Services services{settings_, {},       *context_, *proxy_, *owed_, {source_view_.get(), target_view_.get()},
+                      *roles_,   evidence_};
+    for (const auto& shard : background_) services.background.push_back(shard.get());
+    if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_.version);
+    workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);
+    store_.reset();
+    return workflow_->start();
 }
 
 Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring(Endpoint listen) {
@@ -349,29 +334,6 @@ Task<Status> Server::start_workers() {
     for (auto& shard : shards_) serving.push_back(shard.get());
     proxy_ = std::make_unique<proxy::Proxy>(*context_, serving);
 
-    auto make_work = [this] {
-        auto made = std::make_unique<Background>();
-        made->source = source_->session();
-        made->target = target_->session();
-        const auto awaits_schema = [pending = context_->owed_schema](routing::Side side) {
-            const auto changes = pending->list(side);
-            return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
-        };
-        made->promoter = std::make_unique<sync::Promoter>(sync::Promoter::Dependencies{
-            *journal_, *range_orders_, *coverage_, *at_risk_, {made->source.get(), made->target.get()}, awaits_schema});
-        return made;
-    };
-    auto made_work = co_await call_on(background_, std::move(make_work));
-    work_ = std::move(made_work);
-    for (auto& one : background_helpers_) {
-        auto open = [this, helper = one.get()] {
-            helper->source = source_->session();
-            helper->target = target_->session();
-            return Unit{};
-        };
-        co_await call_on(one->shard, std::move(open));
-    }
-
     collectors_.add([times = context_->answer_times](metrics::MetricWriter& out) {
         for (const auto side : {routing::Side::source, routing::Side::target})
             out.histogram("penumbra_answer_seconds", "How long a cluster took to answer requests of clients.",
@@ -382,16 +344,11 @@ Task<Status> Server::start_workers() {
     collectors_.add([this](metrics::MetricWriter& out) { collect_process(out, build_); });
     make_roles();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
-    if (is_in_fleet()) {
-        auto joined = co_await join_fleet();
-        CO_TRY(std::move(joined));
-    } else {
-        auto coordinating = co_await start_coordinator();
-        CO_TRY(std::move(coordinating));
-    }
+    auto routed = co_await start_routing();
+    CO_TRY(std::move(routed));
     control::ClockWatch::Options watching;
     watching.allowed_skew = settings_.allowed_skew();
-    if (member_) watching.proxies_ahead = [this] { return member_->clocks_ahead(); };
+    if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
     clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
     // Once before anybody is served: the first timestamp must not lie behind either.
     co_await clocks_->measure();
@@ -407,8 +364,8 @@ Task<Status> Server::start_workers() {
         });
     }
     roles_->start();
-    if (!is_in_fleet()) {
-        auto upkeep = co_await start_upkeep();
+    if (!fleet_) {
+        auto upkeep = co_await workflow_->start_upkeep();
         co_return upkeep;
     }
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
@@ -418,131 +375,19 @@ Task<Status> Server::start_workers() {
 
 void Server::make_roles() {
     roles_ = std::make_unique<ClusterRoles>(
-        ClusterRoles::Dependencies{
-            .clusters = {source_.get(), target_.get()},
-            .known = *known_clusters_,
-            .pending_schema = *context_->owed_schema,
-            .directory = directory_,
-            .default_phase = routing::parse_phase(settings_.phase()).value(),
-            .own_records = [this] { return coordinator_started_ ? &coordinator_->cluster_records() : nullptr; },
-            .read_records =
-                [this, reader = std::make_shared<control::RoutingReader>(place_.etcd.value_or(etcd::Options()))] {
-                    return fleet_reader_.run([reader]() -> Result<control::ClusterRecords> {
-                        TRY(const auto stored, reader->read());
-                        return stored->clusters;
-                    });
-                },
-            .router = [this] { return proxy_->router(); },
-            .publish = [this] { return schema_loaded(); }},
-        cluster_records_);
-}
-
-/// On the background shard.
-Task<Result<sync::Promotion>> Server::promote(routing::ScopeId scope, routing::Side primary,
-                                              std::function<bool()> is_wanted) {
-    if (const auto& replayer = primary == routing::Side::target ? work_->to_target : work_->to_source)
-        co_await replayer->interrupt(scope);
-    auto promoted = co_await work_->promoter->run(scope, primary, std::move(is_wanted));
-    co_return promoted;
-}
-
-Task<Result<std::vector<std::string>>> Server::copy_schema(routing::Side to) {
-    // The control connection accepts an adopted cluster at its next attempt.
-    const auto by = Deadline::in(control_.clock(), Seconds(20));
-    while (!context_->cluster(to).is_connected() && !by.passed(control_.clock().now())) co_await sleep(kLookUpAgain);
-    schema::SchemaCopy copy(context_->schema_context(), routing::other(to));
-    auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
-    CO_TRY(auto report, std::move(copied));
-    co_return std::move(report.left);
-}
-
-Task<Status> Server::start_coordinator() {
-    control::CoordinatorOptions options;
-    options.default_phase = routing::parse_phase(settings_.phase()).value();
-    options.tenant_column = settings_.tenant_column();
-    options.hold_timeout = settings_.hold_timeout();
-    options.allowed_skew = settings_.allowed_skew();
-    if (settings_.force()) {
-        if (settings_.reason().empty())
-            co_return fail(Errc::invalid_argument, "--force wants a --reason TEXT, which is kept in the audit trail");
-        options.force_reason = settings_.reason();
-    }
-    options.journal_quota = settings_.journal_quota().bytes;
-    options.disk_is_low = [this](bool low) { range_orders_->set_disk_low(low); };
-    options.copied = [reads = context_->reads](std::set<routing::ScopeId> scopes) {
-        reads->set_copied(std::move(scopes));
-    };
-    control::Surroundings surroundings{
-        *store_,       *proxy_,     *owed_,   *source_view_,
-        *target_view_, background_, movers(), [this](const routing::Scope& scope) { return schema_problems(scope); },
-        member_.get(), evidence_};
-    surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
-        return run_on<Result<sync::Promotion>>(background_, [this, scope, primary, is_wanted = std::move(is_wanted)] {
-            return promote(scope, primary, is_wanted);
-        });
-    };
-    surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
-    surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
-    surroundings.availability = [this](const auto& migrations) { return roles_->choose(migrations); };
-    coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
-    CO_TRY(apply_choices());
-    auto loaded = co_await coordinator_->start();
-    coordinator_started_ = loaded.has_value();
-    co_return loaded;
-}
-
-Task<Status> Server::start_upkeep() {
-    schema::SchemaKeeper::Options keeping;
-    keeping.router = [this] { return proxy_->router(); };
-    keeping.on_resync = [this](schema::TableName table, std::string why) {
-        return coordinator_->void_table(std::move(table.first), std::move(table.second), std::move(why));
-    };
-    schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_->schema_context(), std::move(keeping));
-    auto kept = co_await schema_keeper_->start();
-    CO_TRY(std::move(kept));
-    // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
-    co_await schema_loaded();
-
-    auto start_replay = [this] {
-        sync::ReplayOptions replay;
-        replay.schema_patience = 2 * context_->options.schema_timeout + Seconds(30);
-        replay.per_second = settings_.replay_rate();
-        replay.slow = settings_.replay_slow();
-        replay.allowed_p99 = settings_.allowed_p99();
-        replay.answers = [times = context_->answer_times](routing::Side side) { return times->sum(side); };
-        replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
-        replay.is_failing_over = [this](routing::ScopeId scope) { return coordinator_->is_failing_over(scope); };
-        replay.range_orders = range_orders_.get();
-        replay.late = context_->late_writes.get();
-        replay.evidence = evidence_;
-        replay.owes_schema = [owed = context_->owed_schema](routing::Side to, const std::string& keyspace,
-                                                            const std::string& table) {
-            return owed->concerns(to, keyspace, table);
-        };
-        replay.stream = control::stream_of(routing::Side::target);
-        work_->to_target = std::make_unique<sync::Replayer>(*journal_, *work_->target, *work_->source, *proxy_,
-                                                            work_->transit, replay);
-        replay.stream = control::stream_of(routing::Side::source);
-        work_->to_source = std::make_unique<sync::Replayer>(*journal_, *work_->source, *work_->target, *proxy_,
-                                                            work_->transit, replay);
-        work_->to_target->start();
-        work_->to_source->start();
-        sync::MarkerWatchOptions watch;
-        watch.scopes = [this] { return coordinator_->replay_scopes(); };
-        watch.oldest_owed = [this](routing::ScopeId scope) {
-            return owed_->of(routing::Side::source, scope).oldest_waiting_at;
-        };
-        watch.ended = [this](routing::ScopeId scope, const std::string& table) {
-            coordinator_->ended_rows().note(scope, table, Shard::here().clock().wall_micros());
-        };
-        work_->markers = std::make_unique<sync::MarkerWatch>(*work_->source, *work_->target, *proxy_, work_->transit,
-                                                             std::move(watch));
-        work_->markers->start();
-        return Unit{};
-    };
-    co_await call_on(background_, std::move(start_replay));
-
-    co_return ok();
+        ClusterRoles::Dependencies{.clusters = {source_.get(), target_.get()},
+                                   .known = *known_clusters_,
+                                   .pending_schema = *context_->owed_schema,
+                                   .directory = directory_,
+                                   .default_phase = routing::parse_phase(settings_.phase()).value(),
+                                   .records =
+                                       [this] {
+                                           if (auto* own = workflow(); own && own->is_running())
+                                               return own->coordinator().cluster_records();
+                                           return fleet_ ? fleet_->state().clusters : cluster_records_;
+                                       },
+                                   .router = [this] { return proxy_->router(); },
+                                   .publish = [this] { return schema_loaded(); }});
 }
 
 Task<Status> Server::start_serving() {
@@ -555,7 +400,9 @@ Task<Status> Server::start_serving() {
         context_->options.ring,
         [this](proxy::ProxiesUp up, proxy::PeerChange change) { proxy_->set_peers(up, change); }, std::move(watching));
     peers_->start();
-    collectors_.add([this](metrics::MetricWriter& out) { collect_replay(out); });
+    collectors_.add([this](metrics::MetricWriter& out) {
+        if (const auto* running = workflow()) running->collect(out);
+    });
     collectors_.add([this](metrics::MetricWriter& out) { collect_clients(out); });
     recent_answers_ = std::make_unique<proxy::RecentAnswers>(context_->answer_times);
     listening_ = endpoint;
@@ -576,55 +423,18 @@ Result<Endpoint> Server::start_admin() {
     options.collectors = &collectors_;
     options.data_plane = proxy_.get();
     options.clusters = {source_view_.get(), target_view_.get()};
-    if (is_in_fleet()) options.fleet = admin_fleet();
+    if (fleet_) options.fleet = fleet_->admin_view();
     admin_ = std::make_unique<admin::AdminServer>(control_, std::move(options));
-    if (!is_in_fleet()) attach_api();
+    admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry};
+    api.answers = [this](routing::Side side) { return recent_answers_->of(side); };
+    if (fleet_) {
+        fleet_->serve(*admin_, std::move(api), [this](const Error& why) { end_without_state(why); });
+    } else {
+        workflow_->attach(*admin_, std::move(api));
+    }
     http::ServerOptions http;
     http.tls = tls_.admin;
     return admin_->listen(admin_at.value(), std::move(http));
-}
-
-void Server::attach_api() {
-    admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry};
-    api.schema_changes = context_->schema_changes.get();
-    schema_copy_ = std::make_unique<schema::SchemaCopy>(
-        context_->schema_context(), &primary() == source_.get() ? routing::Side::source : routing::Side::target);
-    api.schema_copy = schema_copy_.get();
-    set_aside_ = std::make_unique<control::SetAside>(*journal_, *coordinator_, background_);
-    api.set_aside = set_aside_.get();
-    repair_undo_ = std::make_unique<control::RepairUndo>(*undo_log_, *journal_, *coordinator_,
-                                                         std::array{source_->session(), target_->session()});
-    api.undo = repair_undo_.get();
-    api.journal_quota = settings_.journal_quota().bytes;
-    api.journal_most_entries = context_->options.journal_most_entries;
-    api.replay = [this](routing::Side owed) { return replay_counts(owed); };
-    api.reads = [reads = context_->reads](routing::ScopeId scope) { return reads->of(scope); };
-    api.answers = [this](routing::Side side) { return recent_answers_->of(side); };
-    api_ = std::make_unique<admin::Api>(*coordinator_, std::move(api));
-    admin_->attach(*api_);
-}
-
-sync::ReplayCounts Server::replay_counts(routing::Side owed) const {
-    return (owed == routing::Side::target ? work_->to_target : work_->to_source)->counts();
-}
-
-void Server::collect_replay(metrics::MetricWriter& out) const {
-    if (!work_->to_target) return;  // a follower owes nothing
-    for (const auto side : {routing::Side::source, routing::Side::target}) {
-        const auto counts = replay_counts(side);
-        const metrics::Labels cluster{{"cluster", routing::to_string(side)}};
-        out.counter("penumbra_replay_settled_total", "Pending writes that were replayed.", counts.settled, cluster);
-        out.counter("penumbra_replay_resyncs_total", "Orders to resync that were carried out.", counts.resyncs,
-                    cluster);
-        out.counter("penumbra_replay_rows_read_total", "Rows of the primary that resyncs have read.", counts.rows_read,
-                    cluster);
-        out.counter("penumbra_replay_retries_total", "Pauses because the cluster did not take pending writes.",
-                    counts.retries, cluster);
-        out.gauge("penumbra_replay_paused", "1 while the cluster does not take pending writes.", counts.paused ? 1 : 0,
-                  cluster);
-        out.gauge("penumbra_replay_per_second", "Pending writes replayed per second, over the last seconds.",
-                  counts.per_second, cluster);
-    }
 }
 
 void Server::collect_clients(metrics::MetricWriter& out) const {
@@ -662,31 +472,12 @@ Task<Status> Server::start_replaying() {
     co_return workers;
 }
 
-namespace {
-
-Task<Unit> stop_replayers(std::unique_ptr<sync::Replayer>* one, std::unique_ptr<sync::Replayer>* two) {
-    for (auto* replayer : {one, two}) {
-        if (*replayer) co_await (*replayer)->stop();
-        replayer->reset();
-    }
-    co_return Unit{};
-}
-
-Task<Unit> stop_markers(std::unique_ptr<sync::MarkerWatch>* watch) {
-    if (*watch) co_await (*watch)->stop();
-    watch->reset();
-    co_return Unit{};
-}
-
-}  // namespace
-
 Task<void> Server::stop() {
     const auto by = Deadline::in(control_.clock(), settings_.stop_timeout());
     if (roles_) co_await roles_->stop();
-    if (member_) co_await leave_fleet(by);
+    // The rest of the time is for the requests in flight.
+    if (fleet_) co_await fleet_->leave(Deadline::in(control_.clock(), settings_.stop_timeout() * 4 / 5));
     if (admin_) co_await admin_->stop();
-    admin_.reset();
-    repair_undo_.reset();
     recent_answers_.reset();
     if (clocks_) co_await clocks_->stop();
     if (peers_) co_await peers_->stop();
@@ -696,35 +487,11 @@ Task<void> Server::stop() {
         if (cluster) cluster->on_schema({});
         if (cluster) cluster->on_schema_event({});
     }
-    if (schema_keeper_) co_await schema_keeper_->stop();
-    if (coordinator_ && coordinator_started_) co_await coordinator_->stop();
-    if (work_) {
-        UniqueFunction<Task<Unit>()> stop_watch = [this] { return stop_markers(&work_->markers); };
-        co_await run_on<Unit>(background_, std::move(stop_watch));
-        UniqueFunction<Task<Unit>()> stop_them = [this] {
-            return stop_replayers(&work_->to_target, &work_->to_source);
-        };
-        co_await run_on<Unit>(background_, std::move(stop_them));
-        auto drop = [this] {
-            work_.reset();
-            return Unit{};
-        };
-        co_await call_on(background_, std::move(drop));
-        for (auto& one : background_helpers_) {
-            auto close = [helper = one.get()] {
-                helper->source.reset();
-                helper->target.reset();
-                return Unit{};
-            };
-            co_await call_on(one->shard, std::move(close));
-        }
-    }
-    if (member_) co_await member_->stop();
+    if (workflow_) co_await workflow_->stop();
+    if (fleet_) co_await fleet_->stop();
     clocks_.reset();
-    schema_keeper_.reset();
-    schema_copy_.reset();
-    coordinator_.reset();
-    member_.reset();
+    workflow_.reset();
+    admin_.reset();
     source_view_.reset();
     target_view_.reset();
     if (clusters_started_) {

@@ -191,6 +191,33 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     co_return report;
 }
 
+Task<Status> ClusterLifecycle::doubt(std::set<routing::ScopeId> scopes, SyncRecord::Cause cause) {
+    using enum SyncRecord::Cause;
+    std::vector<std::pair<routing::ScopeId, SyncRecord>> records;
+    for (const auto id : scopes) {
+        auto* migration = book_.find(id);
+        if (!migration || !routing::is_shadowed(migration->phase)) continue;
+        auto& sync = migration->sync;
+        const bool had_doubt = is_in_doubt(*migration);
+        // Differences of another origin stay the operator's decision.
+        const bool has_other_origin =
+            had_doubt ? !leader_explains_doubt(*migration) : migration->verify.state == VerifyState::differences;
+        if (!had_doubt || cause < sync.cause) {
+            sync.cause = cause;
+            sync.doubt = cause == lost_journal ? "the journal of a former leader is lost"
+                                               : "a leader was lost while it was writing";
+        }
+        if (has_other_origin) sync.cause = other;
+        sync.doubt_since = Shard::here().clock().wall_micros();
+        if (migration->verify.state == VerifyState::clean) migration->verify.outdated = sync.doubt;
+        records.emplace_back(id, sync);
+    }
+    if (records.empty()) co_return ok();
+    auto storing = book_.on_store([records](StateStore& store) { return store.set_sync(records); });
+    auto stored = co_await std::move(storing);
+    co_return stored;
+}
+
 Task<void> ClusterLifecycle::clear_finished(routing::ScopeId scope) {
     auto* migration = book_.find(scope);
     if (!migration || book_.changing == scope) co_return;
@@ -212,9 +239,14 @@ std::optional<JobKind> ClusterLifecycle::job_due(const Migration& migration) con
     };
     if (migration.sync.is_partial) return may_retry(migration.copy) ? std::optional(JobKind::copy) : std::nullopt;
     const auto health = coordinator_.health().of(migration);
-    if (health.sync != SyncState::unknown || !health.is_served || health.pending > coordinator_.options().owed_allowed)
+    if (health.sync == SyncState::not_copied || !health.is_served ||
+        health.pending > coordinator_.options().owed_allowed)
         return std::nullopt;
     const auto& verify = migration.verify;
+    // An operator's verify may have taken the place of ours, without repairing.
+    const bool is_ours = started_.contains(migration.id) && started_.at(migration.id).started_at == verify.started_at;
+    if (verify.state == VerifyState::differences && leader_explains_doubt(migration) && !is_ours)
+        return JobKind::verify;
     const bool is_due =
         verify.started_at < migration.sync.doubt_since || (verify.state == VerifyState::failed && may_retry(verify));
     return is_due ? std::optional(JobKind::verify) : std::nullopt;
@@ -237,13 +269,14 @@ Task<void> ClusterLifecycle::poll() {
         const auto* migration = book_.find(id);
         if (!migration || running >= kJobsAtOnce || jobs_.running(id) || !with.source.is_up() || !with.target.is_up())
             continue;
+        if (with.others && !with.others->may_resync(id)) continue;
         const auto kind = job_due(*migration);
         if (!kind) continue;
         ++running;
         const PaceChange pace;
         const std::string by = "penumbra";
         const auto started = co_await coordinator_.start_job(migration->name, *kind, kind == JobKind::verify, pace, by);
-        if (started) started_[id] = started.value().record.id;
+        if (started) started_[id] = started.value().record;
         if (!started)
             log_.warn("a job that brings a shadow back in step did not start", {kv("error", started.error())});
     }

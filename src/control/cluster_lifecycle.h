@@ -30,11 +30,13 @@ class ClusterLifecycle {
     /// Can be repeated after an error or a restart.
     Task<Result<ClusterReport>> adopt(ClusterOrder order);
     Task<Result<ClusterReport>> retire(ClusterOrder order);
+    /// A lost leader may have left writes of these scopes on one cluster. Skips those that are not shadowed.
+    Task<Status> doubt(std::set<routing::ScopeId> scopes, SyncRecord::Cause cause);
     /// Starts the copies that refill an adopted cluster, and the verifies that clear a doubt.
     Task<void> poll();
     /// Such a job gives way to an operator's.
     bool has_started(const JobRecord& job) const {
-        return started_.contains(job.scope) && started_.at(job.scope) == job.id;
+        return started_.contains(job.scope) && started_.at(job.scope).id == job.id;
     }
 
   private:
@@ -51,7 +53,7 @@ class ClusterLifecycle {
     Jobs& jobs_;
     Turnstile& changes_;
     Turnstile commands_;
-    std::map<routing::ScopeId, JobId> started_;
+    std::map<routing::ScopeId, JobRecord> started_;
     Log log_{"control"};
 };
 

@@ -14,8 +14,9 @@ Coordinator::Coordinator(CoordinatorOptions options, Surroundings surroundings)
     : options_(std::move(options)),
       surroundings_(std::move(surroundings)),
       book_(surroundings_.store),
-      jobs_(book_, surroundings_.background, surroundings_.make_mover, options_.tenant_column,
-            [this] { see_copied(); }) {}
+      jobs_(
+          book_, surroundings_.background, surroundings_.make_mover, options_.tenant_column, [this] { see_copied(); },
+          surroundings_.others) {}
 
 Coordinator::~Coordinator() = default;
 
@@ -125,15 +126,9 @@ Task<void> Coordinator::stop() {
     co_await failover_.stop();
     co_await jobs_.stop_all();
     co_await gate_.drained();
-    // What may still come is known in memory only. The next process would not look for it.
+    // What may still come is known in memory only. The next process would not look for it. A fleet hands it over.
+    if (surroundings_.others) co_return;
     for (const auto& migration : list()) {
-        if (surroundings_.others && owed(migration).set_aside > 0) {
-            auto& sync = book_.find(migration.id)->sync;
-            sync.doubt = "rejected writes are in the journal of a former leader";
-            sync.doubt_since = Shard::here().clock().wall_micros();
-            const auto doubted = co_await book_.store_sync(migration.id);
-            if (!doubted) log_.error("the state of a shadow cannot be stored", {kv("error", doubted.error())});
-        }
         if (!surroundings_.owed.uncertain_for(migration.id)) continue;
         auto stored =
             co_await outdate_one(migration.id, JobKind::verify,

@@ -94,7 +94,8 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
     }
     facts.verify = migration.verify;
     facts.health = health_.of(migration);
-    facts.is_in_doubt = is_in_doubt(migration);
+    facts.is_in_doubt =
+        is_in_doubt(migration) || (surroundings_.others && surroundings_.others->awaits_journal(migration.id));
     facts.uncertain_for = surroundings_.owed.uncertain_for(migration.id);
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = options_.owed_allowed;
@@ -316,7 +317,7 @@ Task<Status> Coordinator::carry_out(ScopeId scope, Move move, bool force, Change
             co_return fail(std::move(settled).error().in("requests that were under way did not end; nothing changed"));
     }
     if (auto* others = surroundings_.others) {
-        auto left = co_await others->leave(scope, move.from, move.to, Deadline::in(clock, 2 * options_.settle_timeout));
+        auto left = co_await others->leave(scope, move.to, Deadline::in(clock, 2 * options_.settle_timeout));
         CO_TRY(std::move(left));
     }
     co_await drain_beforehand(scope, move);
@@ -442,10 +443,9 @@ Task<Status> Coordinator::move_on(ScopeId scope, Move move) {
     auto stored_task = book_.on_store([after, work](StateStore& store) { return store.advance(after, work); });
     auto stored = co_await std::move(stored_task);
     if (!stored && surroundings_.others) {
-        // The fleet is past it. The next leader stores it.
+        // The fleet is past it. The next start of a workflow stores it.
         surroundings_.others->give_up(stored.error());
-        co_return fail(
-            std::move(stored).error().in("the change is made, and could not be stored; another proxy leads"));
+        co_return fail(std::move(stored).error().in("the change is made, and is stored when etcd takes it"));
     }
     if (!stored) {
         // A commit that failed may all the same be found by a restart; the phase that goes on being served is written

@@ -10,19 +10,29 @@ void Member::follow(SteadyTime now) {
     const bool member = record().has(self_) || record().members.empty();
     if (holds(Rule::members_take_over, member) &&
         holds(Rule::silence_before_take_over, now >= renewed_at_ + kSilence)) {
-        return take_over(now, false);
+        return take_over(now, nullptr);
     }
-    if (!member) send(record().leader, Hello{});
-    ask(now);
+    if (!member && record().leader != kNobody) send(record().leader, Hello{});
+    read(now);
 }
 
-void Member::take_over(SteadyTime now, bool relieved) {
-    if (declines_lead_) return ask(now);
-    auto next = std::make_shared<Record>(record());
-    next->write = ++write_;
-    next->take_over(self_, relieved);
-    ask(now, next);
-    pending_ = Pending{std::get<Ask>(actions_.back()), true, relieved};
+void Member::claim(bool one_is_gone, SteadyTime now) {
+    // Without one member's answers a leader has to renew by writes, and we would see those.
+    if (pending_ || record().has(self_) || now < renewed_at_ + kSilence) return;
+    if (holds(Rule::members_take_over, record().needs_store || one_is_gone)) take_over(now, nullptr);
+}
+
+void Member::take_over(SteadyTime now, const Relieve* offer) {
+    if (declines_lead_ || is_full_) return read(now);
+    const bool saw_room = room_until_ && room_since_ <= heard_at_ && now < *room_until_ + kStoreGap;
+    const bool has_heard =
+        holds(Rule::announcement_is_heard, record().has(self_) && heard_ >= record().announced && saw_room);
+    auto next = record();
+    next.take_over(self_, offer != nullptr, offer ? offer->pending : has_heard ? heard_written_ : std::nullopt);
+    propose(std::move(next), now);
+    pending_->takes_over = true;
+    pending_->is_calm = offer ? offer->is_calm : record().leader == kNobody;
+    pending_->is_claim = !record().has(self_);
 }
 
 void Member::on(MemberId from, const Beat& beat, SteadyTime now) {
@@ -38,6 +48,7 @@ void Member::on(MemberId from, const Beat& beat, SteadyTime now) {
     if (pending_) pending_->withdrawn = true;
     renewed_at_ = heard_at_ = now;
     heard_ = beat.round;
+    heard_written_ = beat.written;
     if (sure_at_ && unechoed_ != Round(0) && beat.echo >= unechoed_) {
         sure_at_ = std::max(*sure_at_, unechoed_at_);
         unechoed_ = Round(0);
@@ -53,7 +64,8 @@ void Member::on(MemberId from, const Relieve& offer, SteadyTime now) {
     if (lead_ || offer.term != record().term || from != record().leader || !record().has(self_)) return;
     if (!holds(Rule::hand_over_is_fresh, offer.round > heard_)) return;
     heard_ = offer.round;
-    take_over(now, true);
+    heard_written_.reset();
+    take_over(now, &offer);
 }
 
 }  // namespace penumbra::fleet

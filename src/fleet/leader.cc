@@ -14,8 +14,16 @@ void Member::lead(SteadyTime now) {
             change.held.reset();
     }
     for (const auto id : record().members) ++lead_->peers[id].silent_beats;
+    // The answers of all members renew the lease, so a healthy fleet writes nothing to the store.
+    const bool is_answered = lead_->answered >= lead_->ticked;
     beat(now);
-    write(now, true);
+    lead_->ticked = lead_->round;
+    if (pending_) {
+        actions_.emplace_back(pending_->ask);
+        return;
+    }
+    write(now, !is_answered || (!record().removed.empty() && now >= removed_at_ + kForgotten));
+    if (!pending_) read(now);
 }
 
 /// Tells every member of the newest record, and asks for an answer.
@@ -27,8 +35,10 @@ void Member::beat(SteadyTime now) {
     if (pending_) others.insert(pending_->ask.record->members.begin(), pending_->ask.record->members.end());
     others.erase(self_);
     const bool sure = holds(Rule::echo_has_lease, now < lead_->lease_end);
+    Scopes written;
+    for (const auto& [scope, round] : lead_->written) written.insert(written.end(), scope);
     for (const auto id : others) {
-        send(id, Beat{lead_->term, lead_->round, sure ? lead_->peers[id].answered : Round(0)});
+        send(id, Beat{lead_->term, lead_->round, sure ? lead_->peers[id].answered : Round(0), written});
     }
     renew_by_answers();
 }
@@ -38,10 +48,11 @@ void Member::on(MemberId from, const Answer& answer, SteadyTime now) {
     auto& peer = lead_->peers[from];
     peer = {answer.round, answer.settled, 0, peer.declined};
     renew_by_answers();
+    announce({}, now);
     write(now, false);
 }
 
-/// The store may be away. An answer of each member that could take over is as good as a write to it.
+/// An answer of each member that could take over is as good as a write to the store.
 void Member::renew_by_answers() {
     const auto all_answered = [&](const std::set<MemberId>& members, Round round) {
         return std::ranges::all_of(members,
@@ -50,46 +61,47 @@ void Member::renew_by_answers() {
     for (const auto& [round, at] : std::views::reverse(lead_->sent)) {
         if (holds(Rule::every_member_answered, all_answered(record().members, round)) &&
             holds(Rule::undecided_members_count, !pending_ || all_answered(pending_->ask.record->members, round))) {
-            return renewed(at);
+            lead_->answered = std::max(lead_->answered, round);
+            lead_->confirmed = std::max(lead_->confirmed, round);
+            const bool needs_store = record().needs_store || (pending_ && pending_->ask.record->needs_store);
+            return renewed(holds(Rule::minority_reads_store, !needs_store) ? at : std::min(at, lead_->read_at));
         }
     }
 }
 
 void Member::renewed(SteadyTime from) {
+    if (from < lead_->lease_begin) return;
     lead_->lease_end = std::max(lead_->lease_end, from + kLease);
+    sure_at_ = std::max(sure_at_.value_or(from), from);
 }
 
 void Member::on(MemberId from, const Hello& /*hello*/, SteadyTime now) {
-    if (!lead_ || record().has(from)) return;
+    if (!lead_ || record().has(from) || is_full_) return;
     lead_->peers[from] = {};
     edit(now, [from](Record& next) { next.enter(from); });
 }
 
-void Member::edit(SteadyTime now, std::function<void(Record&)> edit) {
+void Member::edit(SteadyTime now, Edit edit) {
+    if (!lead_) return;
     lead_->edits.push_back(std::move(edit));
     write(now, false);
 }
 
 /// One transaction for all that is to be changed. `renew`: also if that is nothing.
 void Member::write(SteadyTime now, bool renew) {
-    if (lead_->hand_over && lead_->hand_over->offered) return;
-    if (pending_) {
-        if (renew) actions_.push_back(pending_->ask);
-        return;
-    }
+    if (pending_ || is_full_ || (lead_->hand_over && lead_->hand_over->offered)) return;
     if (!renew && lead_->edits.empty() && lead_->changes.empty()) return;
-    auto next = std::make_shared<Record>(record());
-    if (now >= removed_at_ + kForgotten) next->removed.clear();
+    auto next = record();
+    if (now >= removed_at_ + kForgotten) next.removed.clear();
     for (const auto id : record().members) {
-        if (id != self_ && lead_->peers[id].silent_beats >= kSilentBeats) next->remove(id);
+        if (id != self_ && lead_->peers[id].silent_beats >= kSilentBeats) next.remove(id);
     }
-    for (const auto& edit : lead_->edits) edit(*next);
-    if (!plan_changes(*next, now) && lead_->edits.empty() && !renew) return;
-    lead_->edits.clear();
-    if (next->all_verified()) next->journals.clear();
-    next->write = ++write_;
-    ask(now, next);
-    pending_ = Pending{std::get<Ask>(actions_.back())};
+    auto edits = std::exchange(lead_->edits, {});
+    for (const auto& edit : edits) edit(next);
+    if (!plan_changes(next, now) && !renew && next == record()) return;
+    next.announced = lead_->announced;
+    propose(std::move(next), now);
+    pending_->edits = std::move(edits);
 }
 
 /// Carries each change as far as it may go now: forwarded, acknowledged, held, quiet, sent. True: `next` has one.
@@ -126,21 +138,40 @@ bool Member::may_change(ScopeId id, Phase to, SteadyTime now) const {
                holds(Rule::removed_have_stopped, record().removed.empty());
     }
     if (routing::primary_of(scope.phase) == routing::primary_of(to)) return true;
-    return may_resync(now) && holds(Rule::scope_is_verified, scope.verified);
+    return may_resync(id, now);
 }
 
-bool Member::may_resync(SteadyTime now) const {
-    return leads(now) && holds(Rule::old_requests_arrived, now >= lead_->calm_at);
+bool Member::is_calm(SteadyTime now) const {
+    return lead_ && holds(Rule::old_requests_arrived, now >= lead_->calm_at);
 }
 
-bool Member::may_replay(Term journal, SteadyTime now) const {
-    return holds(Rule::journal_is_of_this_term, leads(now) && journal == lead_->term);
+bool Member::may_resync(ScopeId scope, SteadyTime now) const {
+    return is_calm(now) && holds(Rule::journals_are_present, !record().awaits(scope));
 }
 
-bool Member::accepts(const Permit& forwarded, SteadyTime now) const {
-    if (!leads(now) || forwarded.term != lead_->term) return false;
-    const auto sent = std::ranges::find(lead_->sent, forwarded.round, &Sent::round);
-    return holds(Rule::forwarded_lately, sent != lead_->sent.end() && now - sent->at < kLease);
+bool Member::may_replay(MemberId from, ScopeId scope) const {
+    return holds(Rule::journal_is_awaited, record().awaits(scope, from));
+}
+
+void Member::announce(const Scopes& scopes, SteadyTime now) {
+    if (!lead_) return;
+    const Round next(lead_->round.value() + 1);
+    for (const auto scope : scopes) {
+        if (lead_->written.try_emplace(scope, next).second) lead_->announced = next;
+    }
+    // Announcements that come during a round share the next one.
+    if (lead_->announced == next && lead_->answered >= lead_->round && !lead_->hand_over) beat(now);
+}
+
+void Member::retract(const Scopes& scopes) {
+    if (!lead_) return;
+    for (const auto scope : scopes) lead_->written.erase(scope);
+}
+
+bool Member::may_write(ScopeId scope) const {
+    if (!lead_) return false;
+    const auto found = lead_->written.find(scope);
+    return holds(Rule::writes_are_announced, found != lead_->written.end() && found->second <= lead_->confirmed);
 }
 
 void Member::change(ScopeId scope, Phase to, SteadyTime now) {
@@ -160,45 +191,57 @@ void Member::fail_over(std::span<const ScopeId> scopes, Phase to, SteadyTime now
     write(now, false);
 }
 
-void Member::withdraw(ScopeId scope) {
-    if (!lead_) return;
+bool Member::withdraw(ScopeId scope) {
+    if (!lead_) return true;
     const auto change = lead_->changes.find(scope);
-    if (change == lead_->changes.end() || change->second.sent) return;
+    if (change == lead_->changes.end()) return true;
+    if (change->second.sent) return false;
     lead_->changes.erase(change);
     // The scope may be edited before it moves. Only one that is forwarded anew is read anew by the other members.
     if (record().scope(scope).phase == Phase::source_only)
         lead_->edits.push_back([scope](Record& next) { next.release(scope); });
+    return true;
 }
 
-void Member::quiet(std::optional<ScopeId> scope, SteadyTime now) {
-    if (!lead_) return;
-    if (!scope && lead_->hand_over) {
-        lead_->hand_over->quiet = true;
-        relieve(now);
-    } else if (scope && lead_->changes.contains(*scope)) {
-        lead_->changes.at(*scope).quiet = lead_->changes.at(*scope).held.has_value();
-        write(now, false);
-    }
+void Member::quiet(ScopeId scope, SteadyTime now) {
+    if (!lead_ || !lead_->changes.contains(scope)) return;
+    auto& change = lead_->changes.at(scope);
+    change.quiet = change.held.has_value();
+    write(now, false);
 }
 
 void Member::hand_over(MemberId successor, SteadyTime now) {
-    if (!may_resync(now) || lead_->hand_over || successor == self_ || !record().has(successor)) return;
+    if (!standing(now).leads(now) || is_full_ || lead_->hand_over || successor == self_ || !record().has(successor))
+        return;
     // What the store may have taken stays held, whatever becomes of the offer.
     std::erase_if(lead_->changes, [](const auto& change) { return !change.second.sent; });
     lead_->hand_over = HandOver{successor, now};
-    actions_.push_back(Hold{});
 }
 
-std::optional<MemberId> Member::successor() const {
-    if (!lead_) return std::nullopt;
-    std::optional<MemberId> declined;
-    for (const auto id : record().members) {
-        const auto peer = lead_->peers.find(id);
-        if (id == self_ || peer == lead_->peers.end() || peer->second.silent_beats > kAnsweredLately) continue;
-        if (!peer->second.declined) return id;
-        declined = id;
+void Member::offer(Scopes pending, SteadyTime now) {
+    if (!is_handing_over()) return;
+    lead_->hand_over->pending = std::move(pending);
+    relieve(now);
+}
+
+bool Member::resign(const Scopes& pending, SteadyTime now) {
+    if (!is_calm(now) || pending_ || is_full_) return false;
+    lead_.reset();
+    auto next = record();
+    next.take_over(kNobody, true, pending);
+    propose(std::move(next), now);
+    return true;
+}
+
+std::vector<MemberId> Member::successors() const {
+    std::vector<MemberId> found;
+    if (!lead_) return found;
+    for (const auto& [id, peer] : lead_->peers) {
+        if (id != self_ && record().has(id) && peer.answered != Round(0) && peer.silent_beats <= kAnsweredLately)
+            found.push_back(id);
     }
-    return declined;
+    std::ranges::stable_partition(found, [this](MemberId id) { return !lead_->peers.at(id).declined; });
+    return found;
 }
 
 /// Offers the lead once nothing that moves is under way. If the successor does not take it, we go on.
@@ -208,25 +251,35 @@ void Member::relieve(SteadyTime now) {
     if (now >= offer->since + (offer->offered ? kOffer : kLongestHold)) {
         lead_->peers[offer->to].declined = offer->offered;
         offer.reset();
-    } else if (offer->quiet && !offer->offered && !pending_) {
+    } else if (offer->pending && !offer->offered && !pending_) {
         offer->offered = true;
-        offer->since = lead_->lease_end = now;
+        offer->since = lead_->lease_begin = lead_->lease_end = now;
         lead_->sent.clear();  // an answer that comes now renews nothing
         lead_->round = Round(lead_->round.value() + 1);
-        send(offer->to, Relieve{lead_->term, lead_->round});
+        send(offer->to, Relieve{lead_->term, lead_->round, *offer->pending, is_calm(now)});
     }
 }
 
-void Member::paid(Term journal, SteadyTime now) {
-    if (lead_) edit(now, [journal](Record& next) { next.journals.erase(journal); });
+void Member::journal_received(MemberId from, SteadyTime now) {
+    edit(now, [from](Record& next) {
+        std::erase_if(next.journals, [from](const auto& entry) { return entry.second.member == from; });
+    });
 }
 
-void Member::verified(ScopeId scope, Term term, Epoch epoch, SteadyTime now) {
-    if (!lead_ || term != lead_->term) return;
-    edit(now, [scope, epoch](Record& next) {
-        const auto& at = next.scope(scope);
-        // Otherwise that was another shadowing.
-        if (routing::is_shadowed(at.phase) && epoch >= *at.forwarded) next.scopes[scope].verified = true;
+void Member::journal_lost(MemberId of, SteadyTime now) {
+    edit(now, [of](Record& next) {
+        for (auto& [term, journal] : next.journals) {
+            if (journal.member == of) journal.state = FormerJournal::State::lost;
+        }
+    });
+}
+
+void Member::verified(Scopes scopes, SteadyTime now) {
+    edit(now, [scopes = std::move(scopes)](Record& next) {
+        for (auto& [term, journal] : next.journals) {
+            if (journal.state != FormerJournal::State::lost) continue;
+            for (const auto scope : scopes) journal.scopes.erase(scope);
+        }
     });
 }
 

@@ -5,10 +5,18 @@
 
 namespace penumbra::fleet {
 
-Member::Member(MemberId self, std::uint64_t random, SteadyTime now)
-    : self_(self), started_(now), ticked_at_(now), write_(random), removed_at_(now), renewed_at_(now) {}
+Member::Member(MemberId self, std::size_t fleet_size, std::uint64_t random, SteadyTime now)
+    : self_(self),
+      fleet_size_(fleet_size),
+      started_(now),
+      ticked_at_(now),
+      write_(random),
+      removed_at_(now),
+      renewed_at_(now) {}
 
 void Member::tick(SteadyTime now) {
+    // A process that stood still has not listened, so the silence says nothing about the leader.
+    if (now >= ticked_at_ + kLease) renewed_at_ = now;
     if (now >= std::exchange(ticked_at_, now) + kStopped) actions_.push_back(HangUp{});
     if (lead_) {
         lead(now);
@@ -22,15 +30,37 @@ void Member::receive(MemberId from, const Message& message, SteadyTime now) {
     std::visit([&](const auto& what) { on(from, what, now); }, message.what);
 }
 
-void Member::answered(SteadyTime asked, const Stored& stored, SteadyTime now) {
+void Member::answered(SteadyTime asked, const Stored& stored, Room room, SteadyTime now) {
+    see_room(asked, room, now);
     learn(stored, now);
+    if (room == Room::refused && pending_ && pending_->ask.asked == asked) {
+        if (lead_) {
+            lead_->edits.insert(lead_->edits.begin(), pending_->edits.begin(), pending_->edits.end());
+            for (auto& [id, change] : lead_->changes) change.sent = false;
+        }
+        pending_.reset();
+    }
     // What the store has now was surely so when we asked, or is newer.
     if (stored.revision == stored_.revision && record().has(self_)) {
         sure_at_ = std::max(sure_at_.value_or(asked), asked);
     }
     if (!lead_) return;
+    if (stored.record->term == lead_->term && !is_handing_over()) {
+        lead_->read_at = std::max(lead_->read_at, asked);
+        if (room != Room::free && asked >= room_since_ + kFullFor) {
+            renewed(asked);
+            lead_->confirmed = lead_->round;  // a successor doubts every scope after this
+        }
+        renew_by_answers();
+    }
     relieve(now);
     write(now, false);
+}
+
+void Member::see_room(SteadyTime asked, Room room, SteadyTime now) {
+    const bool was_full = std::exchange(is_full_, room != Room::free);
+    if (!room_until_ || was_full != is_full_ || now >= *room_until_ + kStoreGap) room_since_ = now;
+    room_until_ = std::max(room_until_.value_or(asked), asked);
 }
 
 void Member::learn(const Stored& stored, SteadyTime now) {
@@ -40,6 +70,7 @@ void Member::learn(const Stored& stored, SteadyTime now) {
     if (record().removed != before.record->removed) removed_at_ = now;
     if (record().term != before.record->term) {
         heard_ = unechoed_ = Round(0);
+        heard_written_.reset();
         lead_.reset();
         // If we led, requests may be under way that no other member would have served.
         settled_ = Epoch(0);
@@ -53,13 +84,16 @@ void Member::learn(const Stored& stored, SteadyTime now) {
 }
 
 void Member::decided(const Pending& write, SteadyTime now) {
-    if (record().write != write.ask.record->write) return;
+    if (record().write != write.ask.record->write || record().leader != self_) return;
     if (write.takes_over) {
         if (!holds(Rule::candidacy_stands, !write.withdrawn)) return;
-        const auto term = record().term;
-        const bool calm = write.relieved || term == Term(1);
-        lead_ = Lead{term, now, calm ? now : now + kRequestLife, write.relieved};
+        // The former leader may have a lease from reading the store: as a minority, or because the store was full.
+        const bool saw_room = !is_full_ && room_until_ && now < *room_until_ + kStoreGap;
+        auto begin = (saw_room && !write.is_claim ? room_since_ : now) + kSilence;
+        if (holds(Rule::former_lease_is_over, write.is_calm)) begin = {};
+        lead_ = Lead{record().term, now, write.is_calm ? now : std::max(now, begin) + kRequestLife, begin};
     }
+    lead_->confirmed = std::max(lead_->confirmed, record().announced);
     std::erase_if(lead_->changes, [](const auto& change) { return change.second.sent; });
     // Others count from when they saw this write, and it may have been taken the first time that we sent it.
     renewed(write.ask.asked);
@@ -80,65 +114,29 @@ Epoch Member::acknowledged(SteadyTime now) const {
     return holds(Rule::former_life_is_over, now >= started_ + kRequestLife) ? settled_ : Epoch(0);
 }
 
-void Member::ask(SteadyTime now, std::shared_ptr<const Record> record) {
-    actions_.push_back(Ask{now, stored_.revision, std::move(record)});
+void Member::propose(Record next, SteadyTime now) {
+    next.needs_store = next.leader == kNobody || 2 * next.members.size() <= fleet_size_;
+    next.stamp(++write_);
+    pending_ = Pending{Ask{now, stored_.revision, std::make_shared<const Record>(std::move(next))}};
+    actions_.emplace_back(pending_->ask);
 }
 
 void Member::send(MemberId to, decltype(Message::what) what) {
-    actions_.push_back(Send{to, {stored_, what}});
-}
-
-bool Member::serves_by_itself(const Request& request, SteadyTime now) const {
-    if (request.everything || request.scopes.empty()) return false;
-    const auto phase = record().scope(request.scopes.front()).phase;
-    const bool still = std::ranges::all_of(request.scopes, [&](ScopeId id) {
-        const auto& scope = record().scope(id);
-        return scope.phase == phase && !scope.forwarded && !routing::is_shadowed(phase);
-    });
-    if (!holds(Rule::scope_stands_still, still)) return false;
-    // target_only has no way back, so even a member that is cut off knows all there is to know.
-    if (phase == Phase::target_only) return true;
-    return holds(Rule::membership_is_sure, record().has(self_) && sure_at_ && now < *sure_at_ + kCutOff);
-}
-
-Permit Member::plan(const Request& request, SteadyTime now) const {
-    if (!holds(Rule::was_not_stopped, now < ticked_at_ + kStopped)) return {Way::refuse, now};
-    if (serves_by_itself(request, now)) return {Way::here, now};
-    if (lead_) {
-        const bool held = lead_->hand_over || std::ranges::any_of(request.scopes, [&](ScopeId id) {
-                              const auto change = lead_->changes.find(id);
-                              return change != lead_->changes.end() && change->second.held;
-                          });
-        if (leads(now) && holds(Rule::change_is_decided, !held)) return {Way::here, now, lead_->term};
-    } else if (heard_ != Round(0) && now < heard_at_ + kLease) {
-        return {Way::forward, now, record().term, heard_};
-    }
-    return {now < request.arrived + kPatience ? Way::wait : Way::refuse, now};
-}
-
-bool Member::may_answer(const Permit& permit, SteadyTime now) const {
-    if (permit.term != Term(0) && !(leads(now) && permit.term == lead_->term)) return false;
-    return holds(Rule::request_is_young, now < permit.planned + kRequestLife);
+    actions_.push_back(Send{to, {stored_, std::move(what)}});
 }
 
 Standing Member::standing(SteadyTime now) const {
-    Standing standing;
-    standing.term = record().term;
-    if (record().has(self_) && sure_at_) standing.member_until = std::min(*sure_at_ + kCutOff, ticked_at_ + kStopped);
-    if (!lead_) {
-        standing.hears_leader = heard_ != Round(0) && now < heard_at_ + kLease;
-        standing.round = heard_;
-        return standing;
-    }
-    standing.is_leader = true;
-    standing.leads_until = lead_->lease_end;
+    const auto limit = [this](Rule rule, SteadyTime end) { return holds(rule, false) ? SteadyTime::max() : end; };
+    const auto sure_until = record().has(self_) && sure_at_ ? *sure_at_ + kCutOff : SteadyTime{};
+    const auto awake_until = limit(Rule::was_not_stopped, ticked_at_ + kStopped);
+    Standing standing{
+        {}, limit(Rule::membership_is_sure, sure_until), record().term.value(), heard_.value(), awake_until};
+    if (!lead_) return standing;
+    standing.leads_until = limit(Rule::lease_holds, lead_->lease_end);
     const auto oldest = std::ranges::find_if(lead_->sent, [now](const Sent& sent) { return now - sent.at < kLease; });
-    standing.round = oldest == lead_->sent.end() ? Round(lead_->round.value() + 1) : oldest->round;
+    standing.round = oldest == lead_->sent.end() ? lead_->round.value() + 1 : oldest->round.value();
+    if (holds(Rule::forwarded_lately, false)) standing.round = 0;
     return standing;
-}
-
-bool Member::leads(SteadyTime now) const {
-    return lead_ && holds(Rule::lease_holds, now < lead_->lease_end);
 }
 
 }  // namespace penumbra::fleet

@@ -15,6 +15,7 @@
 #include "fleet/message.h"
 #include "fleet/record.h"
 #include "fleet/rules.h"
+#include "fleet/standing.h"
 
 namespace penumbra::fleet {
 
@@ -35,43 +36,20 @@ struct Settle {
     Epoch epoch;
     Term term;
 };
-/// Requests of the scope wait now (of all scopes that move: none is named). Call `Member::quiet` at a
-/// moment when none is under way. If the change is of the primary, or none is named, this leader's journal has to be
-/// paid too.
+/// Hold the requests of the scope until its change is decided or withdrawn. Call `Member::quiet` when none is in flight
+/// and, for a change of the primary, nothing is pending.
 struct Hold {
-    std::optional<ScopeId> scope;
+    ScopeId scope;
 };
 /// This process was stopped for so long that its clients have given up what it would read now: close their connections.
 struct HangUp {};
 using Action = std::variant<Send, Ask, Settle, Hold, HangUp>;
 
-/// What a request may do now.
-enum class Way : std::uint8_t {
-    here,     ///< send it to the clusters
-    forward,  ///< send it to the leader, with `Permit::term` and `Permit::round`
-    wait,     ///< ask again after the next input of the member
-    refuse,   ///< IS_BOOTSTRAPPING: the driver asks the next proxy
-};
-/// Goes with a request, and is shown again before its answer is given.
-struct Permit {
-    Way way = Way::refuse;
-    SteadyTime planned;
-    Term term{0};  ///< of the leader that serves it; 0: served by any member
-    Round round{0};
-};
-/// plan(), may_answer() and accepts() for those who ask too often to ask a Member: it holds until the next input.
-struct Standing {
-    bool is_leader = false;  ///< whether it has the lease or not
-    SteadyTime leads_until;
-    SteadyTime member_until;  ///< so long it may serve by itself what stands still
-    bool hears_leader = false;
-    Term term{0};
-    Round round{0};  ///< of a leader: the oldest that it accepts; else the newest that was heard
-};
-struct Request {
-    std::span<const ScopeId> scopes;
-    bool everything = false;  ///< a schema change or TRUNCATE: they have one order, the leader's
-    SteadyTime arrived;
+/// Whether the store takes writes.
+enum class Room : std::uint8_t {
+    free,
+    full,
+    refused,  ///< full, and no attempt of the write that was asked for can still be applied
 };
 
 /// One proxy's part in the fleet, as a pure state machine: inputs are messages, answers of the store, and a reading of
@@ -81,49 +59,63 @@ struct Request {
 class Member {
   public:
     /// `random`: tells this life of the process from the one before.
-    Member(MemberId self, std::uint64_t random, SteadyTime now);
+    /// `fleet_size`: the number of proxies as configured.
+    Member(MemberId self, std::size_t fleet_size, std::uint64_t random, SteadyTime now);
     virtual ~Member() = default;
 
     /// Every kBeat.
     void tick(SteadyTime now);
     void receive(MemberId from, const Message& message, SteadyTime now);
-    void answered(SteadyTime asked, const Stored& stored, SteadyTime now);
+    void answered(SteadyTime asked, const Stored& stored, Room room, SteadyTime now);
     void settled(const Settle& settle, SteadyTime now);
-    void quiet(std::optional<ScopeId> scope, SteadyTime now);
+    void quiet(ScopeId scope, SteadyTime now);
+    /// No member seems to run, and this proxy is none. `one_is_gone`: at least one member surely does not run.
+    void claim(bool one_is_gone, SteadyTime now);
     std::vector<Action> take() { return std::exchange(actions_, {}); }
 
     // Orders to the leader. Another leader forgets them; the workflow gives them again.
     /// One step of the workflow, whose own gates are open.
     void change(ScopeId scope, Phase to, SteadyTime now);
-    /// Moves shadowed scopes in one write, whether they are verified or not. No request of theirs is in flight.
+    /// Moves shadowed scopes in one write, whatever their shadow lacks. No request of theirs is in flight.
     void fail_over(std::span<const ScopeId> scopes, Phase to, SteadyTime now);
-    /// The change will not be. What was sent to the store stands.
-    void withdraw(ScopeId scope);
+    /// Takes a change back. False if the store may have it already.
+    bool withdraw(ScopeId scope);
+    /// Stops admitting requests. Call `offer` when those in flight have ended.
     void hand_over(MemberId successor, SteadyTime now);
-    /// Another member that answered lately: one that is gone would have what moves held in vain.
-    std::optional<MemberId> successor() const;
+    /// `pending`, here and below: the scopes with entries in this proxy's journal.
+    void offer(Scopes pending, SteadyTime now);
+    /// Ends the term in order without a successor. No request is in flight. False if that is not possible yet.
+    bool resign(const Scopes& pending, SteadyTime now);
+    /// The other members that have answered lately. Those that declined an offer come last.
+    std::vector<MemberId> successors() const;
     /// This process ends soon: it takes the lead no more. (What it leads it goes on leading.)
     void decline_lead() { declines_lead_ = true; }
-    /// The rows that the journal of that term owes are in this leader's own journal now, as resyncs.
-    void paid(Term term, SteadyTime now);
-    /// Both clusters are equal, by a comparison that began under that term and epoch, when the scope was shadowed.
-    void verified(ScopeId scope, Term term, Epoch epoch, SteadyTime now);
+    /// Tells every possible successor that these scopes are being written.
+    void announce(const Scopes& scopes, SteadyTime now);
+    /// These scopes have no write in flight and none pending.
+    void retract(const Scopes& scopes);
+    /// All of that member's journal is in this leader's own, and the doubts about its scopes are stored.
+    void journal_received(MemberId from, SteadyTime now);
+    /// That member's journal is no longer awaited.
+    void journal_lost(MemberId of, SteadyTime now);
+    /// A verify has found what the lost journals had for these scopes.
+    void verified(Scopes scopes, SteadyTime now);
 
-    /// Before a request is sent to a cluster or to the leader.
-    Permit plan(const Request& request, SteadyTime now) const;
-    /// Before its answer is given. If not: the outcome is unknown.
-    bool may_answer(const Permit& permit, SteadyTime now) const;
-    /// Whether the leader takes a request that was forwarded with this permit. If not: it was sent to no cluster.
-    bool accepts(const Permit& forwarded, SteadyTime now) const;
-    /// Whether the statements of that term's journal may be sent again. If not: their rows are resynced.
-    bool may_replay(Term journal, SteadyTime now) const;
-    /// Copy, verify, repair and resync.
-    bool may_resync(SteadyTime now) const;
+    /// Whether a write of the scope may be sent to the clusters or put into the journal.
+    bool may_write(ScopeId scope) const;
+    /// Whether statements from that member's journal may be replayed. If not, their rows are resynced.
+    bool may_replay(MemberId from, ScopeId scope) const;
+    /// No request of a former leader can still arrive.
+    bool is_calm(SteadyTime now) const;
+    /// Replay, copy, verify and repair.
+    bool may_resync(ScopeId scope, SteadyTime now) const;
 
     Standing standing(SteadyTime now) const;
-    bool leads(SteadyTime now) const;
-    /// The former leader handed over, with nothing pending.
-    bool was_relieved() const { return lead_ && lead_->relieved; }
+    /// With or without the lease.
+    bool is_leader() const { return lead_.has_value(); }
+    bool is_handing_over() const { return lead_ && lead_->hand_over; }
+    bool hears_leader(SteadyTime now) const { return !lead_ && heard_ != Round(0) && now < heard_at_ + kLease; }
+    const Stored& stored() const { return stored_; }
     const Record& record() const { return *stored_.record; }
     MemberId self() const { return self_; }
 
@@ -132,12 +124,15 @@ class Member {
     virtual bool holds(Rule /*rule*/, bool condition) const { return condition; }
 
   private:
+    using Edit = std::function<void(Record&)>;
     /// A write that the store may or may not take. There is one at a time, and it is repeated as it is.
     struct Pending {
         Ask ask;
         bool takes_over = false;
-        bool relieved = false;   ///< the old leader stopped by itself
+        bool is_calm = false;
+        bool is_claim = false;
         bool withdrawn = false;  ///< of a take-over: we have answered the old leader since
+        std::vector<Edit> edits = {};
     };
     /// What the leader knows of a member.
     struct Peer {
@@ -160,21 +155,22 @@ class Member {
     struct HandOver {
         MemberId to;
         SteadyTime since;
-        bool quiet = false;
+        std::optional<Scopes> pending = std::nullopt;  ///< once no request is in flight
         bool offered = false;
     };
 
     // Everybody.
     void learn(const Stored& stored, SteadyTime now);
     void decided(const Pending& write, SteadyTime now);
-    bool serves_by_itself(const Request& request, SteadyTime now) const;
+    void see_room(SteadyTime asked, Room room, SteadyTime now);
+    void propose(Record next, SteadyTime now);
     Epoch acknowledged(SteadyTime now) const;
-    void ask(SteadyTime now, std::shared_ptr<const Record> record = nullptr);
+    void read(SteadyTime now) { actions_.emplace_back(Ask{now}); }
     void send(MemberId to, decltype(Message::what) what);
 
     // A follower.
     void follow(SteadyTime now);
-    void take_over(SteadyTime now, bool relieved);
+    void take_over(SteadyTime now, const Relieve* offer);
     void on(MemberId from, const Beat& beat, SteadyTime now);
     void on(MemberId from, const Relieve& offer, SteadyTime now);
 
@@ -185,13 +181,14 @@ class Member {
     void on(MemberId from, const Hello& hello, SteadyTime now);
     void renew_by_answers();
     void renewed(SteadyTime from);
-    void edit(SteadyTime now, std::function<void(Record&)> edit);
+    void edit(SteadyTime now, Edit edit);
     void write(SteadyTime now, bool renew);
     bool plan_changes(Record& next, SteadyTime now);
     bool may_change(ScopeId scope, Phase to, SteadyTime now) const;
     void relieve(SteadyTime now);
 
     const MemberId self_;
+    const std::size_t fleet_size_;
     const SteadyTime started_;
     SteadyTime ticked_at_;
     std::uint64_t write_;  ///< number of our last write: begins at random, so no life repeats another's
@@ -211,17 +208,29 @@ class Member {
     SteadyTime unechoed_at_;
     Round heard_{0};  ///< the newest beat of this term
     SteadyTime heard_at_;
+    std::optional<Scopes> heard_written_;
+
+    /// The store has been full, or not, at every read between these two moments.
+    bool is_full_ = false;
+    SteadyTime room_since_;
+    std::optional<SteadyTime> room_until_;
 
     /// Gone with the lead, so that nothing of one term is done in another.
     struct Lead {
         Term term;
         SteadyTime lease_end;
-        SteadyTime calm_at;  ///< from then on nothing of the lost leader can arrive
-        bool relieved = false;
+        SteadyTime calm_at;       ///< from then on nothing of the lost leader can arrive
+        SteadyTime lease_begin;   ///< renewals from before it do not count
+        SteadyTime read_at = {};  ///< the store had this term then
         Round round{0};
-        std::deque<Sent> sent = {};  ///< the beats of the last second
+        Round ticked{0};                        ///< the beat of the last tick
+        Round answered{0};                      ///< by every member
+        std::map<ScopeId, Round> written = {};  ///< with the beat that announced it
+        Round announced{0};                     ///< the newest of those beats
+        Round confirmed{0};                     ///< every successor knows of the announcements up to this beat
+        std::deque<Sent> sent = {};             ///< the beats of the last second
         std::map<MemberId, Peer> peers = {};
-        std::vector<std::function<void(Record&)>> edits = {};  ///< for the next write
+        std::vector<Edit> edits = {};  ///< for the next write
         std::map<ScopeId, Change> changes = {};
         std::optional<HandOver> hand_over = std::nullopt;
     };

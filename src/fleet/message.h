@@ -8,14 +8,13 @@
 
 namespace penumbra::fleet {
 
-/// Counts the beats of one term. Members tell each other rounds, never times: no two clocks are compared.
-using Round = Strong<std::uint64_t, struct RoundTag>;
-
 /// Leader to member: I lead. An answer renews my lease.
 struct Beat {
     Term term;
     Round round;
     Round echo;  ///< the newest beat that I know you have answered; 0: none, or I have no lease
+    /// The scopes that I may be writing or have pending writes for. Protocol 1 does not say.
+    std::optional<Scopes> written = std::nullopt;
 };
 /// Member to leader: I do not take over before kSilence from now.
 struct Answer {
@@ -28,7 +27,9 @@ struct Hello {};
 /// Leader to its successor: I have stopped, take over at once.
 struct Relieve {
     Term term;
-    Round round;  ///< newer than every beat before I stopped
+    Round round;          ///< newer than every beat before I stopped
+    Scopes pending = {};  ///< my journal has entries for these
+    bool is_calm = true;  ///< no request of a leader before me can still arrive
 };
 
 /// Every message carries the newest record that its sender knows. (A link sends only what the other side has not

@@ -4,6 +4,10 @@
 
 namespace penumbra::fleet {
 
+namespace {
+constexpr std::size_t kRememberedTerms = 64;
+}
+
 const ScopeRecord& Record::scope(ScopeId id) const {
     static const ScopeRecord kUntouched;
     const auto found = scopes.find(id);
@@ -39,22 +43,61 @@ void Record::move(ScopeId id, Phase to) {
     there.phase = to;
     if (!routing::is_shadowed(to)) {
         there.forwarded.reset();
-        there.verified = false;
+        for (auto& entry : journals) entry.second.scopes.erase(id);
     }
     scopes.insert_or_assign(id, there);
 }
 
-void Record::take_over(MemberId by, bool planned) {
-    if (term != Term(0)) {
-        journals.emplace(term, leader);
-        if (!planned) {
-            for (auto& [id, scope] : scopes) scope.verified = false;
-            if (leader != by) remove(leader);
+void Record::take_over(MemberId by, bool is_orderly, const std::optional<Scopes>& written) {
+    using enum FormerJournal::State;
+    const auto is_lost = [](const auto& entry) { return entry.second.state == lost; };
+    if (leader != kNobody) {
+        FormerJournal journal{leader, is_orderly ? orderly : interrupted,
+                              written.value_or(Scopes{routing::kDefaultScope})};
+        if (!written) {
+            for (const auto& [id, there] : scopes) {
+                if (routing::is_shadowed(there.phase)) journal.scopes.insert(id);
+            }
+            // This term may belong to a candidate that withdrew. The leader before it has then gone on writing.
+            if (const auto before = journals.find(Term(term.value() - 1)); before != journals.end()) {
+                before->second.scopes = journal.scopes;
+                before->second.state = std::max(before->second.state, interrupted);
+            }
         }
+        // A proxy has one journal for all its terms.
+        for (const auto& entry : journals) {
+            if (entry.second.member == leader && is_lost(entry)) journal.state = lost;
+        }
+        journals.emplace(term, std::move(journal));
+        if (!is_orderly && leader != by) remove(leader);
     }
+    const auto unneeded = std::ranges::find_if(
+        journals, [&](const auto& entry) { return is_lost(entry) && entry.second.scopes.empty(); });
+    if (journals.size() > kRememberedTerms && unneeded != journals.end()) journals.erase(unneeded);
     term = Term(term.value() + 1);
     leader = by;
-    enter(by);
+    announced = Round(0);
+    if (by != kNobody) enter(by);
+}
+
+void Record::stamp(std::uint64_t number) {
+    history.try_emplace(term, number, number).first->second.second = write = number;
+    if (history.size() > kRememberedTerms) history.erase(history.begin());
+}
+
+bool Record::descends_from(const Record& earlier) const {
+    if (generation != earlier.generation) return generation > earlier.generation;
+    if (term < earlier.term || epoch < earlier.epoch) return false;
+    const auto known = history.find(earlier.term);
+    return known == history.end() || (known->second.first <= earlier.write && earlier.write <= known->second.second);
+}
+
+bool Record::awaits(ScopeId id, std::optional<MemberId> from) const {
+    return std::ranges::any_of(journals, [&](const auto& entry) {
+        const auto& journal = entry.second;
+        return journal.state != FormerJournal::State::lost && (!from || journal.member == *from) &&
+               journal.scopes.contains(id);
+    });
 }
 
 bool Record::has_same_scopes_as(const Record& before) const {
@@ -67,11 +110,6 @@ bool Record::has_same_scopes_as(const Record& before) const {
     }
     // Each change has an epoch of its own. Where one is missing, a scope may have gone back, and come again as another.
     return term == before.term && epoch.value() == before.epoch.value() + moved;
-}
-
-bool Record::all_verified() const {
-    return std::ranges::all_of(
-        scopes, [](const auto& scope) { return scope.second.verified || !routing::is_shadowed(scope.second.phase); });
 }
 
 }  // namespace penumbra::fleet

@@ -38,10 +38,18 @@ std::string_view to_string(Rule rule) {
             return "request_is_young";
         case Rule::old_requests_arrived:
             return "old_requests_arrived";
-        case Rule::scope_is_verified:
-            return "scope_is_verified";
-        case Rule::journal_is_of_this_term:
-            return "journal_is_of_this_term";
+        case Rule::minority_reads_store:
+            return "minority_reads_store";
+        case Rule::former_lease_is_over:
+            return "former_lease_is_over";
+        case Rule::writes_are_announced:
+            return "writes_are_announced";
+        case Rule::announcement_is_heard:
+            return "announcement_is_heard";
+        case Rule::journals_are_present:
+            return "journals_are_present";
+        case Rule::journal_is_awaited:
+            return "journal_is_awaited";
         case Rule::was_not_stopped:
             return "was_not_stopped";
         case Rule::forwarded_lately:

@@ -34,6 +34,11 @@ constexpr Nanos kLongestHold = Seconds(1);
 /// A leader whose offer to hand over is not taken by then goes on, before other members miss it.
 constexpr Nanos kOffer = Millis(500);
 
+/// A store that was full for this long renews the lease by its answers: no member can write a takeover to it.
+constexpr Nanos kFullFor = Millis(2200);
+/// A member that has not heard the store for this long may have missed that it was full.
+constexpr Nanos kStoreGap = Seconds(2);
+
 /// What must hold before a member does what could harm others. The code asks for each in one place, by its name. The
 /// simulation leaves out one after the other and has to notice. The comment is the reason.
 enum class Rule : std::uint8_t {
@@ -46,21 +51,25 @@ enum class Rule : std::uint8_t {
     undecided_members_count,   ///< so may one that the store has entered without the leader's knowledge
     terms_are_known,           ///< a restarted process has forgotten the leaders since, and would renew an old lease
     hand_over_is_fresh,        ///< a leader whose offer was not taken goes on
-    // One primary for each scope.
-    scope_stands_still,    ///< a scope that moves has its gates, holds and journal at the leader
-    membership_is_sure,    ///< a member that is cut off may have been removed, and the scope moved
-    echo_has_lease,        ///< a leader without a lease does not know the members
-    every_member_settled,  ///< a member may still write to the source alone
-    removed_have_stopped,  ///< so may a removed one that does not know it
-    former_life_is_over,   ///< requests of the process before this one may still arrive
-    change_is_decided,     ///< while the store may have taken a change, neither phase is right
+    minority_reads_store,      ///< a proxy that is no member may be taking over
+    former_lease_is_over,      ///< a lease may rest on reads of the store, which no other proxy sees
+                               // One primary for each scope.
+    scope_stands_still,        ///< a scope that moves has its gates, holds and journal at the leader
+    membership_is_sure,        ///< a member that is cut off may have been removed, and the scope moved
+    echo_has_lease,            ///< a leader without a lease does not know the members
+    every_member_settled,      ///< a member may still write to the source alone
+    removed_have_stopped,      ///< so may a removed one that does not know it
+    former_life_is_over,       ///< requests of the process before this one may still arrive
+    change_is_decided,         ///< while the store may have taken a change, neither phase is right
     // Nothing is lost, and nothing comes back.
-    request_is_young,         ///< a process that was stopped may have sent it too late
-    old_requests_arrived,     ///< requests and copied pages of the lost leader may still arrive
-    scope_is_verified,        ///< the lost leader may have left a write on one cluster only
-    journal_is_of_this_term,  ///< an old INSERT could bring back a row that was deleted since
-    forwarded_lately,         ///< a leader that was stopped finds requests whose clients have gone on
-    was_not_stopped,          ///< any proxy that was stopped finds such requests of its own clients
+    request_is_young,       ///< a process that was stopped may have sent it too late
+    old_requests_arrived,   ///< requests and copied pages of the lost leader may still arrive
+    writes_are_announced,   ///< a successor doubts only the scopes that it has heard of
+    announcement_is_heard,  ///< the store may have confirmed an announcement that this member missed
+    journals_are_present,   ///< a resync writes no tombstone for a row that a missing journal would insert
+    journal_is_awaited,     ///< an old INSERT could bring back a row that was deleted since
+    forwarded_lately,       ///< a leader that was stopped finds requests whose clients have gone on
+    was_not_stopped,        ///< any proxy that was stopped finds such requests of its own clients
 };
 constexpr std::size_t kRules = static_cast<std::size_t>(Rule::was_not_stopped) + 1;
 std::string_view to_string(Rule rule);

@@ -133,7 +133,8 @@ Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clo
 }
 
 void Journal::append(std::uint8_t stream, std::uint32_t scope, BytesView payload,
-                     UniqueFunction<void(Result<EntryId>)> durable, Stays stays) {
+                     UniqueFunction<void(Result<EntryId>)> durable, Stays stays,
+                     std::optional<std::int64_t> appended_at) {
     auto& state = *state_;
     auto& lane = state.writer->lane_here();
     if (auto admitted = state.admit(payload.size(), record_bytes(payload.size())); !admitted) {
@@ -147,11 +148,15 @@ void Journal::append(std::uint8_t stream, std::uint32_t scope, BytesView payload
     state.index->accepted(ledger);
     auto batch = lane.take_to_fill();
     const auto kind = stays == Stays::behind_older ? RecordKind::lasting_entry : RecordKind::entry;
-    auto& append = batch->add(kind, stream, scope, state.clock.wall_micros(), payload);
+    auto& append = batch->add(kind, stream, scope, appended_at.value_or(state.clock.wall_micros()), payload);
     append.ledger = &ledger;
     append.durable = std::move(durable);
     lane.hand_over(std::move(batch));
     state.writer->wake();
+}
+
+EntryId Journal::next_id() const {
+    return state_->index->next_id();
 }
 
 void Journal::settle(EntryId id) {

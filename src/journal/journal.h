@@ -104,9 +104,12 @@ class Journal {
 
     /// `durable` runs on the calling shard once the record is on disk (fdatasync returned), or with why it is not; then
     /// nothing is owed. It never runs inside append(). Until release() or settle() the record counts as under way and
-    /// is not offered for replay.
+    /// is not offered for replay. `appended_at` is for a record that comes from another journal.
     void append(std::uint8_t stream, std::uint32_t scope, BytesView payload,
-                UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled);
+                UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled,
+                std::optional<std::int64_t> appended_at = {});
+    /// No record on disk has this id or a higher one.
+    EntryId next_id() const;
     /// The shadow has it: nothing is owed any more. Forgotten settles (a crash) only mean a replay.
     void settle(EntryId id);
     /// Settles an entry that a restart must not replay. The writer stores that with its next group commit.

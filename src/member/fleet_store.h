@@ -5,25 +5,46 @@
 
 #include "base/result.h"
 #include "etcd/client.h"
-#include "fleet/record.h"
+#include "fleet/member.h"
 #include "runtime/endpoint.h"
 
 namespace penumbra::member {
 
-/// Where a proxy of the fleet is reached by the others.
+/// What a proxy tells the others about itself. Protocol 1 has only the two addresses.
 struct Address {
     Endpoint cql;
-    std::string admin;  ///< HOST:PORT
+    std::string admin;      ///< HOST:PORT
+    std::string seat = {};  ///< its entry of --proxies, or else `cql`; one running proxy has it at a time
+    std::string version = {};
+    std::string datacenter = {};
+    bool is_present = false;  ///< it has renewed its etcd lease lately
 };
 using Addresses = std::map<fleet::MemberId, Address>;
 
+struct StoreAnswer {
+    fleet::Stored stored;
+    fleet::Room room = fleet::Room::free;
+    std::uint64_t bytes = 0;
+};
+
+/// The fleet's own keys, as a proxy keeps them on its disk.
+struct FleetCopy {
+    std::string secret;
+    fleet::Record record;
+};
+std::string encode(const FleetCopy& copy);
+Result<FleetCopy> decode_fleet_copy(std::string_view bytes);
+
 /// What a fleet has in etcd besides the rows of its state. Its keys, below /penumbra/NAME/fleet/:
 ///
-///     record        fleet::Record (fleet/codec.h); each change compares its revision
-///     proxies/ID    where each proxy is reached
-///     secret        what the proxies know each other by
+///     record             fleet::Record (fleet/codec.h); each change compares its revision
+///     proxies/ID         Address
+///     present/ID         exists while the proxy renews its lease
+///     secret             what the proxies know each other by
+///     copies/fleet/ID    FleetCopy, uploaded by a proxy that finds etcd older than its disk
+///     copies/state/ID/N  its control::RoutingState, in parts
 ///
-/// Blocks; one thread at a time. Errc::timeout, closed and unavailable: a write may have happened, or may still.
+/// Blocks; one thread at a time. After an error a write may have happened, or may still.
 class FleetStore {
   public:
     explicit FleetStore(etcd::Options options);
@@ -32,19 +53,34 @@ class FleetStore {
     Status look_up();
     /// Revision 0 where there is no record yet.
     Result<fleet::Stored> read();
-    /// Writes the record if its revision is still `compared`. What is there afterwards, whoever wrote it.
+    /// Writes the record if its revision is still `compared`. Returns what etcd has afterwards.
     Result<fleet::Stored> write(fleet::Revision compared, const fleet::Record& record);
+    /// One of the two above. A full etcd is no error.
+    Result<StoreAnswer> ask(const fleet::Ask& ask);
 
+    /// Call every second. Writes only if the lease is new.
     Status announce(fleet::MemberId self, const Address& address);
     Result<Addresses> addresses();
-    /// The same for all; the first who asks makes it.
+    /// The same for all; the first call creates it.
     Result<std::string> secret();
+
+    Status upload(fleet::MemberId self, const FleetCopy& copy, std::string_view state);
+    Result<std::map<fleet::MemberId, FleetCopy>> copies();
+    Result<std::string> state_copy(fleet::MemberId of);
+    /// Replaces the record and the secret, and deletes the uploaded copies.
+    Status install(const FleetCopy& copy);
+    Status remove_record();
 
   private:
     std::string key(std::string_view below) const;
+    Result<fleet::Stored> see(etcd::KeyValue entry);
 
     etcd::Options options_;
     etcd::Client client_;
+    etcd::KeyValue entry_;               ///< the record as last seen
+    fleet::Stored stored_;               ///< the same, decoded
+    std::uint64_t undecided_write_ = 0;  ///< an attempt of it got no answer
+    etcd::LeaseId lease_ = 0;
 };
 
 }  // namespace penumbra::member

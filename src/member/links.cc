@@ -21,29 +21,41 @@ constexpr std::size_t kMostWaiting = 16;
 constexpr auto kVersion = cql::ProtocolVersion::v3;  ///< that every proxy speaks, whatever --newest-protocol says
 constexpr Nanos kPause = 100ms;                      ///< after a failure
 
-Bytes frame_of(BytesView body) {
+Bytes frame_of(BytesView body, const proxy::ForwardMark& mark) {
     cql::RequestHead head;
     head.version = kVersion;
     Bytes frame;
     cql::encode_options(frame, head);
     frame.insert(frame.end(), body.begin(), body.end());
     store_be(frame.data() + cql::kLengthAt, static_cast<std::uint32_t>(body.size()));
-    proxy::add_mark(frame, 0, {});
+    proxy::add_mark(frame, 0, mark);
     return frame;
 }
 
-/// A proxy of an older version names no cluster, and so counts as one that reaches both.
-bool names_as_down(BytesView reply, routing::Side side) {
-    const auto frame = cql::view_frame(reply, cql::Direction::response);
-    if (!frame) return false;
-    const auto options = cql::decode_supported(frame.value());
-    if (!options) return false;
-    for (const auto& [name, clusters] : options.value()) {
-        for (const auto cluster : clusters) {
-            if (name == proxy::kClustersDownOption && cluster == routing::to_string(side)) return true;
+struct Reply {
+    Links::Peer peer;
+    std::string error;
+};
+
+/// A proxy of protocol 1 names no cluster, and so counts as one that reaches both.
+Result<Reply> decode_reply(const Result<Bytes>& bytes) {
+    if (!bytes) return fail(bytes.error());
+    TRY(const auto frame, cql::view_frame(bytes.value(), cql::Direction::response));
+    if (frame.header.opcode != cql::Opcode::supported)
+        return fail(Errc::unavailable, "the other proxy refused the message");
+    TRY(const auto options, cql::decode_supported(frame));
+    Reply reply;
+    for (const auto& [name, values] : options) {
+        for (const auto value : values) {
+            if (name == proxy::kClustersDownOption)
+                reply.peer.clusters_down.push_back(value == to_string(routing::Side::source) ? routing::Side::source
+                                                                                             : routing::Side::target);
+            if (name != proxy::kFleetReplyOption) continue;
+            reply.peer.protocol = fleet::Protocol::v2;
+            reply.error = value;
         }
     }
-    return false;
+    return reply;
 }
 
 /// Takes as long for any wrong one, so that nobody finds it out letter by letter.
@@ -64,12 +76,11 @@ void Links::set_address(fleet::MemberId member, const Endpoint& address) {
     links_[member].address = address;
 }
 
-Bytes Links::body_of(const fleet::Message& message, const Link& link) const {
+Bytes Links::envelope() const {
     Bytes body(secret_.begin(), secret_.end());
     Writer out(body);
     out.u32(self_.value());
     out.i64(clock_());
-    fleet::encode(message, link.known, body);
     return body;
 }
 
@@ -79,8 +90,7 @@ Result<Links::Heard> Links::read(std::string_view body) const {
     Reader in(bytes_of(body.substr(secret_.size())));
     TRY(const auto from, in.u32());
     TRY(const auto clock, in.i64());
-    TRY(auto message, fleet::decode(in.rest()));
-    return Heard{fleet::MemberId(from), clock, std::move(message)};
+    return Heard{fleet::MemberId(from), clock, in.rest()};
 }
 
 void Links::send(fleet::MemberId to, const fleet::Message& message) {
@@ -100,14 +110,10 @@ Task<void> Links::deliver(Links* self, fleet::MemberId to) {
         if (link.waiting.empty() || self->stop_.requested()) break;
         const auto by = Deadline::in(Shard::here().clock(), kTimeout);
         if (!link.connection || !link.connection->is_open()) {
-            if (link.connection) Shard::here().dispose(std::move(link.connection));
             link.known = fleet::Revision(0);  // it may be another process by now
-            cluster::ConnectionOptions options;
-            options.tls = self->tls_;
-            options.version = kVersion;
-            auto greeted = co_await cluster::Connection::greet(link.address, std::move(options), by);
+            link.peer.reset();
+            const auto greeted = co_await self->connect(&link.connection, link.address);
             if (greeted) {
-                link.connection = std::move(greeted).value();
                 if (std::exchange(link.is_lost, false))
                     self->log_.info("another proxy is reached again", {kv("proxy", link.address)});
             } else {
@@ -118,20 +124,60 @@ Task<void> Links::deliver(Links* self, fleet::MemberId to) {
             }
             continue;  // what waited may be too old by now
         }
-        const auto message = std::move(link.waiting.front().second);
-        link.waiting.pop_front();
-        auto frame = frame_of(self->body_of(message, link));
-        auto answered = co_await link.connection->call(std::move(frame), by);
-        if (answered) {
+        // The first message on a connection is one that every protocol has. Its reply tells the protocol.
+        fleet::Message message{{}, fleet::Hello{}};
+        if (link.peer) {
+            message = std::move(link.waiting.front().second);
+            link.waiting.pop_front();
+        }
+        auto body = self->envelope();
+        fleet::encode(message, link.known, link.peer ? link.peer->protocol : fleet::Protocol::v1, body);
+        auto frame = frame_of(body, {});
+        const auto answered = co_await link.connection->call(std::move(frame), by);
+        if (const auto reply = decode_reply(answered)) {
             link.known = std::max(link.known, message.stored.revision);
             link.replied_at = Shard::here().now();
-            for (const auto side : routing::kSides)
-                link.sees_down[static_cast<std::size_t>(side)] = names_as_down(answered.value(), side);
+            link.peer = reply.value().peer;
         } else {
-            link.connection->close(answered.error());
+            link.connection->close(reply.error());
         }
     }
     link.busy = false;
+}
+
+Task<Status> Links::connect(std::unique_ptr<cluster::Connection>* connection, Endpoint address) {
+    if (*connection && (*connection)->is_open()) co_return ok();
+    if (*connection) Shard::here().dispose(std::move(*connection));
+    cluster::ConnectionOptions options;
+    options.tls = tls_;
+    options.version = kVersion;
+    auto greeted =
+        co_await cluster::Connection::greet(address, std::move(options), Deadline::in(Shard::here().clock(), kTimeout));
+    CO_TRY(*connection, std::move(greeted));
+    co_return ok();
+}
+
+Task<Status> Links::call(fleet::MemberId to, Bytes payload) {
+    constexpr Nanos kCallTimeout = 4s;
+    const auto hold = gate_.try_hold();
+    const auto known = peers();
+    if (!hold || !known.contains(to)) co_return fail(Errc::unavailable, "the other proxy does not answer");
+    if (known.at(to).protocol == fleet::Protocol::v1)
+        co_return fail(Errc::unsupported, "the other proxy is of an older version");
+    auto& link = links_.at(to);
+    auto connected = co_await connect(&link.for_calls, link.address);
+    CO_TRY(std::move(connected));
+    auto body = envelope();
+    body.insert(body.end(), payload.begin(), payload.end());
+    auto frame = frame_of(body, proxy::kCallMark);
+    const auto answered =
+        co_await link.for_calls->call(std::move(frame), Deadline::in(Shard::here().clock(), kCallTimeout));
+    auto decoded = decode_reply(answered);
+    if (!decoded) link.for_calls->close(decoded.error());
+    CO_TRY(const auto reply, std::move(decoded));
+    if (reply.peer.protocol == fleet::Protocol::v1 || !reply.error.empty())
+        co_return fail(Errc::unavailable, reply.error);
+    co_return ok();
 }
 
 Task<void> Links::stop() {
@@ -139,19 +185,20 @@ Task<void> Links::stop() {
     stop_.request();
     co_await gate_.drained();
     for (auto& [member, link] : links_) {
-        if (!link.connection) continue;
-        link.connection->close({Errc::shutting_down, "closed by us"});
-        Shard::here().dispose(std::move(link.connection));
+        for (auto* connection : {&link.connection, &link.for_calls}) {
+            if (!*connection) continue;
+            (*connection)->close({Errc::shutting_down, "closed by us"});
+            Shard::here().dispose(std::move(*connection));
+        }
     }
 }
 
-Links::Votes Links::votes_on(routing::Side side) const {
-    Votes votes;
+std::map<fleet::MemberId, Links::Peer> Links::peers() const {
+    std::map<fleet::MemberId, Peer> found;
     for (const auto& [member, link] : links_) {
-        if (Shard::here().now() < link.replied_at + 2 * kTimeout)
-            ++(link.sees_down[static_cast<std::size_t>(side)] ? votes.down : votes.up);
+        if (link.peer && Shard::here().now() < link.replied_at + 2 * kTimeout) found.emplace(member, *link.peer);
     }
-    return votes;
+    return found;
 }
 
 }  // namespace penumbra::member

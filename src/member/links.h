@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -10,6 +9,7 @@
 
 #include "base/log.h"
 #include "cluster/connection.h"
+#include "fleet/codec.h"
 #include "fleet/message.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
@@ -28,19 +28,22 @@ class Links {
 
     void set_address(fleet::MemberId member, const Endpoint& address);
     void send(fleet::MemberId to, const fleet::Message& message);
+    /// Returns when the receiver has carried it out. It has a connection of its own, so it delays no beat. One at a
+    /// time.
+    Task<Status> call(fleet::MemberId to, Bytes payload);
     Task<void> stop();
 
-    struct Votes {
-        std::size_t down = 0;
-        std::size_t up = 0;
+    struct Peer {
+        fleet::Protocol protocol = fleet::Protocol::v1;
+        std::vector<routing::Side> clusters_down = {};
     };
-    /// What the other proxies have said about a cluster within the last two seconds.
-    Votes votes_on(routing::Side side) const;
+    /// The proxies that have replied within the last two seconds.
+    std::map<fleet::MemberId, Peer> peers() const;
 
     struct Heard {
         fleet::MemberId from;
         std::int64_t clock;  ///< of the sender when it sent this
-        fleet::Message message;
+        BytesView payload;   ///< a part of the body
     };
     /// What came to this proxy. Errc::conflict: not of this fleet.
     Result<Heard> read(std::string_view body) const;
@@ -54,10 +57,12 @@ class Links {
         bool busy = false;
         bool is_lost = false;
         SteadyTime replied_at = {};
-        std::array<bool, 2> sees_down = {};  ///< by Side
+        std::optional<Peer> peer = {};  ///< known from the first reply on a connection
+        std::unique_ptr<cluster::Connection> for_calls = {};
     };
     static Task<void> deliver(Links* self, fleet::MemberId to);
-    Bytes body_of(const fleet::Message& message, const Link& link) const;
+    Task<Status> connect(std::unique_ptr<cluster::Connection>* connection, Endpoint address);
+    Bytes envelope() const;
 
     const fleet::MemberId self_;
     const std::string secret_;

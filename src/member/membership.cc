@@ -5,19 +5,19 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace penumbra::member {
 
 using namespace std::chrono_literals;
 using fleet::MemberId;
-using fleet::Record;
+
 using proxy::lease_clock;
 using routing::Phase;
 using routing::ScopeId;
 
 namespace {
 
-constexpr Nanos kLook = 5ms;
 constexpr Nanos kTryAgain = 100ms;
 /// Requests that were planned under older routes end by then: they have an answer by --request-timeout.
 constexpr Nanos kSettle = fleet::kRequestLife;
@@ -29,116 +29,115 @@ std::uint64_t random_number() {
 
 }  // namespace
 
-Membership::Membership(MembershipOptions options, proxy::Proxy& proxy, MemberProcess process)
+Membership::Membership(MembershipOptions options, StoreLink& store, proxy::Proxy& proxy, MemberProcess process)
     : options_(std::move(options)),
+      store_(store),
       proxy_(proxy),
       process_(std::move(process)),
       control_(Shard::here()),
-      store_(options_.etcd) {}
+      member_(options_.self, options_.seats.size(), random_number(), lease_clock()) {}
 
 Membership::~Membership() = default;
 
 // ---- the beginning and the end
 
-namespace {
-struct Found {
-    std::string secret;
-    Addresses addresses;
-};
-
-/// On the worker.
-Result<Found> join(FleetStore* store, const MembershipOptions* options) {
-    TRY(store->look_up());
-    Found found;
-    TRY(found.secret, store->secret());
-    TRY(store->announce(options->self, options->address));
-    TRY(found.addresses, store->addresses());
-    TRY(const auto stored, store->read());
-    if (stored.revision == fleet::Revision(0)) {
-        TRY(const auto first, options->first_record());
-        TRY(store->write(stored.revision, first));
-    }
-    return found;
-}
-}  // namespace
-
 Task<Status> Membership::start(Deadline by) {
-    Result<Found> joined = fail(Errc::not_found, "");
-    for (;;) {
-        auto joining = worker_.run([store = &store_, options = &options_] { return join(store, options); });
-        joined = co_await std::move(joining);
-        if (joined || joined.error().code != Errc::not_found || by.passed(control_.clock().now())) break;
-        co_await sleep(kTryAgain, &stop_);
-    }
-    CO_TRY(auto found, std::move(joined));
     // Followers hear of each other's clocks by the leader, which tells the furthest.
-    links_.emplace(options_.self, std::move(found.secret), options_.tls, [this] {
+    links_.emplace(options_.self, store_.view().secret, options_.tls, [this] {
         const auto furthest = was_leader_ ? clocks_ahead() : Nanos(0);
         return options_.wall_clock->wall_micros() + std::chrono::duration_cast<Micros>(furthest).count();
     });
-    addresses_ = std::move(found.addresses);
-    for (const auto& [id, address] : addresses_) links_->set_address(id, address.cql);
-    member_.emplace(options_.self, random_number(), lease_clock());
+    StoreLink::Listener listener;
+    listener.known = [this]() -> const fleet::Stored& { return member_.stored(); };
+    listener.answered = [this](SteadyTime asked, const StoreAnswer& answer) {
+        member_.answered(asked, answer.stored, answer.room, lease_clock());
+        input_done();
+    };
+    listener.refreshed = [this] { see_proxies(); };
+    store_.start(options_.address, std::move(listener));
+    gate_.spawn(announcer_.run(&stop_));
     tick();
-    while (!has_routes_ || !standing_->is_member()) {
-        if (by.passed(control_.clock().now()))
-            co_return fail(Errc::timeout, "this proxy found no place in its fleet in time");
-        co_await sleep(kLook, &stop_);
-        if (stop_.requested()) co_return fail(Errc::shutting_down, "penumbra is stopping");
-    }
+    const auto has_place = [this] { return settled_ && standing_->is_member(); };
+    const bool joined = co_await changed_.wait_until(by, has_place);
+    if (!joined) co_return fail(no_place());
     log_.info(was_leader_ ? "this proxy leads its fleet" : "this proxy follows the leader of its fleet",
-              {kv("members", member_->record().members.size())});
+              {kv("members", member_.record().members.size())});
     co_return ok();
+}
+
+Error Membership::no_place() const {
+    if (const auto etcd = store_.status(); !etcd.error.empty()) return {Errc::unavailable, etcd.error};
+    std::vector<std::string> members;
+    for (const auto& [id, address] : store_.view().addresses) {
+        if (member_.record().has(id)) members.push_back(to_string(address.cql));
+    }
+    return {Errc::timeout,
+            fmt::format("no member of the fleet ({}) has admitted this proxy. Start one of them, or check the network "
+                        "to it. If all of them are down, start this proxy once with `--force --reason TEXT`",
+                        fmt::join(members, ", "))};
+}
+
+void Membership::see_proxies() {
+    // A member of protocol 1 has no lease in etcd. It takes over, or renews by writes, within this many polls.
+    constexpr int kVacantPolls = 3;
+    const auto& addresses = store_.view().addresses;
+    bool is_vacant = true;
+    bool one_is_gone = options_.is_forced && !was_member_;
+    for (const auto& entry : addresses) {
+        const auto& address = entry.second;
+        links_->set_address(entry.first, address.cql);
+        if (!member_.record().has(entry.first)) continue;
+        is_vacant &= !address.is_present;
+        one_is_gone |= std::ranges::any_of(addresses, [&](const auto& other) {
+            return other.second.is_present && (other.second.seat == address.seat || other.second.cql == address.cql);
+        });
+    }
+    was_member_ |= member_.record().has(options_.self);
+    vacant_polls_ = is_vacant ? vacant_polls_ + 1 : 0;
+    if (vacant_polls_ >= kVacantPolls) member_.claim(one_is_gone, lease_clock());
+    input_done();
 }
 
 Task<void> Membership::stop() {
     if (timer_) control_.cancel(std::exchange(timer_, 0));
     gate_.close();
     stop_.request();
+    co_await store_.stop();
     if (links_) co_await links_->stop();
     co_await gate_.drained();
 }
 
-Task<void> Membership::hand_over(std::function<bool()> owes, Deadline by) {
-    while (member_ && was_leader_ && !by.passed(control_.clock().now())) {
-        const auto now = lease_clock();
-        // After a take-over requests of the leader before may still arrive, which this one has to see through.
-        if (member_->record().members.size() < 2 || !member_->may_resync(now)) break;
-        const auto successor = member_->successor();
-        if (!successor || owes()) {
-            co_await sleep(kLook);
-            continue;
-        }
-        hand_over_.emplace();
-        member_->hand_over(*successor, now);
-        input_done();
-        co_await offer(owes, by.or_sooner(Deadline::in(control_.clock(), fleet::kLongestHold)));
-    }
-    if (was_leader_) log_.warn("no other proxy took the lead; one takes it when this one is gone");
+void Membership::decline_lead() {
+    is_leaving_ = true;
+    member_.decline_lead();
 }
 
-/// Of everything that moves nothing is under way while the next one takes over. What waited is planned anew, and goes
-/// to the new leader.
-Task<void> Membership::offer(std::function<bool()> owes, Deadline by) {
-    const auto may_hold = *hand_over_;
-    const auto timer = control_.call_at(by.at, [may_hold] { may_hold.set(Unit{}); });
-    co_await may_hold;
-    control_.cancel(timer);
-    std::vector<ScopeId> held;
-    bool all_held = true;
-    const auto known = record();
-    for (const auto& [id, scope] : known->scopes) {
-        if (!scope.forwarded) continue;
-        auto hold = co_await proxy_.hold(id, by);
-        if (hold) held.push_back(id);
-        all_held &= hold.has_value();
+Task<void> Membership::hand_over(MemberId successor) {
+    member_.hand_over(successor, lease_clock());
+    input_done();
+    told_ = part();
+    auto told = proxy_.take_part(*told_);
+    co_await std::move(told);
+    const auto drained = co_await drain(Deadline::in(control_.clock(), fleet::kLongestHold));
+    const auto is_ready = [&] {
+        const auto peers = links_->peers();
+        if (peers.contains(successor) && peers.at(successor).protocol != fleet::Protocol::v1) return true;
+        // Protocol 1 takes no journal over, and waits for no request of an earlier leader.
+        return member_.is_calm(lease_clock()) && process_.pending().empty();
+    };
+    while (member_.is_handing_over() && !is_ready()) co_await changed_.wait(5ms);
+    if (drained) member_.offer(process_.pending(), lease_clock());
+    input_done();
+    while (member_.is_handing_over()) co_await changed_.wait(fleet::kBeat);
+}
+
+Task<void> Membership::resign(Deadline by) {
+    const auto term = member_.record().term;
+    if (!member_.is_calm(lease_clock())) co_return;
+    while (member_.record().term == term && !by.passed(control_.clock().now())) {
+        if (member_.resign(process_.pending(), lease_clock())) input_done();
+        co_await changed_.wait(by);
     }
-    if (all_held && !owes()) {
-        member_->quiet(std::nullopt, lease_clock());
-        input_done();
-        while (was_leader_ && !by.passed(control_.clock().now())) co_await sleep(kLook);
-    }
-    for (const auto id : held) co_await proxy_.release(id);
 }
 
 Nanos Membership::clocks_ahead() const {
@@ -149,135 +148,127 @@ Nanos Membership::clocks_ahead() const {
 
 void Membership::tick() {
     timer_ = control_.call_in(fleet::kBeat, [this] { tick(); });
-    member_->tick(lease_clock());
+    member_.tick(lease_clock());
     input_done();
 }
 
 void Membership::hear(std::string body) {
     control_.post([this, body = std::move(body)] {
-        if (!member_ || gate_.is_closed()) return;
-        auto heard = links_->read(body);
-        if (!heard) {
-            log_.warn("a message to this proxy is not used", {kv("error", heard.error().what)});
-            return;
-        }
+        if (!links_ || gate_.is_closed()) return;
+        const auto heard = links_->read(body);
+        auto decoded = heard ? fleet::decode(heard.value().payload) : Result<fleet::Message>(fail(heard.error()));
+        if (!decoded) return log_.warn("a message to this proxy is not used", {kv("error", decoded.error().what)});
+        auto& stored = decoded.value().stored;
+        // A proxy of protocol 1 passes another leader's record on without its second part.
+        if (stored.record->history.empty() && stored.record->leader != heard.value().from) stored = {};
+        // Its sender has led on an older etcd.
+        if (stored.revision > member_.stored().revision && !stored.record->descends_from(member_.record())) return;
         clocks_.heard(heard.value().from, Micros(heard.value().clock - options_.wall_clock->wall_micros()),
                       control_.clock().now());
-        member_->receive(heard.value().from, heard.value().message, lease_clock());
+        member_.receive(heard.value().from, decoded.value(), lease_clock());
         input_done();
     });
 }
 
+Task<Status> Membership::answer_call(std::string body) {
+    return run_on<Status>(control_,
+                          [this, body = std::move(body)]() mutable { return carry_out_call(std::move(body)); });
+}
+
+Task<Status> Membership::carry_out_call(std::string body) {
+    auto read = links_->read(body);
+    CO_TRY(const auto heard, std::move(read));
+    auto calling = process_.called(heard.from, Bytes(heard.payload.begin(), heard.payload.end()));
+    auto done = co_await std::move(calling);
+    co_return done;
+}
+
+void Membership::input(const std::function<void(fleet::Member&, SteadyTime)>& give) {
+    give(member_, lease_clock());
+    input_done();
+}
+
+Task<Status> Membership::announce_pending() {
+    const auto scopes = process_.pending();
+    announcer_.announce(scopes);
+    input_done();
+    const auto is_confirmed = [&] {
+        return std::ranges::all_of(scopes, [this](ScopeId id) { return member_.may_write(id); });
+    };
+    const bool confirmed = co_await changed_.wait_until(Deadline::in(control_.clock(), fleet::kLease), is_confirmed);
+    if (!confirmed || !standing_->leads()) co_return fail(Errc::unavailable, "this proxy has no lease");
+    co_return ok();
+}
+
 void Membership::input_done() {
-    see_lead();  // before the routes of a new term are taken over: the process prepares for it
-    for (auto actions = member_->take(); !actions.empty(); actions = member_->take()) {
+    see_lead();
+    for (auto actions = member_.take(); !actions.empty(); actions = member_.take()) {
         for (const auto& action : actions) std::visit([this](const auto& what) { carry_out(what); }, action);
     }
     see_changes();
     tell_shards();
+    announcer_.allow_confirmed();
+    changed_.notify_all();
 }
 
 void Membership::see_lead() {
     const auto now = lease_clock();
-    const bool leads = member_->standing(now).is_leader;
-    if (leads && !was_leader_) {
-        const auto& journals = member_->record().journals;
-        const auto term = member_->record().term.value();
-        const auto before = journals.find(fleet::Term(term - 1));
-        process_.leads(term == 1 || (before != journals.end() && before->second == options_.self));
-        log_.info("this proxy leads the fleet", {kv("term", term)});
-    } else if (!leads && was_leader_ && !hand_over_) {
-        process_.deposed({Errc::conflict, "another proxy leads the fleet"});
-    }
-    was_leader_ = leads;
-    if (!was_calm_ && member_->may_resync(now)) {
-        was_calm_ = true;
-        process_.is_calm();
-    }
+    if (std::exchange(was_leader_, member_.is_leader()) != member_.is_leader())
+        log_.info(was_leader_ ? "this proxy leads the fleet" : "this proxy no longer leads",
+                  {kv("term", member_.record().term)});
+    const std::pair as_of(member_.stored().revision, member_.is_calm(now));
+    if (std::exchange(resyncable_as_of_, as_of) == as_of) return;
+    const std::lock_guard lock(mutex_);
+    resyncable_ = {routing::kDefaultScope};
+    for (const auto& [id, scope] : member_.record().scopes) resyncable_.insert(resyncable_.end(), id);
+    std::erase_if(resyncable_, [&](ScopeId id) { return !member_.may_resync(id, now); });
+}
+
+bool Membership::may_resync(ScopeId scope) const {
+    const std::lock_guard lock(mutex_);
+    return resyncable_.contains(scope);
 }
 
 void Membership::see_changes() {
     for (auto at = changes_.begin(); at != changes_.end();) {
         auto& change = at->second;
-        const bool is_done = member_->record().scope(at->first).phase == change.to;
-        if (!is_done && was_leader_) {
-            ++at;
-            continue;
+        Status end = ok();
+        if (member_.record().scope(at->first).phase != change.to) {
+            end = was_leader_ && !is_leaving_ ? store_.takes_writes()
+                                              : Status(fail(Errc::conflict, "the leader of the fleet has changed"));
+            if (end || !std::ranges::all_of(change.scopes, [this](ScopeId id) { return member_.withdraw(id); })) {
+                ++at;
+                continue;
+            }
         }
-        const auto end = is_done ? Status(ok()) : fail(Errc::conflict, "another proxy leads the fleet");
         change.may_hold.set(end);
         change.decided.set(end);
         at = changes_.erase(at);
     }
 }
 
-// ---- the store
-
-void Membership::carry_out(const fleet::Ask& ask) {
-    // A write that waits is not given up for a look; the look comes again with the next beat.
-    if (!ask_ || ask.record || !ask_->record) ask_ = ask;
-    if (!std::exchange(asking_, true)) gate_.spawn(ask_store(this));
-}
-
-Task<void> Membership::ask_store(Membership* self) {
-    while (self->ask_ && !self->stop_.requested()) {
-        const auto ask = *std::exchange(self->ask_, std::nullopt);
-        auto asking = self->worker_.run([store = &self->store_, ask] {
-            auto answer = ask.record ? store->write(ask.compared, *ask.record) : store->read();
-            // Its addresses may be others by now.
-            if (!answer) (void)store->look_up();
-            return answer;
-        });
-        auto answer = co_await std::move(asking);
-        if (self->stop_.requested()) break;
-        if (std::exchange(self->store_is_away_, !answer) != !answer) {
-            if (answer) {
-                self->log_.info("etcd answers again");
-            } else {
-                self->log_.warn("etcd does not answer; the members of the fleet go on by asking each other",
-                                {kv("error", answer.error().what)});
-            }
-        }
-        if (!answer) continue;
-        self->member_->answered(ask.asked, answer.value(), lease_clock());
-        self->input_done();
-    }
-    self->asking_ = false;
-}
-
-Task<void> Membership::look_for(Membership* self) {
-    auto looking = self->worker_.run([store = &self->store_] { return store->addresses(); });
-    auto found = co_await std::move(looking);
-    if (found) {
-        self->addresses_ = std::move(found).value();
-        for (const auto& [id, address] : self->addresses_) self->links_->set_address(id, address.cql);
-    } else {
-        self->looked_for_ = {};
-    }
-    self->looking_ = false;
-    if (!self->stop_.requested()) self->tell_shards();
-}
-
 // ---- what the shards know
 
-std::shared_ptr<const Record> Membership::record() const {
-    return std::make_shared<const Record>(member_->record());
-}
-
 std::optional<Address> Membership::leader() const {
-    if (!member_) return std::nullopt;
-    const auto found = addresses_.find(member_->record().leader);
-    return found == addresses_.end() ? std::nullopt : std::optional(found->second);
+    const auto& addresses = store_.view().addresses;
+    const auto found = addresses.find(member_.record().leader);
+    return found != addresses.end() && member_.hears_leader(lease_clock()) ? std::optional(found->second)
+                                                                           : std::nullopt;
 }
 
-proxy::FleetPart Membership::part() const {
-    const auto standing = member_->standing(lease_clock());
+proxy::FleetPart Membership::part() {
     proxy::FleetPart part;
-    part.leads = standing.is_leader;
-    if (!part.leads && standing.hears_leader) {
-        if (const auto address = leader()) part.leader = address->cql;
-    }
-    for (const auto& [id, scope] : member_->record().scopes) {
+    // During a handover new requests wait for the next leader, and those in flight still have the lease.
+    part.leads = member_.is_leader() && !member_.is_handing_over();
+    part.term = member_.record().term.value();
+    if (const auto address = leader()) part.leader = address->cql;
+    part.announce = [this](ScopeId scope) {
+        control_.post([this, scope] {
+            announcer_.announce({scope});
+            input_done();
+        });
+    };
+    for (const auto& [id, scope] : member_.record().scopes) {
         if (scope.forwarded && !routing::is_shadowed(scope.phase)) part.forwarded.push_back(id);
     }
     part.standing = standing_;
@@ -285,71 +276,75 @@ proxy::FleetPart Membership::part() const {
 }
 
 void Membership::tell_shards() {
-    const auto standing = member_->standing(lease_clock());
+    const auto standing = member_.standing(lease_clock());
     // What the leader before has changed last must be in our routes first.
-    const bool may_lead = !gave_up_ && routed_ == standing.term;
-    standing_->set(may_lead ? standing.leads_until : SteadyTime{}, standing.member_until,
-                   {standing.term.value(), standing.round.value()});
-    if (!told_ || !told_->is_same(part())) publish_soon();
-    // One that has begun anew may be somewhere else.
-    const std::pair wanted(standing.term, member_->record().members);
-    if (looked_for_ != wanted && !std::exchange(looking_, true)) {
-        looked_for_ = wanted;
-        gate_.spawn(look_for(this));
+    const bool has_routes = !store_.view().is_behind;
+    const bool may_lead = has_routes && !gave_up_ && routed_ == member_.record().term;
+    standing_->set(may_lead ? standing.leads_until : SteadyTime{}, has_routes ? standing.member_until : SteadyTime{},
+                   {standing.term, standing.round}, standing.awake_until);
+    if (!std::exchange(publishing_, true)) gate_.spawn(publish());
+}
+
+Task<void> Membership::publish() {
+    while (!told_ || !told_->is_same(part())) {
+        told_ = part();
+        auto told = proxy_.take_part(*told_);
+        co_await std::move(told);
     }
+    publishing_ = false;
 }
 
 void Membership::carry_out(const fleet::Settle& settle) {
     settle_ = settle;
-    publish_soon();
+    if (!std::exchange(settling_, true)) gate_.spawn(this->settle());
 }
 
-void Membership::publish_soon() {
-    if (!std::exchange(publishing_, true)) gate_.spawn(publish(this));
+void Membership::follow_record() {
+    if (std::exchange(gave_up_, false)) routed_.reset();
+    carry_out(fleet::Settle{member_.record().epoch, member_.record().term});
 }
 
-Task<void> Membership::publish(Membership* self) {
-    while (!self->stop_.requested()) {
-        // First what is forwarded, then the routes: a scope that begins to move is ours no longer by either.
-        self->told_ = self->part();
-        auto told = self->proxy_.take_part(*self->told_);
-        co_await std::move(told);
-        if (const auto order = std::exchange(self->settle_, std::nullopt)) {
-            auto settled = co_await self->settle_all();
-            if (self->stop_.requested()) break;
-            if (settled) {
-                self->has_routes_ = true;
-                self->member_->settled(*order, lease_clock());
-                self->input_done();
-            } else {
-                self->log_.warn("the routes of the fleet are not taken over yet; trying on",
-                                {kv("error", settled.error().what)});
-                if (!self->settle_) self->settle_ = order;
-                co_await sleep(kTryAgain, &self->stop_);
-            }
+Task<void> Membership::settle() {
+    for (bool has_warned = false; settle_ && !stop_.requested();) {
+        const auto order = *std::exchange(settle_, std::nullopt);
+        const auto settled = co_await settle_all();
+        if (stop_.requested()) break;
+        if (settled) {
+            settled_ = order.term;
+            member_.settled(order, lease_clock());
+            input_done();
+            continue;
         }
-        if (!self->settle_ && self->told_->is_same(self->part())) break;
+        if (settled.error().code != Errc::cancelled && !std::exchange(has_warned, true))
+            log_.warn("the routes of the fleet are not applied yet; retrying", {kv("error", settled.error().what)});
+        if (!settle_) settle_ = order;
+        co_await sleep(kTryAgain, &stop_);  // between attempts
     }
-    self->publishing_ = false;
+    settling_ = false;
 }
 
 Task<Status> Membership::settle_all() {
-    const auto known = record();
-    auto followed = co_await process_.follow(known);
-    CO_TRY(std::move(followed));
+    const auto known = member_.stored().record;
+    // First what is forwarded, then the routes: a scope that begins to move is ours no longer by either.
+    told_ = part();
+    auto told = proxy_.take_part(*told_);
+    co_await std::move(told);
+    auto done = co_await process_.follow(known);
+    CO_TRY(done);
     routed_ = known->term;
     tell_shards();
-    const auto by = Deadline::in(control_.clock(), kSettle);
+    changed_.notify_all();
+    done = co_await drain(Deadline::in(control_.clock(), kSettle));
+    co_return done;
+}
+
+Task<Status> Membership::drain(Deadline by) {
     // What was under way when a migration was made runs under the default scope.
     std::vector<ScopeId> scopes{routing::kDefaultScope};
-    for (const auto& [id, scope] : known->scopes) {
+    for (const auto& [id, scope] : member_.record().scopes) {
         if (scope.forwarded) scopes.push_back(id);
     }
-    for (const auto scope : scopes) {
-        auto settled = co_await proxy_.settle(scope, by);
-        CO_TRY(std::move(settled));
-    }
-    co_return ok();
+    return proxy_.settle_all(std::move(scopes), by);
 }
 
 void Membership::carry_out(const fleet::HangUp& /*hang_up*/) {
@@ -361,25 +356,19 @@ void Membership::carry_out(const fleet::HangUp& /*hang_up*/) {
 // ---- a change of phase
 
 void Membership::carry_out(const fleet::Hold& hold) {
-    if (!hold.scope) {
-        if (hand_over_) hand_over_->set(Unit{});
-        return;
-    }
-    const auto found = changes_.find(*hold.scope);
+    const auto found = changes_.find(hold.scope);
     if (found == changes_.end()) return;
     found->second.may_hold.set(ok());
     // It took longer than the fleet holds requests for, and they are still held.
-    if (found->second.is_quiet) member_->quiet(*hold.scope, lease_clock());
+    if (found->second.is_quiet) member_.quiet(hold.scope, lease_clock());
 }
 
-Task<Status> Membership::leave(ScopeId scope, Phase from, Phase to, Deadline by) {
+Task<Status> Membership::leave(ScopeId scope, Phase to, Deadline by) {
     const auto now = lease_clock();
-    if (!member_->leads(now)) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
-    const auto may_hold = changes_.insert_or_assign(scope, Change{to, {}, {}}).first->second.may_hold;
-    // The workflow's own gates have seen to it that both clusters are equal.
-    if (routing::primary_of(from) != routing::primary_of(to))
-        member_->verified(scope, member_->record().term, member_->record().epoch, now);
-    member_->change(scope, to, now);
+    if (!standing_->leads()) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
+    const auto may_hold = changes_.insert_or_assign(scope, Change{to, {scope}, {}, {}}).first->second.may_hold;
+
+    member_.change(scope, to, now);
     input_done();
     const auto timer = control_.call_at(by.at, [may_hold] {
         may_hold.set(
@@ -396,40 +385,41 @@ Task<Status> Membership::decide(ScopeId scope) {
     if (found == changes_.end()) co_return fail(Errc::conflict, "another proxy leads the fleet");
     found->second.is_quiet = true;
     const auto decided = found->second.decided;
-    member_->quiet(scope, lease_clock());
+    member_.quiet(scope, lease_clock());
     input_done();
     auto end = co_await decided;
     co_return end;
 }
 
 Task<Status> Membership::fail_over(std::vector<ScopeId> scopes, Phase to) {
-    if (!member_->leads(lease_clock())) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
+    if (!standing_->leads()) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
     // One write moves them all.
-    const auto decided = changes_.insert_or_assign(scopes.front(), Change{to, {}, {}}).first->second.decided;
-    member_->fail_over(scopes, to, lease_clock());
+    const auto decided = changes_.insert_or_assign(scopes.front(), Change{to, scopes, {}, {}}).first->second.decided;
+    member_.fail_over(scopes, to, lease_clock());
     input_done();
     auto end = co_await decided;
     co_return end;
 }
 
 bool Membership::agree_that_down(routing::Side side) const {
-    const auto votes = links_->votes_on(side);
-    return votes.up == 0 && 2 * (votes.down + 1) > options_.fleet_size;
+    const auto peers = links_->peers();
+    const auto sees_down = [side](const auto& one) { return std::ranges::count(one.second.clusters_down, side) > 0; };
+    return std::ranges::all_of(peers, sees_down) && 2 * (peers.size() + 1) > options_.seats.size();
 }
 
 void Membership::withdraw(ScopeId scope) {
-    member_->withdraw(scope);
+    member_.withdraw(scope);
     changes_.erase(scope);
 }
 
 void Membership::give_up(const Error& why) {
     gave_up_ = true;
-    tell_shards();
-    process_.deposed(why);
+    log_.error("a change of phase cannot be stored; the workflow restarts", {kv("error", why)});
+    input_done();
 }
 
 std::optional<Phase> Membership::phase_of(ScopeId scope) const {
-    const auto& scopes = member_->record().scopes;
+    const auto& scopes = member_.record().scopes;
     const auto found = scopes.find(scope);
     return found == scopes.end() ? std::nullopt : std::optional(found->second.phase);
 }

@@ -1,5 +1,5 @@
 penumbra_module(proxy
-  USES base metrics runtime storage cql routing cluster journal sync schema
+  USES base metrics runtime storage cql routing cluster journal sync schema fleet
   FOLDERS stats topology plan client+request+split+forward+shadow_reads+system_tables+ddl+.
   LIBS fmt::fmt Boost::json OpenSSL::Crypto)
 

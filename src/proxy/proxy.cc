@@ -61,12 +61,17 @@ Task<Status> pause_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing
     co_return paused;
 }
 
-Task<Status> settle_gate(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, Deadline by) {
+Task<Status> settle_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, Deadline by) {
     if (!*proxy) co_return ok();
     const auto alive = (*proxy)->tasks().try_hold();
     if (!alive) co_return ok();
-    auto settled = co_await (*proxy)->gate(scope).settle(by);
-    co_return settled;
+    for (const auto scope : scopes) {
+        auto& gate = (*proxy)->gate(scope);
+        if (gate.in_flight() == 0) continue;
+        auto settled = co_await gate.settle(by);
+        CO_TRY(std::move(settled));
+    }
+    co_return ok();
 }
 }  // namespace
 
@@ -129,6 +134,28 @@ Task<void> Proxy::take_part(FleetPart part) {
     }
 }
 
+void Proxy::allow_writes(const std::vector<routing::ScopeId>& scopes) {
+    for (auto& one : shards_) {
+        one.shard->post([slot = &one, scopes] {
+            if (!slot->proxy) return;
+            slot->proxy->written_scopes().allow(scopes);
+            slot->proxy->leader().look_again(slot->shard->now());
+        });
+    }
+}
+
+Task<std::set<routing::ScopeId>> Proxy::sweep_writes() {
+    std::set<routing::ScopeId> written;
+    for (auto& one : shards_) {
+        auto sweep = [slot = &one] {
+            return slot->proxy ? slot->proxy->written_scopes().sweep() : std::vector<routing::ScopeId>();
+        };
+        const auto there = co_await call_on(*one.shard, sweep);
+        written.insert(there.begin(), there.end());
+    }
+    co_return written;
+}
+
 Task<void> Proxy::hang_up() {
     for (auto& one : shards_) {
         auto close = [slot = &one] {
@@ -182,10 +209,14 @@ Task<HoldReport> Proxy::last_hold(routing::ScopeId scope) {
 }
 
 Task<Status> Proxy::settle(routing::ScopeId scope, Deadline by) {
+    return settle_all({scope}, by);
+}
+
+Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by) {
     std::vector<Task<Status>> waits;
     for (auto& one : shards_) {
         auto* proxy = &one.proxy;
-        waits.push_back(run_on<Status>(*one.shard, [proxy, scope, by] { return settle_gate(proxy, scope, by); }));
+        waits.push_back(run_on<Status>(*one.shard, [proxy, scopes, by] { return settle_gates(proxy, scopes, by); }));
     }
     const auto ended = co_await when_all(std::move(waits));
     for (const auto& status : ended) {

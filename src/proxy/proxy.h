@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "proxy/data_plane.h"
@@ -44,6 +45,11 @@ class Proxy final : public DataPlane {
 
     /// This proxy is one of a fleet, with this part in it from now on.
     Task<void> take_part(FleetPart part);
+    /// See WrittenScopes.
+    void allow_writes(const std::vector<routing::ScopeId>& scopes);
+    Task<std::set<routing::ScopeId>> sweep_writes();
+    /// settle() for many scopes, with one message to each shard.
+    Task<Status> settle_all(std::vector<routing::ScopeId> scopes, Deadline by);
     /// Closes every client's connection; drivers connect anew.
     Task<void> hang_up();
 

@@ -130,6 +130,7 @@ LeaderLink& ProxyShard::leader() {
 
 void ProxyShard::take_part(FleetPart part) {
     const bool begins_to_lead = part.leads && !(fleet_ && fleet_->leads);
+    if (fleet_ && fleet_->term != part.term) written_ = {};
     fleet_ = std::move(part);
     // What is at the leader before is ours, or that of the next one.
     if (leader().lead_by(fleet_->leader) || begins_to_lead) {

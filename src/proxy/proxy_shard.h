@@ -115,6 +115,8 @@ struct ProxyContext {
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
     /// any shard; empty where there is no fleet.
     std::function<void(std::string)> on_message = {};
+    /// The same for a message with kCallMark.
+    std::function<Task<Status>(std::string)> on_call = {};
     cql::ddl::Options ddl[2];  ///< by the Side that schema changes are translated for
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
@@ -146,6 +148,9 @@ class ProxyShard final : Deferred {
     void publish(routing::RouterPtr router) { router_ = std::move(router); }
     /// This proxy is one of a fleet, with this part in it from now on.
     void take_part(FleetPart part);
+    /// For a shadowed write at the leader of a fleet.
+    bool may_write(std::span<const routing::ScopeId> scopes) { return written_.may_write(scopes, fleet_->announce); }
+    WrittenScopes& written_scopes() { return written_; }
     void hang_up();
     /// A SCHEMA_CHANGE event frame of the primary, as Cluster::on_schema_event() gives it.
     void push_schema_event(const Bytes& frame);
@@ -270,6 +275,7 @@ class ProxyShard final : Deferred {
     Log log_{"proxy"};
     routing::RouterPtr router_;
     std::optional<FleetPart> fleet_;
+    WrittenScopes written_;
     cluster::Pool* pools_[2];
     std::unique_ptr<cluster::Session> sessions_[2];
     std::unique_ptr<LeaderLink> leader_;

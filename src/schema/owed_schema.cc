@@ -67,7 +67,7 @@ void OwedSchema::tell(const Status& how) const {
 }
 
 Task<Status> OwedSchema::load() {
-    if (ledger_ == nullptr) co_return ok();
+    if (ledger_ == nullptr || std::exchange(is_loaded_, true)) co_return ok();
     auto loaded = co_await ledger_->changes();
     CO_TRY(auto changes, std::move(loaded));
     const std::lock_guard lock(mutex_);
@@ -93,6 +93,28 @@ Task<OwedSchemaChange> OwedSchema::begin(OwedSchemaChange change) {
         tell(stored);
     }
     co_return change;
+}
+
+Task<Status> OwedSchema::adopt(OwedSchemaChange change) {
+    const auto present = list(change.to);
+    const auto is_same = [&](const auto& one) { return one.at == change.at && one.statement == change.statement; };
+    if (std::ranges::any_of(present, is_same)) co_return ok();
+    const auto adopted = co_await begin(std::move(change));
+    // begin() only logs a disk error, and the former leader deletes its copy after this call.
+    Status stored = ok();
+    if (ledger_ != nullptr) stored = co_await ledger_->put(adopted);
+    if (!stored) {
+        co_await settle(adopted.id);
+        co_return stored;
+    }
+    co_await update(adopted);
+    for (const auto& younger : present) {
+        if (younger.at <= adopted.at || younger.in_flight) continue;
+        auto moved = co_await begin(younger);
+        co_await settle(younger.id);
+        co_await update(std::move(moved));
+    }
+    co_return ok();
 }
 
 Task<void> OwedSchema::update(OwedSchemaChange change) {

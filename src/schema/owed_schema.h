@@ -69,8 +69,10 @@ class OwedSchema {
     OwedSchema(const OwedSchema&) = delete;
 
     SchemaLedger* ledger() const { return ledger_; }
-    /// What a process before this one left. Once, before anything else.
+    /// What a process before this one left. Required before anything else; later calls do nothing.
     Task<Status> load();
+    /// Takes a change from a former leader of the fleet, and puts it before the younger ones. Ignores one that it has.
+    Task<Status> adopt(OwedSchemaChange change);
     /// Told, on any shard, when something has to be made there that no request sees to.
     void tell_when_owed(std::function<void()> listener);
     /// Before the primary is asked. A disk that does not take it is logged: the application's change goes on.
@@ -96,6 +98,7 @@ class OwedSchema {
     mutable std::mutex mutex_;  // guards the rest
     std::vector<OwedSchemaChange> changes_;
     std::uint64_t last_ = 0;
+    bool is_loaded_ = false;
     std::function<void()> listener_;
     std::atomic<std::size_t> count_{0};  ///< of changes_, to be read without the lock
 };

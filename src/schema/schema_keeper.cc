@@ -43,7 +43,7 @@ Task<Status> SchemaKeeper::start() {
     auto& owed = *context_.owed_schema;
     auto loaded = co_await owed.load();
     CO_TRY(std::move(loaded));
-    if (auto* ledger = owed.ledger()) {
+    if (auto* ledger = owed.ledger(); ledger && options_.continues) {
         auto tables = co_await ledger->tables();
         CO_TRY(const auto seen, std::move(tables));
         for (const auto& one : seen) seen_[static_cast<std::size_t>(one.side)][{one.keyspace, one.name}] = one.identity;
@@ -99,6 +99,9 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
         }
         co_await self->see_schemas();
         bool takes = true;
+        // A cluster that was down at the start must be seen once before its pending changes alter it.
+        if (!self->options_.continues && (self->seen_[0].empty() || self->seen_[1].empty()))
+            takes = co_await self->watch();
         for (const auto side : {Side::source, Side::target}) {
             if (!self->has_work(side)) continue;
             const bool paid = co_await self->pay_all(side);

@@ -34,6 +34,8 @@ class SchemaKeeper {
         Nanos first_pause = std::chrono::seconds(1);  ///< after a cluster did not take a change; doubled each time
         Nanos longest_pause = std::chrono::seconds(30);
         Nanos gather = std::chrono::milliseconds(250);  ///< before tables that have changed are looked at
+        /// False in a fleet: another leader has watched the tables since this proxy last did.
+        bool continues = true;
         /// The newest router.
         std::function<routing::RouterPtr()> router;
         /// Told of a table whose rows were not the same on both clusters for a while, and why.

@@ -36,7 +36,7 @@ void collect_traffic(const proxy::Traffic& traffic, metrics::MetricWriter& out) 
 
 void collect_nodes(routing::Side side, const control::ClusterStatus& status, metrics::MetricWriter& out) {
     const auto name = routing::to_string(side);
-    out.gauge("penumbra_cluster_nodes", "Nodes that the cluster has.", static_cast<double>(status.nodes),
+    out.gauge("penumbra_cluster_nodes", "Nodes in the proxy's data centre.", static_cast<double>(status.nodes),
               {{"cluster", name}});
     out.gauge("penumbra_cluster_nodes_up", "Of these: connected.", static_cast<double>(status.nodes_up),
               {{"cluster", name}});

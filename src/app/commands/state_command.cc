@@ -7,6 +7,7 @@
 
 #include "app/settings/state_access.h"
 #include "control/store/state_recovery.h"
+#include "member/rebuild.h"
 #include "storage/sqlite.h"
 
 namespace penumbra::app {
@@ -117,8 +118,12 @@ Result<std::string> run_rebuild(const RebuildSettings& settings) {
     if (!place.etcd)
         return fail(Errc::invalid_argument,
                     "only a --state in etcd can be rebuilt; use `penumbra state restore` for a directory");
+    TRY(const auto of_fleet, member::rebuild_fleet(*place.etcd, place.directory, settings.force()));
+    if (of_fleet) return recovered("rebuilt", *of_fleet);
     if (place.directory.empty())
-        return fail(Errc::invalid_argument, "--data is missing: give the directory of the stopped server");
+        return fail(Errc::invalid_argument,
+                    "no proxy of a fleet has found this etcd older than its disk. Start the proxies once, or give the "
+                    "directory of a stopped server as --data");
     TRY(const auto state,
         control::rebuild_from_copy(*place.etcd, place.directory, settings.force(), Clock::system().wall_micros()));
     return recovered("rebuilt", state);

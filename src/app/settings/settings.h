@@ -404,8 +404,8 @@ struct Settings {
                                                           "admin API, besides addresses and names within a network.",
                                                           {}};
     config::Setting<bool> force{registry, "force",
-                                "Start although --phase leaves rows behind on the source, or although the journal that "
-                                "belongs to a state in etcd is lost; wants a reason.",
+                                "Start although --phase leaves rows behind on the source, the journal of a state in "
+                                "etcd is lost, or all recorded members of the fleet are down. Requires a reason.",
                                 false};
     config::Setting<std::string> reason{registry, "reason", "Why, for the log and the audit trail.", ""};
     config::Setting<Nanos> start_timeout{

@@ -53,7 +53,7 @@ Task<Status> Failover::start(routing::Phase default_phase) {
     std::map<ScopeId, Side> unfinished;
     const auto look = [&](ScopeId id, routing::Phase phase, bool has_failed_over) {
         const auto pending = with_.owed.of(routing::primary_of(phase), id);
-        if (routing::is_shadowed(phase) && pending.entries > pending.set_aside &&
+        if (routing::is_shadowed(phase) && !replay_.is_failing_over(id) && pending.entries > pending.set_aside &&
             (has_failed_over || pending.tagged(sync::tag::kEffect) > 0))
             unfinished[id] = routing::primary_of(phase);
     };
@@ -339,6 +339,7 @@ Task<void> Failover::promote(ScopeId scope, Side primary) {
             "writes are at risk; `penumbra at-risk list` shows them",
             {kv("migration", migration ? migration->name : "all others"), kv("writes", promoted.value().at_risk)});
     if (has_gaps) {
+        migration->sync.cause = SyncRecord::Cause::other;
         migration->sync.doubt = "ranges of tables were pending at a failover";
         migration->sync.doubt_since = Shard::here().clock().wall_micros();
     }

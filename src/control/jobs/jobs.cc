@@ -52,6 +52,7 @@ struct Jobs::Running {
     bool stop_requested = false;
     bool is_abandoned = false;
     bool over = false;
+    bool resumes = false;
     StopSignal wake_flusher;
     OneShot<Unit> flusher_ended;
     std::vector<OneShot<Unit>> waiting_for_end;
@@ -83,12 +84,13 @@ sync::PaceOrder PaceChange::after(sync::PaceOrder order) const {
 }
 
 Jobs::Jobs(Book& book, Shard& background, MakeMover make_mover, std::string tenant_column,
-           std::function<void()> on_copied)
+           std::function<void()> on_copied, const Others* others)
     : book_(book),
       background_(background),
       make_mover_(std::move(make_mover)),
       tenant_column_(std::move(tenant_column)),
-      on_copied_(std::move(on_copied)) {}
+      on_copied_(std::move(on_copied)),
+      others_(others) {}
 
 Jobs::~Jobs() = default;
 
@@ -195,9 +197,6 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
 }
 
 Task<Status> Jobs::resume(JobRecord record) {
-    auto portions_task = book_.on_store([id = record.scope](StateStore& store) { return store.portions(id); });
-    auto portions = co_await std::move(portions_task);
-    CO_TRY(auto done, std::move(portions));
     auto pace_task = book_.on_store([id = record.id](StateStore& store) { return store.job_pace(id); });
     auto pace = co_await std::move(pace_task);
     CO_TRY(const auto order, std::move(pace));
@@ -209,10 +208,13 @@ Task<Status> Jobs::resume(JobRecord record) {
     job->pace->set(order);
     // Rows of portions that were begun and not finished are counted again: the count is for people.
     job->rows_before = record.report.rows;
+    job->resumes = true;
+    job->last.done = record.done;
+    job->last.total = record.total;
     job->record = std::move(record);
     log_.info("copy goes on after a restart",
-              {kv("job", job->record.id), kv("migration", migration->name), kv("portions_done", done.size())});
-    launch(std::move(job), *migration, std::move(done));
+              {kv("job", job->record.id), kv("migration", migration->name), kv("portions_done", job->record.done)});
+    launch(std::move(job), *migration, {});
     co_return ok();
 }
 
@@ -270,12 +272,38 @@ Task<Result<sync::Report>> Jobs::drive_once(RunningPtr job, MakeMover make, Move
     co_return report;
 }
 
+Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
+    const auto scope = job->record.scope;
+    while (others_ && !others_->may_resync(scope)) {
+        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
+        job->last.waits = "for the requests and the journal of the former leader";
+        co_await sleep(Millis(50));  // this wait mostly ends by the clock
+    }
+    // A verify that has waited begins after the doubts that came up meanwhile.
+    if (auto* kept = book_.find(scope);
+        kept && !std::exchange(job->last.waits, {}).empty() && order->kind == JobKind::verify) {
+        kept->verify.started_at = Shard::here().clock().wall_micros();
+        order->migration = *kept;
+    }
+    if (!job->resumes) co_return ok();
+    auto reading = book_.on_store([scope](StateStore& store) { return store.portions(scope); });
+    auto portions = co_await std::move(reading);
+    CO_TRY(order->done, std::move(portions));
+    co_return ok();
+}
+
 Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
+    const auto prepared = co_await self->prepare(job, &order);
     UniqueFunction<Task<Result<sync::Report>>()> work(
         [job, make = self->make_mover_, order = std::move(order)]() mutable {
             return drive(job, make, std::move(order));
         });
-    auto report = co_await run_on<Result<sync::Report>>(self->background_, std::move(work));
+    Result<sync::Report> report = sync::Report();
+    if (prepared) {
+        report = co_await run_on<Result<sync::Report>>(self->background_, std::move(work));
+    } else {
+        report = fail(prepared.error());
+    }
     job->over = true;
     job->wake_flusher.request();
     co_await job->flusher_ended;
@@ -301,6 +329,8 @@ Task<void> Jobs::flush(RunningPtr job) {
         const std::lock_guard lock(job->mutex);
         finished.swap(job->finished);
     }
+    // A job that is paused or waits must not fill etcd.
+    if (finished.empty() && job->record.total == now.total && job->record.report.rows == now.rows) co_return;
     job->record.done = now.done;
     job->record.total = now.total;
     job->record.report.rows = now.rows;

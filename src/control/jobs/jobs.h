@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "control/model/others.h"
 #include "control/model/surroundings.h"
 #include "control/store/book.h"
 #include "runtime/gate.h"
@@ -42,7 +43,7 @@ class Jobs {
   public:
     /// `on_copied` is called when a copy has ended, before the job is seen to be done.
     Jobs(Book& book, Shard& background, MakeMover make_mover, std::string tenant_column,
-         std::function<void()> on_copied);
+         std::function<void()> on_copied, const Others* others);
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
@@ -76,6 +77,8 @@ class Jobs {
 
     static Task<Result<sync::Report>> drive(RunningPtr job, MakeMover make, MoverOrder order);
     static Task<Result<sync::Report>> drive_once(RunningPtr job, MakeMover make, MoverOrder order);
+    /// Waits until the job may write, and loads the checkpoints of one that resumes.
+    Task<Status> prepare(RunningPtr job, MoverOrder* order);
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
     Task<void> flush(RunningPtr job);
@@ -91,6 +94,7 @@ class Jobs {
     MakeMover make_mover_;
     std::string tenant_column_;
     std::function<void()> on_copied_;
+    const Others* const others_;  ///< null without a fleet
     Log log_{"jobs"};
     Gate gate_;
     bool shutting_down_ = false;

@@ -80,7 +80,10 @@ void Assessment::assess_shadow() {
     } else if (!shadow_is_whole(migration_)) {
         health_.sync = SyncState::not_copied;
         return;
-    } else if (is_in_doubt(migration_)) {
+    } else if (facts_.awaits_journal) {
+        health_.unknown_reason = "the journal of a former leader is missing";
+        if (is_in_doubt(migration_)) health_.unknown_since = migration_.sync.doubt_since;
+    } else if (is_in_doubt(migration_) && migration_.sync.cause != SyncRecord::Cause::in_flight) {
         health_.unknown_reason = migration_.sync.doubt;
         health_.unknown_since = migration_.sync.doubt_since;
     } else if (has_differences()) {
@@ -138,7 +141,8 @@ void Assessment::choose_next_step() {
         (routing::is_shadowed(phase) && primary_ == routing::Side::source && !is_copied))
         return advise("copy", "copy");
     if (routing::waits_for_shadow(phase)) {
-        if (health_.sync == SyncState::unknown) return advise("repair", "verify", " --repair");
+        if (health_.sync == SyncState::unknown || is_in_doubt(migration_))
+            return advise("repair", "verify", " --repair");
         if (phase == Phase::target_primary && migration_.sync.failed_over_at) return advise("reverse", "reverse");
         if (migration_.verify.state != VerifyState::clean || !migration_.verify.outdated.empty())
             return advise("verify", "verify");

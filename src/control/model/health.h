@@ -33,6 +33,7 @@ struct HealthFacts {
     std::uint64_t at_risk_listed = 0;
     std::uint64_t client_errors = 0;
     std::optional<Job> job = std::nullopt;
+    bool awaits_journal = false;
 };
 
 /// The one answer about a migration. Gates, failover, status, metrics and the dashboard all read it.

@@ -140,4 +140,13 @@ inline bool is_in_doubt(const Migration& migration) {
     return !migration.sync.doubt.empty() && !is_cleared;
 }
 
+/// Whether a lost leader explains the values that are newer on the shadow and older than the doubt. A change of the
+/// primary since then ends that: the shadow may have the only copy of an acknowledged write.
+inline bool leader_explains_doubt(const Migration& migration) {
+    const auto& last = migration.last_switch;
+    const bool has_switched = last && last->at > migration.sync.doubt_since &&
+                              routing::primary_of(last->from) != routing::primary_of(last->to);
+    return is_in_doubt(migration) && migration.sync.cause != SyncRecord::Cause::other && !has_switched;
+}
+
 }  // namespace penumbra::control

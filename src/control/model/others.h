@@ -17,7 +17,7 @@ class Others {
     virtual ~Others() = default;
 
     /// From success on no other proxy serves the scope, and its requests may be held here.
-    virtual Task<Status> leave(routing::ScopeId scope, routing::Phase from, routing::Phase to, Deadline by) = 0;
+    virtual Task<Status> leave(routing::ScopeId scope, routing::Phase to, Deadline by) = 0;
     /// With the scope held and nothing owed. Success: the fleet knows the new phase. Until then neither phase is right,
     /// so it takes as long as it takes; an error means that another proxy leads.
     virtual Task<Status> decide(routing::ScopeId scope) = 0;
@@ -27,8 +27,12 @@ class Others {
     virtual bool agree_that_down(routing::Side side) const = 0;
     /// The change will not be: between the two above.
     virtual void withdraw(routing::ScopeId scope) = 0;
-    /// What the fleet knows cannot be stored: from now on this proxy serves nothing that moves, and ends.
+    /// What the fleet knows cannot be stored: this proxy serves nothing that moves until its workflow has stopped.
     virtual void give_up(const Error& why) = 0;
+    /// Whether a former leader has pending writes of the scope that are still expected.
+    virtual bool awaits_journal(routing::ScopeId scope) const = 0;
+    /// Whether replay and jobs may work on the scope. Any thread.
+    virtual bool may_resync(routing::ScopeId scope) const = 0;
     /// Where the fleet knows the scope to be. What is stored follows it.
     virtual std::optional<routing::Phase> phase_of(routing::ScopeId scope) const = 0;
 };

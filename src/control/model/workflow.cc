@@ -122,20 +122,19 @@ Result<Move> plan(Phase from, Command command, std::optional<Phase> to) {
 }
 
 std::vector<MoveGate> gates_of(const Move& move) {
+    // A cancel from target_primary is a reverse as well.
+    if (move.from == Phase::target_primary && move.changes_primary())
+        return {MoveGate::clusters_reachable,
+                MoveGate::schemas_agree,
+                MoveGate::no_job_running,
+                MoveGate::nothing_set_aside,
+                MoveGate::journal_drained,
+                MoveGate::ttls_known,
+                MoveGate::in_step};
     // From one phase to one phase, so that a new one has to be thought about here.
     switch (move.to) {
         case Phase::source_only:
-            // Clients are answered by the source before and after, unless the target is the primary: then it is a
-            // reverse as well.
-            if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable,
-                        MoveGate::schemas_agree,
-                        MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside,
-                        MoveGate::journal_drained,
-                        MoveGate::ttls_known,
-                        MoveGate::in_step};
-            }
+
             return {MoveGate::nothing_set_aside, MoveGate::journal_drained};
         case Phase::shadow_async:
             if (move.from == Phase::source_only)
@@ -143,15 +142,7 @@ std::vector<MoveGate> gates_of(const Move& move) {
                         MoveGate::tombstones_kept};
             return {};
         case Phase::shadow_sync:
-            if (move.from == Phase::target_primary) {
-                return {MoveGate::clusters_reachable,
-                        MoveGate::schemas_agree,
-                        MoveGate::no_job_running,
-                        MoveGate::nothing_set_aside,
-                        MoveGate::journal_drained,
-                        MoveGate::ttls_known,
-                        MoveGate::in_step};
-            }
+
             return {MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::copied,
                     MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained};
         case Phase::target_primary:
@@ -210,6 +201,10 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
         return result(MoveGate::in_step, false,
                       fmt::format("the {} may lack writes: {}; `penumbra verify --repair` compares the clusters",
                                   cluster, facts.health.unknown_reason));
+    if (facts.is_in_doubt)
+        return result(MoveGate::in_step, false,
+                      "a write that was not acknowledged may be on one cluster only; Penumbra verifies and repairs the "
+                      "migration by itself");
     return result(MoveGate::in_step, true, fmt::format("the journal has tracked all writes for the {}", cluster));
 }
 

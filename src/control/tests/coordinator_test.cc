@@ -138,12 +138,14 @@ TEST(Coordinator, TakesATenantAllTheWay) {
 /// The rest of a fleet, which agrees to everything.
 class Agreeing final : public Others {
   public:
-    Task<Status> leave(routing::ScopeId, Phase, Phase, Deadline) override { co_return ok(); }
+    Task<Status> leave(routing::ScopeId, Phase, Deadline) override { co_return ok(); }
     Task<Status> decide(routing::ScopeId) override { co_return ok(); }
     Task<Status> fail_over(std::vector<routing::ScopeId>, Phase) override { co_return ok(); }
     bool agree_that_down(routing::Side) const override { return true; }
     void withdraw(routing::ScopeId) override {}
     void give_up(const Error&) override {}
+    bool awaits_journal(routing::ScopeId) const override { return false; }
+    bool may_resync(routing::ScopeId) const override { return true; }
     std::optional<Phase> phase_of(routing::ScopeId) const override { return std::nullopt; }
 };
 

@@ -8,32 +8,41 @@ namespace penumbra::fleet {
 namespace {
 
 Record full_record() {
-    Record record{Term(7), MemberId(2), 0x1234567890abcdef, Epoch(99), {MemberId(1), MemberId(2)}, {MemberId(9)},
-                  {},      {}};
-    record.journals = {{Term(5), MemberId(9)}, {Term(6), MemberId(1)}};
+    Record record;
+    record.term = Term(7);
+    record.leader = MemberId(2);
+    record.stamp(0x1234567890abcdef);
+    record.epoch = Epoch(99);
+    record.members = {MemberId(1), MemberId(2)};
+    record.removed = {MemberId(9)};
+    record.needs_store = true;
+    record.announced = Round(2);
+    record.generation = 1;
+    record.journals = {{Term(5), {MemberId(9), FormerJournal::State::lost, {ScopeId(4)}}}, {Term(6), {MemberId(1)}}};
     record.scopes = {{ScopeId(0), {}},
                      {ScopeId(3), {Phase::source_only, Epoch(98)}},
-                     {ScopeId(4), {Phase::target_primary, Epoch(40), true}},
+                     {ScopeId(4), {Phase::target_primary, Epoch(40)}},
                      {ScopeId(70000), {Phase::target_only}}};
     return record;
 }
 
 Message message_of(decltype(Message::what) what) {
-    return {{Revision(12), std::make_shared<const Record>(full_record())}, what};
+    return {{Revision(12), std::make_shared<const Record>(full_record())}, std::move(what)};
 }
 
 Bytes encoded(const Message& message, Revision known = Revision(0)) {
     Bytes out;
-    encode(message, known, out);
+    encode(message, known, Protocol::v2, out);
     return out;
 }
 
 TEST(Codec, EveryMessageComesBackAsItWas) {
-    const auto beat = decode(encoded(message_of(Beat{Term(7), Round(3), Round(2)})));
+    const auto beat = decode(encoded(message_of(Beat{Term(7), Round(3), Round(2), Scopes{ScopeId(4)}})));
     ASSERT_TRUE(beat) << beat.error().what;
     EXPECT_EQ(beat.value().stored.revision, Revision(12));
     EXPECT_EQ(*beat.value().stored.record, full_record());
     EXPECT_EQ(std::get<Beat>(beat.value().what).echo, Round(2));
+    EXPECT_EQ(std::get<Beat>(beat.value().what).written, Scopes{ScopeId(4)});
 
     const auto answer = decode(encoded(message_of(Answer{Term(7), Round(3), Epoch(98)})));
     ASSERT_TRUE(answer) << answer.error().what;
@@ -49,8 +58,8 @@ TEST(Codec, EveryMessageComesBackAsItWas) {
 }
 
 TEST(Codec, ARecordThatTheOtherSideHasIsLeftOut) {
-    const auto bytes = encoded(message_of(Beat{Term(7), Round(3), Round(2)}), Revision(12));
-    EXPECT_EQ(bytes.size(), 2 + 3 * 8 + 8);
+    const auto bytes = encoded(message_of(Beat{Term(7), Round(3), Round(2), Scopes{ScopeId(4)}}), Revision(12));
+    EXPECT_EQ(bytes.size(), 2 + 3 * 8 + 8 + 8);
     const auto message = decode(bytes);
     ASSERT_TRUE(message);
     EXPECT_EQ(message.value().stored.revision, Revision(0));  // older than any, so a member learns nothing from it
@@ -71,11 +80,11 @@ TEST(Codec, AMessageThatEndsEarlyOrLateIsRefused) {
 
 TEST(Codec, AnotherVersionIsNamed) {
     auto bytes = encoded(message_of(Hello{}));
-    bytes[0] = 2;
+    bytes[0] = 3;
     const auto message = decode(bytes);
     ASSERT_FALSE(message);
     EXPECT_EQ(message.error().code, Errc::unsupported);
-    EXPECT_EQ(message.error().what, "another proxy speaks version 2 of the fleet's protocol, this one 1");
+    EXPECT_EQ(message.error().what, "another proxy speaks version 3 of the fleet's protocol, this one 1 and 2");
 }
 
 TEST(Codec, WhatNoMemberWouldWriteIsRefused) {
@@ -109,7 +118,7 @@ TEST(Codec, WhatNoMemberWouldWriteIsRefused) {
 }
 
 TEST(Codec, ChangedBytesAreRefusedOrHaveOneForm) {
-    const auto good = encoded(message_of(Beat{Term(7), Round(3), Round(2)}));
+    const auto good = encoded(message_of(Beat{Term(7), Round(3), Round(2), Scopes{ScopeId(4)}}));
     simulation::Random random(1);
     int read = 0;
     for (int i = 0; i < 20000; ++i) {
@@ -126,6 +135,15 @@ TEST(Codec, ChangedBytesAreRefusedOrHaveOneForm) {
         EXPECT_EQ(*again.value().stored.record, *message.value().stored.record);
     }
     EXPECT_GT(read, 1000);
+}
+
+TEST(Codec, Protocol1HasNoAnnouncementAndNoSecondPart) {
+    Bytes bytes;
+    encode(message_of(Beat{Term(7), Round(3), Round(2), Scopes{}}), Revision(0), Protocol::v1, bytes);
+    EXPECT_EQ(bytes.size(), 34 + 28 + 12 + 8 + 4 + 4 + 4 * 14);
+    const auto message = decode(bytes).value();
+    EXPECT_EQ(std::get<Beat>(message.what).written, std::nullopt);
+    EXPECT_EQ(message.stored.record->scopes, full_record().scopes);
 }
 
 }  // namespace

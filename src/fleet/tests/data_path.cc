@@ -32,43 +32,42 @@ void World::put(Cell& there, const Cell& cell) {
 void World::react(Proxy& proxy) {
     auto& member = *proxy.member;
     const auto now = clock_of(proxy);
+    if (const auto term = member.is_leader() ? member.record().term : Term(0); term != proxy.leads) {
+        end_term(proxy);
+        proxy.leads = term;
+    }
     while (true) {
-        for (auto& action : member.take()) {
+        advance_changes(proxy);
+        auto actions = member.take();
+        for (auto& action : actions) {
             if (auto* send = std::get_if<Send>(&action)) {
-                auto& to = proxies_[send->to.value() - 1];
-                carry(proxy.node, to.node,
-                      [this, &to, from = MemberId(proxy.node), life = to.life, message = send->message] {
-                          if (to.life != life) return;
-                          on(to, Nanos(0),
-                             [this, &to, from, message] { to.member->receive(from, message, clock_of(to)); });
-                      });
+                auto& to = proxy_of(send->to);
+                carry(proxy.node, to.node, [this, &to, from = proxy.id, life = to.life, message = send->message] {
+                    if (to.life != life) return;
+                    on(to, Nanos(0), [this, &to, from, message] { to.member->receive(from, message, clock_of(to)); });
+                });
             } else if (auto* ask = std::get_if<Ask>(&action)) {
                 ask_store(proxy, *ask);
             } else if (auto* settle = std::get_if<Settle>(&action)) {
                 proxy.settling.emplace_back(*settle, events_made_);
             } else if (auto* hold = std::get_if<Hold>(&action)) {
-                proxy.holds.push_back(*hold);
+                const auto change = proxy.changes.find(hold->scope);
+                if (change == proxy.changes.end()) continue;
+                change->second.is_held = true;
+                change->second.is_quiet = false;
             } else {
                 ++proxy.connections;
                 proxy.waiting.clear();
                 proxy.forwarded.clear();
             }
         }
-        bool more = false;
+        bool more = !actions.empty();
         std::erase_if(proxy.settling, [&](const auto& settling) {
             if (!proxy.running.empty() && proxy.running.begin()->first < settling.second) return false;
             member.settled(settling.first, now);
             return more = true;
         });
-        std::erase_if(proxy.holds, [&](const Hold& hold) {
-            const bool under_way = std::ranges::any_of(proxy.running, [&](const auto& running) {
-                return hold.scope ? scope_of(running.second.order.row) == *hold.scope
-                                  : running.second.permit.term != Term(0);
-            });
-            if (under_way || owes(proxy, hold.scope)) return false;
-            member.quiet(hold.scope, now);
-            return more = true;
-        });
+
         if (!more) break;
     }
     for (auto& request : std::exchange(proxy.waiting, {})) this->request(proxy, std::move(request));
@@ -79,7 +78,8 @@ void World::react(Proxy& proxy) {
             auto& sent = entry.second;
             if (now > sent.request.arrived + kTimeout) return true;
             if (sent.permit.term == member.record().term || sent.request.order.kind == Order::Kind::erase) return false;
-            again.push_back(std::move(sent.request));
+            again.push_back(sent.request);
+            again.back().is_unsure = true;
             return true;
         });
         for (auto& request : again) this->request(proxy, std::move(request));
@@ -91,21 +91,35 @@ void World::request(Proxy& proxy, Waiting request) {
     // Its client has heard a time-out by now and goes on.
     if (clock_of(proxy) > request.arrived + kTimeout) return request.reply(Outcome::unknown, {});
     const auto scope = scope_of(request.order.row);
-    const auto permit = proxy.member->plan({{&scope, 1}, false, request.arrived}, clock_of(proxy));
-    const bool locked = proxy.locked == request.order.row && request.order.kind != Order::Kind::read;
-    if (permit.way == Way::wait || (permit.way == Way::here && locked)) {
-        proxy.waiting.push_back(std::move(request));
-    } else if (permit.way == Way::here) {
-        execute(proxy, std::move(request), permit);
-    } else if (permit.way == Way::forward && !request.forwarded) {
-        forward(proxy, std::move(request), permit);
-    } else {
-        request.reply(Outcome::refused, {});
+    // As proxy::Exchange::is_elsewhere() and the scope's gate.
+    auto& member = *proxy.member;
+    const auto now = clock_of(proxy);
+    const auto standing = member.standing(now);
+    const auto at = member.record().scope(scope);
+    if (!standing.is_awake(now)) return request.reply(Outcome::refused, {});
+    if (holds(Rule::scope_stands_still, !at.forwarded)) {
+        if (at.phase != Phase::target_only && !standing.is_member(now)) return request.reply(Outcome::refused, {});
+        return execute(proxy, std::move(request), {now});
     }
+    if (standing.leads(now) && !member.is_handing_over()) {
+        const bool writes = request.order.kind != Order::Kind::read && routing::is_shadowed(at.phase);
+        if (writes && proxy.written.insert(scope).second && !member.may_write(scope))
+            on(proxy, Micros(50), [this, &proxy, scope] { proxy.member->announce({scope}, clock_of(proxy)); });
+        const bool is_held = proxy.changes.contains(scope) && proxy.changes.at(scope).is_held;
+        if (holds(Rule::change_is_decided, !is_held) &&
+            (!writes || (member.may_write(scope) && proxy.locked != request.order.row)))
+            return execute(proxy, std::move(request), {now, Term(standing.term)});
+    } else if (request.forwarded) {
+        return request.reply(Outcome::refused, {});
+    } else if (member.hears_leader(now) && now < request.arrived + kPatience) {
+        return forward(proxy, std::move(request), {now, Term(standing.term), Round(standing.round)});
+    }
+    if (now < request.arrived + kPatience) return proxy.waiting.push_back(std::move(request));
+    request.reply(request.is_unsure ? Outcome::unknown : Outcome::refused, {});
 }
 
 void World::forward(Proxy& proxy, Waiting request, const Permit& permit) {
-    auto& leader = proxies_[proxy.member->record().leader.value() - 1];
+    auto& leader = proxy_of(proxy.member->record().leader);
     const auto order = request.order;
     proxy.forwarded.insert_or_assign(order.id, Forwarded{std::move(request), permit});
     const auto back = [this, &proxy, &leader, id = order.id, term = permit.term, life = proxy.life](Outcome outcome,
@@ -129,7 +143,8 @@ void World::forward(Proxy& proxy, Waiting request, const Permit& permit) {
         if (leader.life != life) return;
         on(leader, Nanos(0), [=, this, &leader] {
             const auto now = clock_of(leader);
-            if (!leader.member->accepts(permit, now)) return back(Outcome::refused, {});
+            if (!leader.member->standing(now).accepts(permit.term.value(), permit.round.value(), now))
+                return back(Outcome::refused, {});
             this->request(leader, {order, now, true, back});
         });
     });
@@ -214,54 +229,52 @@ void World::finish(Proxy& proxy, std::uint64_t number) {
     const auto primary = static_cast<std::size_t>(routing::primary_of(request.phase));
     if (!request.took[primary]) return request.reply(Outcome::not_done, {});
     if (routing::is_shadowed(request.phase) && order.kind != Order::Kind::read && !request.too_late) {
-        auto& journal = proxy.journals[request.permit.term];
+        auto& journal = request.permit.term == proxy.leads ? proxy.journal : proxy.former;
         if (order.kind == Order::Kind::erase) {
             journal.push_back({Debt::Kind::resync, order.row});
         } else if (!request.took[1 - primary]) {
             journal.push_back({Debt::Kind::statement, order.row, {order.value, order.timestamp}});
         }
     }
-    const bool known = proxy.member->may_answer(request.permit, clock_of(proxy));
+    const bool known = (request.permit.term == Term(0) || leads(proxy)) &&
+                       holds(Rule::request_is_young, clock_of(proxy) < request.permit.planned + kRequestLife);
     if (known && request.too_late) wrong("a request is answered that reached its cluster too late");
     request.reply(known ? Outcome::done : Outcome::unknown, request.read);
 }
 
-/// Whether this leader's journal has to be paid before what is held may go on.
-bool World::owes(const Proxy& proxy, std::optional<ScopeId> scope) const {
-    const auto& record = proxy.member->record();
-    const auto journal = proxy.journals.find(record.term);
-    if (journal == proxy.journals.end()) return false;
-    if (!scope) return !journal->second.empty();
-    const auto wanted = proxy.wanted.find(*scope);
-    if (wanted == proxy.wanted.end() ||
-        routing::primary_of(wanted->second) == routing::primary_of(record.scope(*scope).phase)) {
-        return false;
-    }
-    return std::ranges::any_of(journal->second, [&](const Debt& debt) { return scope_of(debt.row) == *scope; });
+bool World::is_running(const Proxy& proxy, ScopeId scope) {
+    return std::ranges::any_of(proxy.running, [&](const auto& one) { return scope_of(one.second.order.row) == scope; });
+}
+
+Scopes World::pending_scopes(const Proxy& proxy) {
+    Scopes scopes;
+    for (const auto& debt : proxy.journal) scopes.insert(scope_of(debt.row));
+    return scopes;
 }
 
 /// Pays one debt after the other.
 void World::pay(Proxy& proxy) {
-    auto& member = *proxy.member;
-    if (proxy.replaying || member.record().term == Term(0)) return;
-    const auto now = clock_of(proxy);
-    for (auto& [term, debts] : proxy.journals) {
-        while (!debts.empty()) {
-            const auto debt = debts.front();
-            const bool resyncs = term == member.record().term && member.may_resync(now);
-            const bool shadowed = routing::is_shadowed(member.record().scope(scope_of(debt.row)).phase);
-            if (debt.kind == Debt::Kind::statement ? !member.may_replay(term, now) : !resyncs) break;
-            if (shadowed && debt.kind == Debt::Kind::statement) return pay_statement(proxy, term, debt);
-            if (shadowed && debt.kind == Debt::Kind::resync) return resync(proxy, term, debt.row);
-            debts.pop_front();
-            if (debt.kind != Debt::Kind::verified) continue;
-            proxy.verifying.erase(scope_of(debt.row));
-            member.verified(scope_of(debt.row), term, debt.epoch, now);
+    const auto& member = *proxy.member;
+    if (proxy.replaying || !proxy.has_workflow || !leads(proxy) || member.is_handing_over()) return;
+    // A resync waits for the statements about its rows.
+    std::ranges::stable_partition(proxy.journal, [](const Debt& debt) { return debt.kind == Debt::Kind::statement; });
+    while (!proxy.journal.empty()) {
+        const auto debt = proxy.journal.front();
+        const auto id = scope_of(debt.row);
+        if (!member.may_resync(id, clock_of(proxy))) return;
+        if (const auto& scope = member.record().scope(id); routing::is_shadowed(scope.phase)) {
+            if (debt.kind == Debt::Kind::statement) return pay_statement(proxy, debt);
+            if (debt.kind == Debt::Kind::resync) return resync(proxy, debt.row);
+            if (!can_store(proxy)) return;
+            if (debt.epoch >= *scope.forwarded) verified_.insert(id);
         }
+        proxy.journal.pop_front();
+        if (debt.kind == Debt::Kind::verified) proxy.verifying.erase(id);
     }
 }
 
-void World::pay_statement(Proxy& proxy, Term journal, Debt debt) {
+void World::pay_statement(Proxy& proxy, Debt debt) {
+    const auto journal = proxy.leads;
     proxy.replaying = true;
     const auto phase = proxy.member->record().scope(scope_of(debt.row)).phase;
     const auto shadow = static_cast<std::size_t>(routing::other(routing::primary_of(phase)));
@@ -273,7 +286,8 @@ void World::pay_statement(Proxy& proxy, Term journal, Debt debt) {
 }
 
 /// Reads both clusters and makes the shadow equal. Clients' writes to the row wait.
-void World::resync(Proxy& proxy, Term journal, int row) {
+void World::resync(Proxy& proxy, int row) {
+    const auto journal = proxy.leads;
     for (const auto& [number, request] : proxy.running) {
         if (request.order.row == row && request.order.kind != Order::Kind::read) return;
     }
@@ -287,7 +301,7 @@ void World::resync(Proxy& proxy, Term journal, int row) {
         };
         const auto good = clusters_[from][row];
         const auto there = clusters_[1 - from][row];
-        if (!reachable() || !proxy.member->may_resync(clock_of(proxy))) return paid(proxy, journal, false);
+        if (!reachable() || !leads(proxy) || proxy.leads != journal) return paid(proxy, journal, false);
         // A row that is on neither has no tombstone to write.
         if (good.value == there.value) return paid(proxy, journal, true);
         after(way_to_cluster(), [this, &proxy, journal, row, from, good, there, reachable, life = proxy.life] {
@@ -298,61 +312,13 @@ void World::resync(Proxy& proxy, Term journal, int row) {
     });
 }
 
-void World::paid(Proxy& proxy, Term journal, bool done) {
+void World::paid(Proxy& proxy, Term term, bool done) {
     proxy.locked.reset();
     if (done) {
-        auto& debts = proxy.journals[journal];
-        if (!debts.empty()) debts.pop_front();
+        if (term == proxy.leads) proxy.journal.pop_front();
         proxy.replaying = false;
     } else {
         on(proxy, Millis(500), [&proxy] { proxy.replaying = false; });
-    }
-}
-
-/// A former leader tells the present one which rows its journal owes.
-void World::hand_over_debts(Proxy& proxy) {
-    const auto& record = proxy.member->record();
-    std::erase_if(proxy.journals, [&](const auto& journal) {
-        return journal.first < record.term && !record.journals.contains(journal.first);
-    });
-    for (const auto& [term, member] : record.journals) {
-        const bool under_way =
-            std::ranges::any_of(proxy.running, [&](const auto& r) { return r.second.permit.term == term; });
-        if (member != MemberId(proxy.node) || under_way) continue;
-        std::set<int> rows;
-        for (const auto& debt : proxy.journals[term]) rows.insert(debt.row);
-        auto& leader = proxies_[record.leader.value() - 1];
-        carry(proxy.node, leader.node, [this, &leader, term, rows, life = leader.life] {
-            if (leader.life != life) return;
-            on(leader, Nanos(0), [this, &leader, term, rows] {
-                auto& successor = *leader.member;
-                if (!successor.leads(clock_of(leader)) || !successor.record().journals.contains(term)) return;
-                // They are debts of this term now, on this leader's disk.
-                for (const int row : rows)
-                    leader.journals[successor.record().term].push_back({Debt::Kind::resync, row});
-                successor.paid(term, clock_of(leader));
-            });
-        });
-    }
-}
-
-/// Copies, and compares, each shadowed scope that is not known to be equal.
-void World::verify(Proxy& proxy) {
-    if (!proxy.member->may_resync(clock_of(proxy))) return;
-    const auto& record = proxy.member->record();
-    for (const auto id : kScopes) {
-        const auto& scope = record.scope(id);
-        if (!routing::is_shadowed(scope.phase) || scope.verified) continue;
-        const auto began = proxy.verifying.find(id);
-        if (began != proxy.verifying.end() && began->second >= *scope.forwarded) continue;
-        proxy.verifying.insert_or_assign(id, record.epoch);
-        int last = 0;
-        for (int row = 0; row < kRows; ++row) {
-            if (scope_of(row) != id) continue;
-            proxy.journals[record.term].push_back({Debt::Kind::resync, row});
-            last = row;
-        }
-        proxy.journals[record.term].push_back({Debt::Kind::verified, last, {}, record.epoch});
     }
 }
 

@@ -1,7 +1,5 @@
 #include "fleet/member.h"
 
-#include <array>
-
 #include <gtest/gtest.h>
 
 namespace penumbra::fleet {
@@ -35,7 +33,7 @@ class Leader : public testing::Test {
         if (ask.record && ask.record->scope(kScope).phase == silent_from_) silent_ = true;
         if (silent_) return;
         if (ask.record && ask.compared == store_.revision) store_ = {Revision(store_.revision.value() + 1), ask.record};
-        member_.answered(ask.asked, store_, now_);
+        member_.answered(ask.asked, store_, Room::free, now_);
     }
     void carry_out(const Settle& settle) { member_.settled(settle, now_); }
     void carry_out(const Hold& hold) { member_.quiet(hold.scope, now_); }
@@ -48,13 +46,9 @@ class Leader : public testing::Test {
             carry_out();
         }
     }
-    Way way() const {
-        const std::array scopes{kScope};
-        return member_.plan({scopes, false, now_}, now_).way;
-    }
 
     SteadyTime now_{Seconds(100)};
-    Member member_{MemberId(1), 7, now_ - kRequestLife};
+    Member member_{MemberId(1), 3, 7, now_ - kRequestLife};
     Stored store_;
     std::optional<Phase> silent_from_;  ///< the store takes no answer back once it is asked for this phase
     bool silent_ = false;
@@ -62,31 +56,30 @@ class Leader : public testing::Test {
 };
 
 TEST_F(Leader, CarriesAChangeThrough) {
-    ASSERT_TRUE(member_.leads(now_));
+    ASSERT_TRUE(member_.standing(now_).leads(now_));
     ASSERT_TRUE(member_.record().has(kOther));
     member_.change(kScope, Phase::shadow_async, now_);
     carry_out();
     EXPECT_EQ(store_.record->scope(kScope).phase, Phase::shadow_async);
-    EXPECT_EQ(way(), Way::here);
 }
 
-TEST_F(Leader, ServesNoScopeWhoseChangeIsUndecidedAlsoAfterAFailedHandOver) {
+TEST_F(Leader, ReleasesNoScopeWhoseChangeIsUndecidedAlsoAfterAFailedHandOver) {
     silent_from_ = Phase::shadow_async;
     member_.change(kScope, Phase::shadow_async, now_);
     carry_out();
     ASSERT_TRUE(silent_);
     member_.hand_over(kOther, now_);
+    member_.offer({}, now_);
     carry_out();
     for (int i = 0; i < 20; ++i) {
         pass(kBeat);
-        ASSERT_TRUE(member_.leads(now_)) << "the follower's answers renew the lease";
-        EXPECT_EQ(way(), Way::wait);
+        ASSERT_TRUE(member_.standing(now_).leads(now_)) << "the follower's answers renew the lease";
+        EXPECT_FALSE(member_.withdraw(kScope));
     }
     silent_ = false;
     silent_from_.reset();
     pass(kBeat);
     EXPECT_EQ(member_.record().scope(kScope).phase, Phase::shadow_async);
-    EXPECT_EQ(way(), Way::here);
 }
 
 TEST_F(Leader, ForwardsAScopeAnewWhoseFirstChangeWasWithdrawn) {
@@ -109,52 +102,75 @@ TEST_F(Leader, ForwardsAScopeAnewWhoseFirstChangeWasWithdrawn) {
 }
 
 TEST_F(Leader, IsFollowedByAMemberThatIsThere) {
-    EXPECT_EQ(member_.successor(), kOther);
+    pass(kBeat);
+    EXPECT_EQ(member_.successors().front(), kOther);
     member_.receive(kThird, {store_, Hello{}}, now_);
     carry_out();
     pass(kBeat);
-    EXPECT_EQ(member_.successor(), kOther);
+    EXPECT_EQ(member_.successors().front(), kOther);
     deaf_ = kOther;
     pass(Seconds(1));
     EXPECT_TRUE(member_.record().has(kOther));
-    EXPECT_EQ(member_.successor(), kThird);
+    EXPECT_EQ(member_.successors().front(), kThird);
 }
 
 TEST_F(Leader, OffersTheLeadToAnotherOneAfterItWasDeclined) {
     member_.receive(kThird, {store_, Hello{}}, now_);
     carry_out();
     pass(kBeat);
-    ASSERT_EQ(member_.successor(), kOther);
+    ASSERT_EQ(member_.successors().front(), kOther);
     member_.hand_over(kOther, now_);
+    member_.offer({}, now_);
     carry_out();
     pass(kBeat);
-    EXPECT_EQ(member_.successor(), kOther) << "it may still take it";
+    EXPECT_EQ(member_.successors().front(), kOther) << "it may still take it";
     pass(kOffer + kBeat);
-    EXPECT_EQ(member_.successor(), kThird);
+    EXPECT_EQ(member_.successors().front(), kThird);
     deaf_ = kThird;
     pass(Seconds(1));
-    EXPECT_EQ(member_.successor(), kOther) << "it may have been a lost message";
+    EXPECT_EQ(member_.successors().front(), kOther) << "it may have been a lost message";
 }
 
 TEST_F(Leader, AMemberThatEndsSoonTakesNoLead) {
-    Member leaving(kOther, 8, now_ - kRequestLife);
+    Member leaving(kOther, 3, 8, now_ - kRequestLife);
     leaving.decline_lead();
-    leaving.answered(now_, store_, now_);
+    leaving.answered(now_, store_, Room::free, now_);
     for (int i = 0; i < 20; ++i) {
         leaving.tick(now_ += kBeat);
         for (const auto& action : leaving.take()) {
             const auto* ask = std::get_if<Ask>(&action);
             if (ask == nullptr) continue;
             EXPECT_EQ(ask->record, nullptr);
-            leaving.answered(ask->asked, store_, now_);
+            leaving.answered(ask->asked, store_, Room::free, now_);
         }
     }
 }
 
-TEST_F(Leader, TakesEverySchemaChangeItself) {
-    const std::array scopes{kScope};
-    EXPECT_EQ(member_.plan({scopes, false, now_}, now_).term, Term(0));  // any member would serve this
-    EXPECT_EQ(member_.plan({scopes, true, now_}, now_).term, Term(1));
+TEST_F(Leader, WritesNothingWhileEveryMemberAnswers) {
+    const auto before = store_.revision;
+    member_.announce({kScope}, now_);
+    EXPECT_FALSE(member_.may_write(kScope));
+    carry_out();
+    EXPECT_TRUE(member_.may_write(kScope));
+    pass(Seconds(600));
+    EXPECT_EQ(store_.revision, before);
+    EXPECT_TRUE(member_.standing(now_).leads(now_));
+}
+
+TEST_F(Leader, ServesWhatStandsStillWithoutTheStore) {
+    silent_ = true;
+    pass(2 * kCutOff);
+    EXPECT_TRUE(member_.standing(now_).is_member(now_));
+}
+
+TEST_F(Leader, TakesBackAChangeThatAFullStoreHasRefused) {
+    silent_from_ = Phase::shadow_async;
+    member_.change(kScope, Phase::shadow_async, now_);
+    carry_out();
+    member_.answered(now_, store_, Room::full, now_);
+    EXPECT_FALSE(member_.withdraw(kScope));
+    member_.answered(now_, store_, Room::refused, now_);
+    EXPECT_TRUE(member_.withdraw(kScope));
 }
 
 }  // namespace

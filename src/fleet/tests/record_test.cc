@@ -11,7 +11,7 @@ constexpr ScopeId kOther{2};
 /// Both scopes are shadowed.
 Record moving() {
     Record record;
-    record.take_over(MemberId(7), false);
+    record.take_over(MemberId(7), false, {});
     for (const auto id : {kOne, kOther}) {
         record.forward(id);
         record.move(id, Phase::shadow_async);
@@ -55,7 +55,7 @@ TEST(RecordTest, AScopeThatWentBackUnseenMayHaveBeenEdited) {
 TEST(RecordTest, AnotherLeaderMayHaveEditedAll) {
     const auto before = moving();
     auto now = before;
-    now.take_over(MemberId(8), true);
+    now.take_over(MemberId(8), true, {});
     EXPECT_FALSE(now.has_same_scopes_as(before));
 }
 
@@ -67,6 +67,34 @@ TEST(RecordTest, OnlyAScopeThatHasNotMovedIsReleased) {
     record.forward(kOther);
     record.release(kOther);
     EXPECT_FALSE(record.scope(kOther).forwarded);
+}
+
+TEST(RecordTest, AwaitsOnlyTheScopesThatWereBeingWritten) {
+    auto record = moving();
+    record.take_over(MemberId(8), false, Scopes{kOne});
+    EXPECT_TRUE(record.awaits(kOne, MemberId(7)));
+    EXPECT_FALSE(record.awaits(kOther));
+    record.take_over(MemberId(9), false, std::nullopt);
+    EXPECT_TRUE(record.awaits(kOther, MemberId(8)));
+}
+
+TEST(RecordTest, AForkOffARestoredStoreIsNoSuccessorHoweverFarItGets) {
+    auto snapshot = moving();
+    snapshot.stamp(100);
+    auto latest = snapshot;
+    latest.move(kOne, Phase::target_only);
+    latest.stamp(101);
+    EXPECT_TRUE(latest.descends_from(snapshot));
+    EXPECT_FALSE(snapshot.descends_from(latest));
+    EXPECT_FALSE(Record().descends_from(latest));
+    auto fork = snapshot;
+    fork.take_over(MemberId(8), false, {});
+    for (const auto phase : {Phase::shadow_sync, Phase::target_primary}) fork.move(kOther, phase);
+    fork.stamp(500);
+    EXPECT_TRUE(fork.descends_from(snapshot));
+    EXPECT_FALSE(fork.descends_from(latest));
+    ++fork.generation;
+    EXPECT_TRUE(fork.descends_from(latest));
 }
 
 }  // namespace

@@ -34,6 +34,10 @@ std::string to_string(const Fault& fault) {
             return fmt::format("{}proxy {} is dead, its disk lost", time, fault.node);
         case FaultKind::cut:
             return fmt::format("{}nothing goes from {} to {} (0 is the store)", time, fault.node, fault.other);
+        case FaultKind::store_full:
+            return fmt::format("{}the store is full", time);
+        case FaultKind::resign:
+            return fmt::format("{}the leader resigns", time);
         case FaultKind::store_away:
             return fmt::format("{}the store is away", time);
         case FaultKind::cluster_away:
@@ -156,6 +160,8 @@ class Builder {
                     fault(FaultKind::mute_on_entry, back - Millis(1), Seconds(4));
                 } else {
                     cut(kFollower, kLeader, back, Seconds(4));
+                    cut(kFollower, kOtherFollower, back, Seconds(4));
+                    cut(kStoreNode, kOtherFollower, back, Seconds(4));
                     cut(kStoreNode, kLeader, back, Seconds(4));
                     cut(kLeader, kStoreNode, back, Seconds(4));
                 }
@@ -179,10 +185,35 @@ class Builder {
                 fault(FaultKind::crash, Seconds(9), Seconds(2), kLeader);
                 break;
             }
+            case Incident::store_full: {
+                const auto longer = lasts + Seconds(4);
+                fault(FaultKind::store_full, Nanos(0), longer);
+                const auto after = soon(longer);
+                cut(kLeader, kFollower, after, longer);
+                if (random_.one_in(2)) cut(kLeader, kStoreNode, longer, Seconds(3));
+                break;
+            }
+            case Incident::resigned:
+                fault(FaultKind::resign, Nanos(0), Nanos(0), kLeader);
+                break;
+            case Incident::minority:
+                for (const int other : {kFollower, kOtherFollower}) {
+                    fault(FaultKind::crash, Nanos(0), Seconds(7), other);
+                    cut(other, kLeader, Nanos(0), Seconds(14));
+                }
+                cut(kLeader, kStoreNode, Seconds(7) + soon(Seconds(2)), Seconds(5));
+                break;
+            case Incident::disks_lost:
+                for (int node = 1; node <= kProxies; ++node) fault(FaultKind::lose_disk, soon(Seconds(1)), lasts, node);
+                break;
+            case Incident::missed_beats:
+                for (const int other : {kFollower, kOtherFollower}) cut(kLeader, other, Nanos(0), Seconds(8));
+                fault(FaultKind::crash_in_request, soon(Seconds(3)), Seconds(10), kLeader);
+                break;
             case Incident::journal_left:
                 fault(FaultKind::cluster_away, Nanos(0), Seconds(3), 1);
                 fault(random_.one_in(2) ? FaultKind::crash : FaultKind::pause, Seconds(2) + soon(Millis(990)),
-                      random_.between(Seconds(2), Seconds(40)), kLeader);
+                      random_.between(Seconds(10), Seconds(25)), kLeader);
                 break;
         }
         // The next one strikes in the middle of it, or soon after.

@@ -37,6 +37,8 @@ enum class FaultKind : std::uint8_t {
     lose_disk,         ///< the same, with an empty journal
     cut,               ///< nothing goes from `node` to `other`, and comes late or never
     store_away,
+    store_full,
+    resign,         ///< the leader ends its term without a successor
     cluster_away,   ///< `node` 0: the source; 1: the target
     hand_over,      ///< the leader hands over to `node`
     mute_on_entry,  ///< once the store enters a member, no other member hears the store, nor that member the leader
@@ -70,7 +72,12 @@ enum class Incident : std::uint8_t {
     entered_unawares,  ///< the leader does not hear that the store has entered a member
     removed_unheard,   ///< a removed member reaches the store, and the leader does not
     forgotten_terms,   ///< an old leader comes back and reaches only a member that has restarted
-    journal_left,      ///< the leader dies while the target is away
+    store_full,
+    resigned,
+    minority,      ///< the leader has removed both followers, and then loses the store
+    disks_lost,    ///< all of them
+    missed_beats,  ///< the leader dies in a request that its followers have not heard of
+    journal_left,  ///< the leader dies while the target is away
 };
 constexpr int kIncidents = static_cast<int>(Incident::journal_left) + 1;
 

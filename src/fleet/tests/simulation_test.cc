@@ -44,8 +44,10 @@ TEST(Simulation, EveryScheduleEndsWell) {
         sum.refused += figures.refused;
         sum.unknown += figures.unknown;
         sum.changes += figures.changes;
+        sum.handed_over += figures.handed_over;
         sum.take_overs += figures.take_overs;
     }
+    EXPECT_GT(sum.handed_over, count / 10);
     fmt::print("{} schedules: {} events, {} requests done, {} refused, {} unknown, {} changes of phase, {} leaders\n",
                count, sum.events, sum.done, sum.refused, sum.unknown, sum.changes, sum.take_overs);
 }
@@ -78,6 +80,7 @@ TEST(Simulation, HandingOverFailsNoRequest) {
                                          {FaultKind::hand_over, Seconds(8), Nanos(0), kFollower},
                                          {FaultKind::hand_over, Seconds(10), Nanos(0), kOtherFollower}});
         EXPECT_GE(figures.take_overs, 3);
+        EXPECT_EQ(figures.doubts, 0);
         EXPECT_EQ(figures.refused + figures.unknown, 0);
         EXPECT_LT(figures.leaderless, Millis(300));
     }
@@ -89,6 +92,14 @@ TEST(Simulation, TheStoreIsAwayForAnHourAndNoRequestFails) {
     EXPECT_EQ(figures.refused + figures.unknown, 0);
     EXPECT_EQ(figures.take_overs, 1);
     EXPECT_GT(figures.last_change, Seconds(3630)) << "the scopes do not move once it is back";
+}
+
+TEST(Simulation, AFullStoreStopsNoLeaderWhoseFollowerDies) {
+    const auto figures = run_calmly(
+        1, Seconds(200),
+        {{FaultKind::store_full, Seconds(10), Seconds(180)}, {FaultKind::crash, Seconds(15), Seconds(170), kFollower}});
+    EXPECT_EQ(figures.take_overs, 1);
+    EXPECT_LT(figures.leaderless, kLease);
 }
 
 /// What shows that a rule is missing.
@@ -121,8 +132,14 @@ Incident incident_for(Rule rule) {
             return Incident::crashed_in_request;
         case Rule::request_is_young:
             return Incident::stopped_in_request;
-        case Rule::scope_is_verified:
-        case Rule::journal_is_of_this_term:
+        case Rule::minority_reads_store:
+        case Rule::former_lease_is_over:
+            return Incident::minority;
+        case Rule::announcement_is_heard:
+            return Incident::missed_beats;
+        case Rule::writes_are_announced:
+        case Rule::journals_are_present:
+        case Rule::journal_is_awaited:
             return Incident::journal_left;
         case Rule::forwarded_lately:
             return Incident::late_requests;

@@ -16,6 +16,7 @@ std::optional<std::string> World::run() {
     for (int i = 0; i < kProxies; ++i) {
         auto& proxy = proxies_[i];
         proxy.node = i + 1;
+        proxy.id = MemberId(proxy.node);
         proxy.clock = random_.between(Seconds(1), Seconds(1000));
         proxy.rate = 1 + (random_.below(1001) - 500) / 1e6;
         start(proxy, kRequestLife);
@@ -27,7 +28,7 @@ std::optional<std::string> World::run() {
     after(Seconds(2), [this] { operate(); });
     after(schedule_.lasts, [this] {
         cut_until_ = {};
-        store_away_until_ = {};
+        store_full_until_ = store_away_until_ = {};
         cluster_away_until_ = {};
         for (auto& proxy : proxies_) {
             proxy.stopped_until = proxy.stops_in_request = proxy.dies_in_request = {};
@@ -81,7 +82,7 @@ void World::carry(int from, int to, std::function<void()> deliver) {
 }
 
 void World::start(Proxy& proxy, Nanos ago) {
-    proxy.member = std::make_unique<Mutant>(MemberId(proxy.node), random_.next(), clock_of(proxy) - ago, broken_);
+    proxy.member = std::make_unique<Mutant>(proxy.id, random_.next() / 2, clock_of(proxy) - ago, broken_);
     ++proxy.life;
     on(proxy, random_.between(Nanos(0), kBeat), [this, &proxy] { tick(proxy); });
 }
@@ -92,9 +93,7 @@ void World::kill(Proxy& proxy) {
     proxy.waiting.clear();
     proxy.forwarded.clear();
     proxy.settling.clear();
-    proxy.holds.clear();
-    proxy.wanted.clear();
-    proxy.verifying.clear();
+    end_term(proxy);
     proxy.locked.reset();
     proxy.replaying = false;
     proxy.stopped_until = proxy.stops_in_request = proxy.dies_in_request = {};
@@ -110,8 +109,12 @@ void World::crash(Proxy& proxy, Nanos lasts) {
 
 void World::tick(Proxy& proxy) {
     proxy.member->tick(clock_of(proxy));
-    hand_over_debts(proxy);
-    verify(proxy);
+    // Any guess that no member runs must be safe. That one is gone is known from its replacement.
+    const auto& members = proxy.member->record().members;
+    const bool one_is_gone = std::ranges::any_of(members, [this](MemberId id) { return proxy_of(id).id != id; });
+    if (!members.empty() && random_.one_in(3)) proxy.member->claim(one_is_gone, clock_of(proxy));
+    hand_journal_over(proxy);
+    run_workflow(proxy);
     on(proxy, kBeat, [this, &proxy] { tick(proxy); });
 }
 
@@ -138,8 +141,20 @@ void World::strike(const Fault& planned) {
             proxies_[fault.node - 1].dies_in_request = fault.lasts;
             break;
         case FaultKind::lose_disk:
-            proxies_[fault.node - 1].journals.clear();
             crash(proxies_[fault.node - 1], fault.lasts);
+            proxies_[fault.node - 1].former.clear();
+            proxies_[fault.node - 1].id = MemberId(proxies_[fault.node - 1].id.value() + kProxies);
+            break;
+        case FaultKind::resign: {
+            auto& proxy = proxies_[fault.node - 1];
+            on(proxy, Nanos(0), [this, &proxy] {
+                if (proxy.running.empty() && !proxy.replaying)
+                    proxy.member->resign(pending_scopes(proxy), clock_of(proxy));
+            });
+            break;
+        }
+        case FaultKind::store_full:
+            store_full_until_ = now_ + fault.lasts;
             break;
         case FaultKind::crash:
             crash(proxies_[fault.node - 1], fault.lasts);
@@ -159,22 +174,30 @@ void World::strike(const Fault& planned) {
         case FaultKind::hand_over:
             for (auto& proxy : proxies_) {
                 on(proxy, Nanos(0),
-                   [this, &proxy, to = MemberId(fault.node)] { proxy.member->hand_over(to, clock_of(proxy)); });
+                   [this, &proxy, to = proxies_[fault.node - 1].id] { proxy.member->hand_over(to, clock_of(proxy)); });
             }
             break;
     }
 }
 
 void World::ask_store(Proxy& proxy, const Ask& ask) {
+    if (ask.record) ++attempts_[ask.record->write];
     carry(proxy.node, kStoreNode, [this, &proxy, ask, life = proxy.life] {
         // What reached the store before it went away may still be taken when it is back.
         if (store_away_until_ > now_ && random_.one_in(2)) return;
         after(std::max(store_away_until_ - now_, Nanos(0)), [this, &proxy, ask, life] {
-            if (ask.record && ask.compared == store_.revision) write_store(ask);
-            carry(kStoreNode, proxy.node, [this, &proxy, life, asked = ask.asked, stored = store_] {
+            const bool is_full = store_full_until_ > now_;
+            if (ask.record && ask.compared == store_.revision && !is_full) write_store(ask);
+            carry(kStoreNode, proxy.node, [this, &proxy, life, ask, is_full, stored = store_] {
                 if (proxy.life != life) return;
-                on(proxy, Nanos(0),
-                   [this, &proxy, asked, stored] { proxy.member->answered(asked, stored, clock_of(proxy)); });
+                on(proxy, Nanos(0), [this, &proxy, ask, is_full, stored] {
+                    const bool is_refused = is_full && ask.record && --attempts_[ask.record->write] == 0;
+                    proxy.member->answered(ask.asked, stored,
+                                           is_refused ? Room::refused
+                                           : is_full  ? Room::full
+                                                      : Room::free,
+                                           clock_of(proxy));
+                });
             });
         });
     });
@@ -186,7 +209,8 @@ void World::write_store(const Ask& ask) {
         if (mute_on_entry_ == Nanos(0) || before.record->has(id)) continue;
         const auto until = now_ + std::exchange(mute_on_entry_, Nanos(0));
         for (int other = 1; other <= kProxies; ++other) {
-            if (MemberId(other) != id) cut_until_[kStoreNode][other] = cut_until_[other][id.value()] = until;
+            if (other != proxy_of(id).node)
+                cut_until_[kStoreNode][other] = cut_until_[other][proxy_of(id).node] = until;
         }
     }
     if (truth().term != before.record->term) {
@@ -198,6 +222,7 @@ void World::write_store(const Ask& ask) {
         const auto to = truth().scope(id).phase;
         if (from == to) continue;
         ++figures_.changes;
+        if (!routing::is_shadowed(from)) verified_.erase(id);
         figures_.last_change = now_;
         note([&] { return fmt::format("STORE scope {}: {} → {}", id.value(), to_string(from), to_string(to)); });
         if (routing::primary_of(from) == routing::primary_of(to)) continue;
@@ -212,7 +237,7 @@ void World::write_store(const Ask& ask) {
 /// Moves the scopes to and fro, one step at a time, as the workflow would.
 void World::operate() {
     for (auto& proxy : proxies_) {
-        if (!proxy.member || !proxy.member->leads(clock_of(proxy))) continue;
+        if (!leads(proxy) || !proxy.has_workflow) continue;
         on(proxy, Nanos(0), [this, &proxy] {
             const auto now = clock_of(proxy);
             for (const auto id : kScopes) {
@@ -224,7 +249,9 @@ void World::operate() {
                 if (at == goal || at == Phase::target_only) continue;
                 const int step = goal > at ? 1 : -1;
                 const auto to = goal == Phase::source_only ? goal : Phase(static_cast<int>(at) + step);
-                proxy.wanted[id] = to;
+                const bool is_in_step = verified_.contains(id) && !proxy.member->record().awaits(id);
+                if (routing::primary_of(at) != routing::primary_of(to) && !is_in_step) continue;
+                if (!proxy.has_workflow || !proxy.changes.emplace(id, Change{to, now}).second) continue;
                 proxy.member->change(id, to, now);
             }
         });
@@ -232,9 +259,12 @@ void World::operate() {
     after(Millis(400), [this] { operate(); });
 }
 
+bool World::leads(const Proxy& proxy) const {
+    return proxy.member && proxy.member->standing(clock_of(proxy)).leads(clock_of(proxy));
+}
+
 void World::check_leases() {
-    const auto leads = [&](const Proxy& proxy) { return proxy.member && proxy.member->leads(clock_of(proxy)); };
-    const auto leaders = std::ranges::count_if(proxies_, leads);
+    const auto leaders = std::ranges::count_if(proxies_, [this](const Proxy& proxy) { return leads(proxy); });
     if (leaders > 1) wrong("two leaders have a lease");
     if (led_at_ != Nanos(0)) figures_.leaderless = std::max(figures_.leaderless, now_ - led_at_);
     if (leaders == 1) led_at_ = now_;

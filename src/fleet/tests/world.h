@@ -32,7 +32,7 @@ constexpr ScopeId scope_of(int row) {
 class Mutant : public Member {
   public:
     Mutant(MemberId self, std::uint64_t random, SteadyTime now, std::optional<Rule> broken)
-        : Member(self, random, now), broken_(broken) {}
+        : Member(self, kProxies, random, now), broken_(broken) {}
 
   protected:
     bool holds(Rule rule, bool condition) const override { return condition || rule == broken_; }
@@ -69,6 +69,7 @@ class World {
 
     struct Figures {
         std::uint64_t events = 0, done = 0, refused = 0, unknown = 0, changes = 0, take_overs = 0;
+        std::uint64_t handed_over = 0, doubts = 0;
         Nanos last_change{};
         Nanos leaderless{};  ///< the longest time without a lease, after the first one
     };
@@ -86,6 +87,18 @@ class World {
         Cell cell = {};
         Epoch epoch{0};  // when the comparison began
     };
+    struct Permit {
+        SteadyTime planned;
+        Term term{0};  // of the leader that serves it; 0: served by any member
+        Round round{0};
+    };
+    /// A change of phase that the workflow is carrying out.
+    struct Change {
+        Phase to;
+        SteadyTime since;
+        bool is_held = false;
+        bool is_quiet = false;
+    };
     /// A request that a proxy has sent to the clusters.
     struct Running {
         Order order;
@@ -102,6 +115,7 @@ class World {
         SteadyTime arrived;
         bool forwarded;
         std::function<void(Outcome, Cell)> reply;
+        bool is_unsure = false;  // a former leader may have served it
     };
     /// A request that was sent to the leader.
     struct Forwarded {
@@ -110,6 +124,7 @@ class World {
     };
     struct Proxy {
         int node = 0;
+        MemberId id;    // a new disk makes a new member
         Nanos clock{};  // ahead of the true time by this
         double rate = 1;
         std::unique_ptr<Mutant> member;  // none: the process is dead
@@ -118,14 +133,18 @@ class World {
         Nanos stopped_until{};
         Nanos stops_in_request{};  // for this long, once it has planned its next request
         Nanos dies_in_request{};   // for this long, once it has sent its next request, which takes its time
-        std::map<Term, std::deque<Debt>> journals;  // on disk
+        std::deque<Debt> journal;  // on disk
+        std::deque<Debt> former;   // on disk: entries of earlier terms
         // Memory, gone with the process.
         std::map<std::uint64_t, Running> running;
         std::vector<Waiting> waiting;
         std::map<std::uint64_t, Forwarded> forwarded;
         std::vector<std::pair<Settle, std::uint64_t>> settling;
-        std::vector<Hold> holds;
-        std::map<ScopeId, Phase> wanted;
+        Term leads{0};
+        bool has_workflow = false;
+        std::map<ScopeId, Change> changes;
+        std::set<MemberId> given_up;
+        Scopes written;  // since the last retraction
         std::map<ScopeId, Epoch> verifying;
         std::optional<int> locked;  // a row that is being made equal
         bool replaying = false;
@@ -154,6 +173,10 @@ class World {
     void crash(Proxy& proxy, Nanos lasts);
     void strike(const Fault& fault);
     void tick(Proxy& proxy);
+    Proxy& proxy_of(MemberId id) { return proxies_[(id.value() + kProxies - 1) % kProxies]; }
+    bool leads(const Proxy& proxy) const;
+    /// For the rules of the data path.
+    bool holds(Rule rule, bool condition) const { return condition || rule == broken_; }
 
     // The store.
     void ask_store(Proxy& proxy, const Ask& ask);
@@ -173,12 +196,20 @@ class World {
     void finish(Proxy& proxy, std::uint64_t number);
     void forward(Proxy& proxy, Waiting request, const Permit& permit);
     void pay(Proxy& proxy);
-    void pay_statement(Proxy& proxy, Term journal, Debt debt);
-    void resync(Proxy& proxy, Term journal, int row);
-    void paid(Proxy& proxy, Term journal, bool done);
-    void hand_over_debts(Proxy& proxy);
+    void pay_statement(Proxy& proxy, Debt debt);
+    void resync(Proxy& proxy, int row);
+    void paid(Proxy& proxy, Term term, bool done);
+    static bool is_running(const Proxy& proxy, ScopeId scope);
+    static Scopes pending_scopes(const Proxy& proxy);
+
+    // The leader's workflow.
+    void end_term(Proxy& proxy);
+    void advance_changes(Proxy& proxy);
+    void run_workflow(Proxy& proxy);
+    bool can_store(const Proxy& proxy) const;
+    void hand_journal_over(Proxy& proxy);
+    bool receive_journal(Proxy& leader, MemberId from, const std::deque<Debt>& entries);
     void verify(Proxy& proxy);
-    bool owes(const Proxy& proxy, std::optional<ScopeId> scope) const;
 
     // Clients and the operator.
     void next_order(int row);
@@ -202,6 +233,9 @@ class World {
     std::array<std::array<Nanos, kProxies + 1>, kProxies + 1> cut_until_{};
     Stored store_;
     Nanos store_away_until_{};
+    Nanos store_full_until_{};
+    std::map<std::uint64_t, int> attempts_;  // of each write, less those that were refused
+    Scopes verified_;                        // in the state store
     Nanos mute_on_entry_{};
     std::array<std::array<Cell, kRows>, 2> clusters_{};
     std::array<Nanos, 2> cluster_away_until_{};

@@ -5,6 +5,7 @@
 #include "etcd/tests/etcd_server.h"
 #include "proxy/tests/support/peer_context.h"
 #include "proxy/tests/support/world.h"
+#include "storage/tests/temp_directory.h"
 
 namespace penumbra::member {
 namespace {
@@ -71,8 +72,10 @@ class FleetTest : public ::testing::Test {
         proxy::Proxy* proxy = nullptr;
         proxy::ProxyContext* context = nullptr;
         Endpoint address;
+        storage::testing::TempDirectory data;
+        std::unique_ptr<StoreLink> store;
         std::unique_ptr<Membership> member;
-        bool leads = false, is_deposed = false;
+        bool leads() const { return member->member().is_leader(); }
         std::uint64_t epoch = 100;
     };
 
@@ -100,20 +103,20 @@ class FleetTest : public ::testing::Test {
     }
     void join(One& one, std::uint32_t id, const Clock& wall_clock = Clock::system()) {
         MembershipOptions options;
-        options.etcd = etcd_.state("fleet");
+
         options.self = fleet::MemberId(id);
         options.address = {one.address, ""};
         options.wall_clock = &wall_clock;
-        options.first_record = [] { return Result<fleet::Record>(fleet::Record()); };
+        one.store = std::make_unique<StoreLink>(etcd_.state("fleet"), one.data.path(), options.self);
+        ASSERT_TRUE(world_.loop.run<Status>([&] { return one.store->refresh(); }));
+        ASSERT_TRUE(world_.loop.run<Status>([&] { return one.store->require_record(fleet::Record()); }));
         MemberProcess process;
-        process.leads = [&one](bool) { one.leads = true; };
-        process.is_calm = [] {};
-        process.deposed = [&one](const Error&) { one.is_deposed = true; };
+        process.pending = [] { return fleet::Scopes(); };
         process.follow = [this, &one](std::shared_ptr<const fleet::Record> record) {
             return follow(this, &one, std::move(record));
         };
         world_.loop.on([&] {
-            one.member = std::make_unique<Membership>(std::move(options), *one.proxy, std::move(process));
+            one.member = std::make_unique<Membership>(std::move(options), *one.store, *one.proxy, std::move(process));
             one.context->on_message = [&one](std::string body) {
                 if (one.member) one.member->hear(std::move(body));
             };
@@ -154,16 +157,16 @@ class FleetTest : public ::testing::Test {
 
 TEST_F(FleetTest, OneLeadsAndTheOtherTakesOverWhenItIsLost) {
     join(first_, 1);
-    EXPECT_TRUE(first_.leads);
+    EXPECT_TRUE(first_.leads());
     join(second_, 2, fast_);
-    EXPECT_FALSE(second_.leads);
+    EXPECT_FALSE(second_.leads());
     world_.loop.until([this] { return first_.member->clocks_ahead() > FastClock::kAhead / 2; });
     EXPECT_LE(first_.member->clocks_ahead(), FastClock::kAhead);
     EXPECT_LT(second_.member->clocks_ahead(), FastClock::kAhead / 2);
     auto client = this->client(second_);
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
     leave(first_);
-    world_.loop.until([this] { return second_.leads; });
+    world_.loop.until([this] { return second_.leads(); });
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
 }
 
@@ -175,8 +178,7 @@ TEST_F(FleetTest, AScopeMovesOnceEveryProxyHasLeftItToTheLeader) {
     EXPECT_TRUE(world_.target->applied.empty());
     // As the workflow does it; requests of processes before these may still arrive for 15 s.
     const auto by = [] { return Deadline::in(Clock::system(), std::chrono::seconds(25)); };
-    const auto left = world_.loop.run<Status>(
-        [&] { return first_.member->leave(kAcme, Phase::source_only, Phase::shadow_async, by()); });
+    const auto left = world_.loop.run<Status>([&] { return first_.member->leave(kAcme, Phase::shadow_async, by()); });
     ASSERT_TRUE(left) << left.error().what;
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
     ASSERT_TRUE(world_.loop.run<Status>([&] { return first_.proxy->hold(kAcme, by()); }));
@@ -191,12 +193,19 @@ TEST_F(FleetTest, AScopeMovesOnceEveryProxyHasLeftItToTheLeader) {
     world_.loop.until([this] { return world_.target->applied.size() == 1; });
 
     // Handed over, nobody waits for a lease to end, and nothing is lost.
-    world_.loop.run_void([&] { return first_.member->hand_over([] { return false; }, by()); });
-    EXPECT_FALSE(first_.is_deposed);
-    EXPECT_TRUE(second_.leads);
+    world_.loop.run_void([&] { return first_.member->hand_over(fleet::MemberId(2)); });
+    EXPECT_FALSE(first_.leads());
+    world_.loop.until([this] { return second_.leads(); });
+    EXPECT_FALSE(second_.member->awaits_journal(kAcme));
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
     EXPECT_TRUE(Client::is_result(this->client(first_)->run(kInsert)));
     world_.loop.until([this] { return world_.target->applied.size() == 3; });
+
+    // The scope was being written, so its next leader waits for the journal.
+    leave(second_);
+    world_.loop.until([this] { return first_.leads(); });
+    EXPECT_TRUE(first_.member->awaits_journal(kAcme));
+    EXPECT_FALSE(first_.member->may_resync(kAcme));
 }
 
 }  // namespace

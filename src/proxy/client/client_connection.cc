@@ -14,6 +14,7 @@
 #include "proxy/client/paging.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
+#include "proxy/forward/fleet_message.h"
 #include "proxy/forward/leader_change.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/system_tables/virtual_answer.h"
@@ -254,15 +255,9 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
     }
     const auto opcode = frame.header.opcode;
     if (opcode == cql::Opcode::options && frame.header.has(kForwardedFlag) && shard_.context().on_message) {
-        Bytes said(frame.whole.begin(), frame.whole.end());
         tells_of_fleet_ = true;
-        if (take_mark(said))
-            shard_.context().on_message(std::string(text_of(BytesView(said).subspan(cql::kHeaderSize))));
-        cql::StringLists seen{{kClustersDownOption, {}}};
-        for (const auto side : routing::kSides) {
-            if (!shard_.context().cluster(side).is_connected()) seen.front().second.push_back(routing::to_string(side));
-        }
-        respond(stream, [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_supported(out, head, seen); });
+        shard_.tasks().spawn(
+            answer_fleet_message(&shard_, this, stream, Bytes(frame.whole.begin(), frame.whole.end())));
         return true;
     }
     if (opcode == cql::Opcode::options) {

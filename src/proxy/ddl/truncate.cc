@@ -26,6 +26,15 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
         phases.clear();
         scopes.clear();
         collect_routes(*plan, {}, phases, scopes);
+        if (const auto& fleet = shard->fleet(); fleet && !(fleet->leads && shard->may_write(scopes))) {
+            if (!fleet->leads || by.passed(Shard::here().now())) {
+                client->reply_error(stream, cql::ErrorCode::is_bootstrapping,
+                                    "this proxy does not lead its fleet; the statement was not executed");
+                co_return;
+            }
+            co_await sleep(Millis(2));  // only exchanges are woken by an announcement
+            continue;
+        }
         const auto held =
             std::ranges::find_if(scopes, [&](const auto scope) { return shard->gate(scope).is_closed(); });
         if (held == scopes.end()) break;

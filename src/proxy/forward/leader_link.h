@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -9,6 +10,7 @@
 #include "base/clock.h"
 #include "cluster/pool.h"
 #include "proxy/forward/standing.h"
+#include "proxy/forward/written_scopes.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/endpoint.h"
@@ -24,11 +26,14 @@ struct FleetPart {
     /// Scopes that the leader alone serves although they are not shadowed: they are about to move. Sorted.
     std::vector<routing::ScopeId> forwarded = {};
     std::shared_ptr<const Standing> standing = {};
+    std::uint64_t term = 0;
+    /// Asks for Proxy::allow_writes(). Any shard.
+    std::function<void(routing::ScopeId)> announce = {};
 
     /// `phase` is where all scopes of the request meet: in a shadowed one, if they are in different ones.
     bool is_for_leader(routing::Phase phase, std::span<const routing::ScopeId> scopes) const;
     bool is_same(const FleetPart& other) const {
-        return leads == other.leads && leader == other.leader && forwarded == other.forwarded;
+        return leads == other.leads && term == other.term && leader == other.leader && forwarded == other.forwarded;
     }
 };
 

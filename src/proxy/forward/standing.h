@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/clock.h"
+#include "fleet/standing.h"
 
 namespace penumbra::proxy {
 
@@ -19,6 +20,8 @@ inline SteadyTime lease_clock() {
 
 /// In the reply to a fleet message: the clusters that the receiver cannot reach.
 constexpr std::string_view kClustersDownOption = "PENUMBRA_CLUSTERS_DOWN";
+/// In the same reply, from protocol 2 on: the result of a call. It is empty for success.
+constexpr std::string_view kFleetReplyOption = "PENUMBRA_FLEET_REPLY";
 
 /// Goes with a forwarded request: it is for the leader of that term, and was sent when that round of beats was new.
 struct ForwardMark {
@@ -27,22 +30,30 @@ struct ForwardMark {
     bool operator==(const ForwardMark&) const = default;
 };
 
+/// Marks a fleet message whose reply waits until the receiver has carried it out.
+constexpr ForwardMark kCallMark{.term = 1};
+
 /// What this proxy may do now as a member of its fleet. Written by the control shard, asked by all shards for each
 /// request that is forwarded, or that only the leader may serve.
 class Standing {
   public:
+    fleet::Standing load() const {
+        return {until(leads_until_), until(member_until_), term_, round_, until(awake_until_)};
+    }
     /// Has the lease: may send such a request to the clusters, or give its answer.
-    bool leads() const { return lease_clock() < until(leads_until_); }
+    bool leads() const { return load().leads(lease_clock()); }
     /// The leader counts on this proxy to hear of what begins to move.
-    bool is_member() const { return lease_clock() < until(member_until_); }
+    bool is_member() const { return load().is_member(lease_clock()); }
     /// For requests that are forwarded from here.
     ForwardMark mark() const { return {term_, round_}; }
     /// Whether a leader takes a request with this mark. One that was stopped finds some whose clients have gone on
     /// since.
-    bool accepts(const ForwardMark& mark) const { return mark.term == term_ && mark.round >= round_ && leads(); }
+    bool accepts(const ForwardMark& mark) const { return load().accepts(mark.term, mark.round, lease_clock()); }
 
     /// `mark`: of a follower the newest round that it has heard, of the leader the oldest that it accepts.
-    void set(SteadyTime leads_until, SteadyTime member_until, ForwardMark mark) {
+    void set(SteadyTime leads_until, SteadyTime member_until, ForwardMark mark,
+             SteadyTime awake_until = SteadyTime::max()) {
+        awake_until_ = awake_until.time_since_epoch().count();
         // The end of a lease that grows comes last: old requests must not meet the new lease and the old round.
         term_ = mark.term;
         round_ = mark.round;
@@ -53,7 +64,7 @@ class Standing {
   private:
     static SteadyTime until(const std::atomic<std::int64_t>& end) { return SteadyTime(Nanos(end.load())); }
 
-    std::atomic<std::int64_t> leads_until_{0}, member_until_{0};
+    std::atomic<std::int64_t> leads_until_{0}, member_until_{0}, awake_until_{0};
     std::atomic<std::uint64_t> term_{0}, round_{0};
 };
 

@@ -86,17 +86,23 @@ bool Exchange::is_elsewhere() {
     if (opcode_ == cql::Opcode::prepare) return false;
     const auto& part = *shard_.fleet();
     needs_lease_ = false;  // it may have waited at a gate under other routes
+    const auto standing = part.standing->load();
+    const auto now = lease_clock();
+    if (!standing.is_awake(now)) {
+        refuse_as_member("this proxy was stopped for seconds");
+        return true;
+    }
     if (!part.is_for_leader(phase_, scopes_)) {
         // There is no way back from target_only, so a proxy that is cut off still knows all there is to know.
-        if (phase_ == routing::Phase::target_only || part.standing->is_member()) return false;
+        if (phase_ == routing::Phase::target_only || standing.is_member(now)) return false;
         refuse_as_member("this proxy is cut off from its fleet");
         return true;
     }
-    if (part.leads && part.standing->leads()) {
-        needs_lease_ = true;
-        return false;
-    }
-    if (client_->is_forwarding()) {
+    if (part.leads && standing.leads(now)) {
+        needs_lease_ = kind_ != Plan::Kind::write || !routing::is_shadowed(phase_) || shard_.may_write(scopes_);
+        if (needs_lease_) return false;
+        // It waits for its announcement in the queue of the requests that have no leader.
+    } else if (client_->is_forwarding()) {
         refuse_as_member(kNotTheLeader);
         return true;
     }

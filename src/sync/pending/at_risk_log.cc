@@ -1,8 +1,24 @@
 #include "sync/pending/at_risk_log.h"
 
+#include "sync/pending/owed_picture.h"
 #include "sync/pending/payload.h"
 
 namespace penumbra::sync {
+
+std::vector<AtRiskWrite> at_risk_rows(const Owed* write, const cql::Schema* schema, const AtRiskWrite& common) {
+    auto picture = write ? picture_of(*write, schema) : OwedPicture();
+    if (!picture) picture = OwedPicture();  // the list still says that a write is missing
+    auto& places = picture.value().places;
+    if (places.empty()) places.emplace_back();
+    std::vector<AtRiskWrite> rows;
+    for (const auto& place : places) {
+        auto& row = rows.emplace_back(common);
+        if (!place.order.table.empty()) row.table = place.order.keyspace + "." + place.order.table;
+        row.key = place.key;
+        if (!picture.value().statements.empty()) row.cql = picture.value().script();
+    }
+    return rows;
+}
 
 Task<Status> AtRiskLog::add(AtRiskWrite write) {
     Bytes record;

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "cql/schema/schema.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "sync/pending/effect.h"
@@ -22,9 +23,14 @@ struct AtRiskWrite {
     std::uint64_t id = 0;
 };
 
+/// One copy of `common` for each row that a pending write touches. `write` is null if it cannot be read.
+std::vector<AtRiskWrite> at_risk_rows(const Owed* write, const cql::Schema* schema, const AtRiskWrite& common);
+
 /// Keeps such writes on disk until an operator drops them. Any shard.
 class AtRiskLog {
   public:
+    static constexpr std::uint8_t kStream = 2;
+
     /// Shares its journal with Coverage.
     explicit AtRiskLog(journal::Journal& records) : records_(records) {}
 
@@ -37,8 +43,6 @@ class AtRiskLog {
     std::uint64_t drop(std::optional<routing::ScopeId> scope);
 
   private:
-    static constexpr std::uint8_t kStream = 2;
-
     std::vector<journal::EntryInfo> entries(std::optional<routing::ScopeId> scope) const;
 
     journal::Journal& records_;

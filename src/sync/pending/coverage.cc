@@ -99,12 +99,13 @@ Task<Coverage::Snapshot> Coverage::take(routing::Side shadow, routing::ScopeId s
     co_return snapshot;
 }
 
-void Coverage::prune(routing::Side shadow) {
+void Coverage::prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended) {
     // A replay may move an entry to the end of the journal, where it looks younger than it is.
     constexpr std::int64_t kMargin = Micros(std::chrono::hours(1)).count();
     constexpr std::size_t kPerCall = 16384;
     const auto stream = static_cast<std::uint8_t>(shadow);
     for (const auto& record : records_.owed(stream, kPerCall)) {
+        if (is_suspended && is_suspended(routing::ScopeId(record.scope))) continue;
         const auto pending = pending_.owed_of(stream, record.scope);
         if (pending.tagged(tag::kDelta) == 0 || record.appended_at + kMargin < pending.oldest_appended_at)
             records_.settle(record.id);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <vector>
 
@@ -54,7 +55,8 @@ class Coverage {
     /// For a failover that is about to apply the effects. If it is interrupted, the next one finds them all in doubt.
     Task<Snapshot> take(routing::Side shadow, routing::ScopeId scope);
     /// Deletes the records that no pending effect depends on.
-    void prune(routing::Side shadow);
+    /// The effects of a suspended scope may still be arriving.
+    void prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended = {});
 
   private:
     Task<std::optional<journal::EntryId>> record_begin(Rows rows);

@@ -67,4 +67,11 @@ void LateWrites::forget(routing::ScopeId scope) {
     std::erase_if(expected_, [scope](const auto& one) { return one.first.scope == scope; });
 }
 
+std::vector<LateWrites::Look> LateWrites::all() const {
+    const std::lock_guard lock(mutex_);
+    std::vector<Look> looks;
+    for (const auto& [look, expected] : expected_) looks.push_back(look);
+    return looks;
+}
+
 }  // namespace penumbra::sync

@@ -51,9 +51,11 @@ class LateWrites {
     /// Such an order was carried out, or any other one of the same words.
     enum class Answered : std::uint8_t { all, not_all };
     void looked(const Look& look, Answered replicas, SteadyTime now);
-    /// How long something of the scope stays uncertain at least; nothing when nothing is. What is being looked at is
-    /// owed like other orders, and counted there.
+    /// How long something of the scope stays uncertain at least; nothing when nothing is. A running resync counts for
+    /// one window.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope, SteadyTime now) const;
+    /// For a change of leader.
+    std::vector<Look> all() const;
     /// Nobody wants it any more.
     void forget(routing::ScopeId scope);
 

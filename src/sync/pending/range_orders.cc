@@ -243,4 +243,13 @@ void RangeOrders::forget(routing::ScopeId scope) {
     });
 }
 
+void RangeOrders::forget_settled() {
+    const std::lock_guard lock(mutex_);
+    const auto is_gone = [this](const Order& order) { return order.standing && !journal_.is_owed(*order.standing); };
+    for (auto& [key, table] : tables_) {
+        if (is_gone(table.whole)) table.whole.standing.reset();
+        std::erase_if(table.slices, [&](const auto& slice) { return is_gone(slice.second) && !slice.second.writing; });
+    }
+}
+
 }  // namespace penumbra::sync

@@ -60,6 +60,8 @@ class RangeOrders {
     std::uint64_t unwritten() const;
     /// Nobody wants them any more.
     void forget(routing::ScopeId scope);
+    /// Orders that have left the journal without a replay stand for no further write.
+    void forget_settled();
     /// While the journal's disk is nearly full there is no room for what grows with the writes, whatever the quota
     /// says.
     void set_disk_low(bool low) { disk_low_.store(low, std::memory_order_relaxed); }

@@ -1,6 +1,7 @@
 #include "sync/reconcile/portions.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <random>
 
@@ -9,12 +10,18 @@ namespace penumbra::sync {
 void add_portions(ShapePtr shape, const std::vector<TokenRange>& ranges, const WorkOptions& options,
                   const routing::Scope& scope, Plan& plan) {
     const auto& table = shape->table();
+    std::map<decltype(Portion::tenant), std::vector<TokenRange>> finished;
+    for (const auto& done : options.done) {
+        if (done.keyspace == table.keyspace && done.table == table.name) finished[done.tenant].push_back(done.range);
+    }
+    for (auto& entry : finished) std::sort(entry.second.begin(), entry.second.end());
     const auto is_done = [&](const Portion& portion) {
-        // The ring may have been cut otherwise when the earlier run made its portions: contained is enough.
-        return std::ranges::any_of(options.done, [&](const Portion& done) {
-            return done.keyspace == portion.keyspace && done.table == portion.table && done.tenant == portion.tenant &&
-                   done.range.contains(portion.range);
-        });
+        // The ring may have been cut otherwise when the earlier run made its portions: contained is enough. Only the
+        // two neighbours are checked, so a split inside nested checkpoints may be copied again.
+        const auto& done = finished[portion.tenant];
+        const auto next = std::lower_bound(done.begin(), done.end(), portion.range);
+        return (next != done.end() && next->contains(portion.range)) ||
+               (next != done.begin() && std::prev(next)->contains(portion.range));
     };
     const auto add = [&](Portion portion) {
         ++plan.total;

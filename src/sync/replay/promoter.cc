@@ -8,7 +8,6 @@
 
 #include "base/redact.h"
 #include "sync/io/requester.h"
-#include "sync/pending/owed_picture.h"
 #include "sync/replay/send_pending.h"
 
 namespace penumbra::sync {
@@ -263,19 +262,9 @@ Task<Status> Promoter::Pass::send(const OwedStatement* statement, std::int64_t w
 
 Task<Status> Promoter::Pass::list(const Owed* write, std::int64_t written_at, std::string reason) {
     const auto schema = session_.schema();
-    auto picture = write ? picture_of(*write, schema.get()) : OwedPicture();
-    if (!picture) picture = OwedPicture();  // the list still says that a write is missing
-    auto& places = picture.value().places;
-    if (places.empty()) places.emplace_back();
+    const auto rows = at_risk_rows(write, schema.get(), {scope_, primary_, written_at, {}, {}, reason});
     ++result_.at_risk;
-    for (const auto& place : places) {
-        const AtRiskWrite listed{scope_,
-                                 primary_,
-                                 written_at,
-                                 place.order.table.empty() ? "" : place.order.keyspace + "." + place.order.table,
-                                 place.key,
-                                 reason,
-                                 picture.value().statements.empty() ? "" : picture.value().script()};
+    for (const auto& listed : rows) {
         const auto added = co_await with_.at_risk.add(listed);
         // A full disk must not keep the tenant without a database.
         if (!added)

@@ -20,6 +20,7 @@ namespace penumbra::sync {
 namespace {
 
 constexpr Nanos kFirstPause = Millis(50);
+constexpr Nanos kSuspendedPause = Millis(250);
 /// Of one entry, as a multiple of the longest pause of all.
 constexpr int kLongestOwnPause = 12;
 
@@ -92,7 +93,8 @@ void Replayer::State::forget_old_tries() {
     stuck_now = stuck;
     if (now - tries_seen_at < kEvery) return;
     tries_seen_at = now;
-    if (options.evidence.coverage) options.evidence.coverage->prune(static_cast<routing::Side>(options.stream));
+    if (options.evidence.coverage)
+        options.evidence.coverage->prune(static_cast<routing::Side>(options.stream), options.is_suspended);
     std::erase_if(tries, [this](const auto& one) {
         if (journal.is_owed(one.first)) return false;
         stuck -= one.second.stuck ? 1 : 0;
@@ -112,6 +114,10 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
         if (pause.until > now) paused_scopes.push_back(scope.value());
     }
     for (const auto& entry : journal.owed(options.stream, batch_size(), paused_scopes)) {
+        if (options.is_suspended && options.is_suspended(routing::ScopeId(entry.scope))) {
+            pauses[routing::ScopeId(entry.scope)].until = now + kSuspendedPause;
+            continue;
+        }
         // A batch of these is most of a millisecond. Where clients are served on the same core, they come first.
         std::this_thread::yield();
         const auto tried = stuck > 0 ? tries.find(entry.id) : tries.end();

@@ -75,6 +75,8 @@ struct ReplayOptions {
     std::function<std::optional<ReplayScope>(routing::ScopeId)> scope_of;
     /// While this holds, the entries of the scope belong to the Promoter. May be empty.
     std::function<bool(routing::ScopeId)> is_failing_over;
+    /// While this holds, a former leader may have older writes of the scope, and its entries wait. May be empty.
+    std::function<bool(routing::ScopeId)> is_suspended;
 };
 
 struct ReplayCounts {

@@ -32,7 +32,8 @@ class Fleet {
         standing->set({}, kFarAway, {3, 6});
         part_.standing = standing;
         let_lead(true);
-        world.loop.run_void([this] { return world.proxy->take_part({true, {}, {}, leading_standing_}); });
+        const auto announce = [this](routing::ScopeId scope) { world.proxy->allow_writes({scope}); };
+        world.loop.run_void([&] { return world.proxy->take_part({true, {}, {}, leading_standing_, 3, announce}); });
         set_phase(Phase::shadow_sync);
         address = world.loop.run<Result<Endpoint>>([this] { return follower->listen(); }).value();
         lead_by(world.address);

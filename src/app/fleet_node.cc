@@ -1,0 +1,421 @@
+#include "app/fleet_node.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "member/fleet_report.h"
+#include "member/founding.h"
+
+namespace penumbra::app {
+
+namespace {
+
+/// Of the directory: the same after a restart.
+fleet::MemberId member_id(const std::string& directory_id) {
+    std::uint32_t id = 0;
+    std::from_chars(directory_id.data(), directory_id.data() + std::min<std::size_t>(directory_id.size(), 8), id, 16);
+    return fleet::MemberId(id);
+}
+
+/// The admin address as followers name it to operators. One that listens everywhere is reached where the proxy is.
+std::string admin_for_others(const std::string& listen, const Endpoint& fleet_address, bool tls) {
+    auto shown = listen;
+    const auto at = Endpoint::parse(listen, 8080);
+    if (at && (at.value().host() == "0.0.0.0" || at.value().host() == "::"))
+        shown = to_string(Endpoint::from_address(fleet_address.address(), at.value().port()).value());
+    return (tls ? "https://" : "") + shown;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, const TlsLegs& tls,
+                                                   control::StatePlace place) {
+    if (!place.etcd) {
+        return fail(Errc::invalid_argument,
+                    "--fleet-address: the proxies of a fleet have their --state in etcd: etcd://HOST:2379/NAME");
+    }
+    if (settings.request_timeout() > fleet::kRequestLife) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("--request-timeout: in a fleet it is {} s at most, since a new leader waits for the "
+                                "requests of the one before",
+                                fleet::kRequestLife / Seconds(1)));
+    }
+    const bool proves_itself = !tls.proxies || tls.proxies->options().verify != TlsVerify::none;
+    if (tls.listen && !proves_itself && settings.proxies_tls.verify() != "none") {
+        return fail(
+            Errc::invalid_argument,
+            "--proxies-tls.ca: the proxies of a fleet give each other logins and data, so each has to prove who "
+            "it is; name the CA that signs their certificates");
+    }
+
+    TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
+    TRY(const auto id, place.fleet_directory->id());
+    TRY(member::found_fleet_again(place, member_id(id)));
+    return std::make_unique<FleetNode>(tls, std::move(place), member_id(id));
+}
+
+FleetNode::FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self)
+    : tls_(tls), place_(std::move(place)), self_(self), store_(*place_.etcd, place_.directory, self) {}
+
+Result<member::MembershipOptions> FleetNode::options(std::string version) const {
+    const auto& settings = with_->settings;
+    const auto& shown = with_->context.options;
+    const auto address = Endpoint::parse(settings.fleet_address(), shown.listen.port());
+    if (!address) return fail(address.error().in("--fleet-address"));
+    member::MembershipOptions options;
+    options.self = self_;
+    // Behind a load balancer all proxies advertise one address.
+    if (shown.ring->nodes().size() > 1) {
+        for (const auto& node : shown.ring->nodes()) options.seats.push_back(to_string(node.address));
+    }
+    options.address = {address.value(), admin_for_others(settings.admin(), address.value(), tls_.admin != nullptr),
+                       to_string(options.seats.empty() ? address.value() : shown.ring->self().address),
+                       std::move(version), shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
+    options.tls = tls_.proxies;
+    options.is_forced = settings.force();
+    return options;
+}
+
+Task<Status> FleetNode::join(Services services, journal::Journal* records, std::string version) {
+    auto& context = with_.emplace(std::move(services)).context;
+    backlog_.emplace(member::Backlog::Stores{*context.journal, *records, *context.range_orders, *context.late_writes,
+                                             *context.owed_schema});
+    auto chosen = options(std::move(version));
+    CO_TRY(auto of_member, std::move(chosen));
+    auto done = co_await context.owed_schema->load();
+    CO_TRY(done);
+
+    const auto by = Deadline::in(Shard::here().clock(), with_->settings.start_timeout());
+    // A proxy that was added beside a single process must not begin with another state than that one has.
+    std::optional<fleet::Record> first;
+    if (context.options.ring->lists_us_first()) first = member::first_record(state(), self_);
+    for (;;) {
+        done = co_await store_.require_record(first);
+        if (done || done.error().code != Errc::not_found || by.passed(Shard::here().clock().now())) break;
+        co_await sleep(Millis(100));  // for the first proxy
+    }
+    CO_TRY(done);
+
+    member::MemberProcess process;
+    process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
+    process.pending = [this] { return pending(); };
+    process.called = [this](fleet::MemberId from, Bytes part) { return receive(from, std::move(part)); };
+    membership_ = std::make_unique<member::Membership>(std::move(of_member), store_, with_->proxy, std::move(process));
+    sender_.emplace(*membership_, *backlog_);
+    context.on_message = [this](std::string body) { membership_->hear(std::move(body)); };
+    context.on_call = [this](std::string body) { return membership_->answer_call(std::move(body)); };
+    done = co_await membership_->start(by);
+    co_return done;
+}
+
+Task<Status> FleetNode::receive(fleet::MemberId from, Bytes part) {
+    if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
+    auto received = co_await receiver_->receive(from, std::move(part));
+    co_return received;
+}
+
+fleet::Scopes FleetNode::pending() const {
+    fleet::Scopes shadowed;
+    if (backlog_->is_empty()) return shadowed;
+    for (const auto& [id, scope] : membership_->member().record().scopes) {
+        if (routing::is_shadowed(scope.phase)) shadowed.insert(shadowed.end(), id);
+    }
+    return backlog_->scopes(shadowed);
+}
+
+std::vector<routing::Side> FleetNode::clusters_down() const {
+    std::vector<routing::Side> down;
+    std::ranges::copy_if(routing::kSides, std::back_inserter(down),
+                         [this](auto side) { return !with_->context.cluster(side).is_connected(); });
+    return down;
+}
+
+admin::AdminOptions::Fleet FleetNode::admin_view() {
+    admin::AdminOptions::Fleet view;
+    view.leader = [this] {
+        const auto leader = membership_->leader();
+        return leader ? leader->admin : std::string();
+    };
+    view.is_ready = [this] {
+        const auto is_up = [this](routing::Phase phase) {
+            return with_->views[static_cast<std::size_t>(routing::primary_of(phase))]->status().nodes_up > 0;
+        };
+        return is_up(with_->default_phase()) || std::ranges::any_of(migrations_, is_up, &control::Migration::phase);
+    };
+    view.status = [this] { return member::fleet_status(*membership_, store_, clusters_down()); };
+    return view;
+}
+
+// ---- routes
+
+Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
+    Status read = ok();
+    if (!workflow_routes_ && (!followed_ || !record->has_same_scopes_as(*followed_))) {
+        read = co_await store_.refresh();
+        if (read) migrations_ = state().migrations;
+    }
+    if (workflow_routes_)
+        co_return record->term == workflow_term_ ? Status(ok()) : fail(Errc::cancelled, "the workflow is stopping");
+    CO_TRY(read);
+    followed_ = record;
+    // No request of the new term is served before this returns.
+    if (std::exchange(routed_term_, record->term) != record->term) unreviewed_until_ = backlog_->next_id();
+    for (auto& migration : migrations_) {
+        if (record->scopes.contains(migration.id)) migration.phase = record->scope(migration.id).phase;
+    }
+    co_await publish();
+    co_return ok();
+}
+
+Task<void> FleetNode::publish() {
+    if (workflow_routes_) {
+        // A workflow that starts or stops is followed by another publication.
+        if (workflow_->is_running()) co_await workflow_->on_schema();
+        co_return;
+    }
+    routing::Router::Input input;
+    input.default_phase = with_->default_phase();
+    input.tenant_column = with_->settings.tenant_column();
+    for (const auto& migration : migrations_) {
+        input.epoch = std::max(input.epoch, migration.epoch);
+        input.migrations.push_back({migration.id, migration.name, migration.phase, migration.scope,
+                                    migration.sync.failed_over_at.has_value()});
+    }
+    input.availability = with_->roles.choose(input.migrations);
+    const auto side = input.availability.stand_in.value_or(routing::primary_of(input.default_phase));
+    input.schema = with_->context.cluster(side).schema();
+    if (!input.schema) input.schema = with_->context.cluster(routing::other(side)).schema();
+    std::vector<std::string> warnings;
+    auto router = routing::Router::build(std::move(input), &warnings);
+    for (const auto& warning : warnings) log_.warn(warning);
+    co_await with_->proxy.publish(std::move(router));
+}
+
+// ---- roles
+
+void FleetNode::serve(admin::AdminServer& admin, admin::ApiOptions api, std::function<void(const Error&)> fatal) {
+    admin_ = &admin;
+    api_ = std::move(api);
+    fatal_ = std::move(fatal);
+    sent_at_ = well_placed_at_ = Shard::here().now();
+    gate_.spawn(run());
+    watching_.spawn(watch_leader());
+}
+
+Task<void> FleetNode::watch_leader() {
+    const auto leader = admin_view().leader;
+    for (std::string known; !watching_.is_closed();) {
+        if (const auto now = leader(); std::exchange(known, now) != now) admin_->leader_changed();
+        co_await membership_->changed().wait(fleet::kBeat);
+    }
+}
+
+Task<void> FleetNode::run() {
+    while (!stop_.requested()) {
+        const bool must_stop = co_await must_stop_workflow();
+        if (must_stop) {
+            co_await stop_workflow();
+        } else if (!workflow_ && membership_->standing()->leads() &&
+                   store_.status().state != control::FleetStatus::Etcd::State::older) {
+            co_await begin_to_lead();
+        } else if (sender_->has_work()) {
+            co_await resume_paused();
+            co_await send_journal();
+        } else {
+            sent_at_ = Shard::here().now();
+            co_await resume_paused();
+            co_await yield_if_cut_off();
+            co_await membership_->changed().wait(fleet::kBeat);
+        }
+    }
+}
+
+Task<bool> FleetNode::must_stop_workflow() {
+    if (!workflow_) co_return false;
+    const auto is_over = [this] {
+        return membership_->member().record().term != workflow_term_ || membership_->has_given_up();
+    };
+    if (is_over() || !*store_is_lost_ || !membership_->store_is_ok()) co_return is_over();
+    // Without its store a workflow still replays and reports, so it runs until a new one can start.
+    const auto read = co_await store_.refresh();
+    co_return read || is_over();
+}
+
+Task<void> FleetNode::begin_to_lead() {
+    constexpr int kRefusedStarts = 3;
+    const auto started = co_await start_workflow();
+    if (started) {
+        refused_starts_ = 0;
+        log_.info("the workflow is here now");
+        co_return;
+    }
+    co_await stop_workflow();
+    const auto code = started.error().code;
+    const bool is_refused =
+        code == Errc::conflict || code == Errc::invalid_argument || code == Errc::corrupt || code == Errc::unsupported;
+    if (is_refused && membership_->store_is_ok() && membership_->standing()->leads() &&
+        ++refused_starts_ == kRefusedStarts)
+        fatal_(started.error());
+    log_.warn("the workflow did not start; retrying", {kv("error", started.error())});
+    co_await sleep(Seconds(1), &stop_);  // between attempts
+}
+
+Task<Status> FleetNode::start_workflow() {
+    const auto& member = membership_->member();
+    const auto term = member.record().term;
+    Status done = ok();
+    if (const auto until = unreviewed_until_) {
+        const auto context = member::backlog_context(member, self_, migrations_, with_->default_phase(),
+                                                     with_->proxy.router()->schema());
+        done = co_await backlog_->review(*until, &context);
+        CO_TRY(done);
+        if (routed_term_ == term) unreviewed_until_.reset();
+    }
+    auto opening = opener_.run([this] { return control::StateStore::open(place_); });
+    auto opened = co_await std::move(opening);
+    CO_TRY(auto store, std::move(opened));
+    if (member.record().term != term) co_return fail(Errc::cancelled, "another proxy leads the fleet");
+    store_is_lost_ = std::make_shared<std::atomic<bool>>(false);
+    store.when_lost([is_lost = store_is_lost_](const Error& why) {
+        Log("fleet").warn("the workflow has lost its state store", {kv("error", why)});
+        *is_lost = true;
+    });
+    workflow_ = std::make_unique<Workflow>(*with_, std::move(store), membership_.get());
+    workflow_term_ = term;
+    workflow_routes_ = true;
+    done = co_await workflow_->start();
+    CO_TRY(done);
+    receiver_ = std::make_unique<member::JournalReceiver>(*membership_, *backlog_, workflow_->coordinator());
+    done = co_await receiver_->start();
+    if (done) done = co_await workflow_->start_upkeep();
+    CO_TRY(done);
+    takes_journals_ = true;
+    workflow_->attach(*admin_, api_);
+    co_return ok();
+}
+
+Task<void> FleetNode::stop_commands() {
+    if (!workflow_routes_) co_return;
+    takes_journals_ = false;
+    if (receiver_) co_await receiver_->stop();
+    receiver_.reset();
+    const bool was_running = workflow_->is_running();
+    co_await workflow_->stop_commands();
+    const auto& coordinator = workflow_->coordinator();
+    if (was_running) migrations_ = coordinator.list();
+    for (const auto& [id, scope] : coordinator.replay_scopes()) {
+        if (coordinator.is_failing_over(id)) paused_.push_back(id);
+    }
+    // While this proxy still leads, its own list is complete, and the routes need no etcd.
+    const auto record = membership_->member().stored().record;
+    followed_ = record->term == workflow_term_ ? record : nullptr;
+    workflow_routes_ = false;
+    membership_->follow_record();
+}
+
+Task<void> FleetNode::stop_workflow() {
+    if (!workflow_) co_return;
+    co_await stop_commands();
+    co_await workflow_->stop();
+    workflow_.reset();
+}
+
+Task<void> FleetNode::resume_paused() {
+    if (!workflow_ && membership_->member().is_leader()) co_return;
+    const auto paused = std::exchange(paused_, {});
+    for (const auto id : paused) {
+        if (!workflow_ || !workflow_->coordinator().is_failing_over(id)) co_await with_->proxy.resume(id);
+    }
+}
+
+Task<void> FleetNode::send_journal() {
+    const auto sent = co_await sender_->send();
+    const auto now = Shard::here().now();
+    const bool is_stuck = now > sent_at_ + Seconds(30);
+    if (sent || is_stuck) sent_at_ = now;
+    if (sent) co_return;
+    if (is_stuck) log_.warn("the journal is not handed over to the leader; retrying", {kv("error", sent.error())});
+    co_await sleep(Millis(50));  // between attempts
+}
+
+std::optional<std::pair<fleet::MemberId, member::Links::Peer>> FleetNode::successor() const {
+    const auto peers = membership_->links().peers();
+    auto candidates = membership_->member().successors();
+    std::erase_if(candidates, [&](auto id) { return !peers.contains(id); });
+    if (candidates.empty()) return std::nullopt;
+    const auto rank = [&](auto id) {
+        return std::pair(peers.at(id).protocol == fleet::Protocol::v1, peers.at(id).clusters_down.size());
+    };
+    return *peers.find(*std::ranges::min_element(candidates, {}, rank));
+}
+
+Task<void> FleetNode::yield_if_cut_off() {
+    // Proxies notice the loss or the return of a cluster at different moments.
+    constexpr Nanos kYieldAfter = Seconds(6);
+    auto down = clusters_down();
+    std::erase_if(down, [this](auto side) { return state().clusters[static_cast<std::size_t>(side)].is_retired; });
+    const auto next = down.empty() || !membership_->store_is_ok() ? std::nullopt : successor();
+    const bool is_better = next && next->second.protocol != fleet::Protocol::v1 &&
+                           std::ranges::includes(clusters_down(), next->second.clusters_down) &&
+                           !std::ranges::includes(next->second.clusters_down, down);
+    if (!is_better) well_placed_at_ = Shard::here().now();
+    if (Shard::here().now() < well_placed_at_ + kYieldAfter) co_return;
+    log_.warn("this proxy cannot reach a cluster that another one reaches; it yields the lead");
+    co_await stop_workflow();
+    co_await membership_->hand_over(next->first);
+    well_placed_at_ = Shard::here().now();
+}
+
+Task<void> FleetNode::hand_over(Deadline by) {
+    constexpr int kOffers = 4;
+    const auto& member = membership_->member();
+    co_await stop_commands();
+    // A member that has just started answers within a beat or two.
+    const auto has_choice = [&] {
+        return !member.is_leader() || member.record().members.size() < 2 || successor().has_value();
+    };
+    co_await membership_->changed().wait_until(by.or_sooner(Deadline::in(Shard::here().clock(), fleet::kLease)),
+                                               has_choice);
+    for (int offers = 0; offers < kOffers && membership_->store_is_ok() && !by.passed(Shard::here().clock().now());
+         ++offers) {
+        const auto next = successor();
+        if (!next) break;
+        if (next->second.protocol != fleet::Protocol::v1) co_await stop_workflow();
+        // Protocol 1 takes no journal over, so the replay has to empty it.
+        const auto is_drained = [&] { return !workflow_ || pending().empty(); };
+        co_await membership_->changed().wait_until(by, is_drained);
+        co_await membership_->hand_over(next->first);
+    }
+    co_await stop_workflow();
+}
+
+Task<void> FleetNode::leave(Deadline by) {
+    if (!admin_) co_return;
+    membership_->decline_lead();
+    stop_.request();
+    membership_->changed().notify_all();
+    co_await gate_.drained();
+    co_await hand_over(by);
+    co_await resume_paused();
+    // A leader of protocol 1, or none, takes no journal.
+    sent_at_ = Shard::here().now();
+    while (sender_->has_work() && !by.passed(Shard::here().clock().now()) &&
+           Shard::here().now() < sent_at_ + (backlog_->is_empty() ? Seconds(1) : Seconds(5)))
+        co_await send_journal();
+    if (!backlog_->is_empty())
+        log_.warn("this proxy stops with entries in its journal; start it again on the same disk");
+    watching_.close();
+    membership_->changed().notify_all();
+    co_await watching_.drained();
+}
+
+Task<void> FleetNode::stop() {
+    if (!membership_) co_return;
+    // Late writes are known in memory only, so the next leader has to doubt their scopes.
+    if (!backlog_->has_late_writes()) co_await membership_->resign(Deadline::in(Shard::here().clock(), fleet::kLease));
+    co_await membership_->stop();
+}
+
+}  // namespace penumbra::app

@@ -1,0 +1,94 @@
+#pragma once
+
+#include "app/settings/tls_legs.h"
+#include "app/workflow.h"
+#include "member/journal_receiver.h"
+#include "member/journal_sender.h"
+
+namespace penumbra::app {
+
+/// This process as one proxy of a fleet. It routes by the fleet's record, runs a Workflow while it leads, and hands its
+/// journal over while it follows. Control shard.
+class FleetNode {
+  public:
+    /// Checks the settings and locks the data directory.
+    static Result<std::unique_ptr<FleetNode>> open(const Settings& settings, const TlsLegs& tls,
+                                                   control::StatePlace place);
+    FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self);
+
+    /// Required before all else. Fails if etcd is older than this proxy's disk.
+    Task<Status> read_state() { return store_.refresh(); }
+    const control::RoutingState& state() const { return *store_.view().state; }
+    /// Returns when clients may come. `records` is the journal of sync::Coverage and sync::AtRiskLog.
+    Task<Status> join(Services services, journal::Journal* records, std::string version);
+    /// Runs the workflow from now on whenever this proxy leads. `fatal`: it cannot start with these settings.
+    void serve(admin::AdminServer& admin, admin::ApiOptions api, std::function<void(const Error&)> fatal);
+    /// Hands the lead and the journal over. The proxy still serves meanwhile.
+    Task<void> leave(Deadline by);
+    /// After the proxy has stopped.
+    Task<void> stop();
+
+    /// Null on a follower.
+    Workflow* workflow() const { return workflow_.get(); }
+    /// Routes by the present schema.
+    Task<void> publish();
+    Nanos clocks_ahead() const { return membership_->clocks_ahead(); }
+    admin::AdminOptions::Fleet admin_view();
+
+  private:
+    Result<member::MembershipOptions> options(std::string version) const;
+    Task<Status> follow(std::shared_ptr<const fleet::Record> record);
+    Task<Status> receive(fleet::MemberId from, Bytes part);
+    fleet::Scopes pending() const;
+    std::vector<routing::Side> clusters_down() const;
+
+    Task<void> run();
+    Task<void> watch_leader();
+    Task<bool> must_stop_workflow();
+    Task<void> begin_to_lead();
+    Task<Status> start_workflow();
+    Task<void> stop_commands();
+    Task<void> stop_workflow();
+    Task<void> resume_paused();
+    /// The member that reaches the most clusters. Those of protocol 2 come first.
+    std::optional<std::pair<fleet::MemberId, member::Links::Peer>> successor() const;
+    Task<void> yield_if_cut_off();
+    Task<void> hand_over(Deadline by);
+    Task<void> send_journal();
+
+    const TlsLegs& tls_;
+    const control::StatePlace place_;
+    const fleet::MemberId self_;
+    member::StoreLink store_;
+    std::optional<Services> with_;
+    std::optional<member::Backlog> backlog_;
+    std::unique_ptr<member::Membership> membership_;
+    std::optional<member::JournalSender> sender_;
+    admin::AdminServer* admin_ = nullptr;
+    admin::ApiOptions api_;
+    std::function<void(const Error&)> fatal_;
+
+    std::shared_ptr<const fleet::Record> followed_;
+    std::vector<control::Migration> migrations_;        ///< with the phases of `followed_`
+    std::optional<journal::EntryId> unreviewed_until_;  ///< the entries before it are of earlier terms
+    fleet::Term routed_term_{0};
+
+    std::unique_ptr<Workflow> workflow_;
+    std::unique_ptr<member::JournalReceiver> receiver_;
+    fleet::Term workflow_term_{0};
+    bool workflow_routes_ = false;  ///< from before its start until its commands have ended
+    std::shared_ptr<std::atomic<bool>> store_is_lost_;
+    bool takes_journals_ = false;
+    int refused_starts_ = 0;
+    std::vector<routing::ScopeId> paused_;  ///< by a failover that a workflow did not finish
+    SteadyTime well_placed_at_;
+    SteadyTime sent_at_;
+
+    Log log_{"fleet"};
+    Gate gate_;
+    Gate watching_;
+    StopSignal stop_;
+    Worker opener_{"state-open"};
+};
+
+}  // namespace penumbra::app

@@ -1,0 +1,293 @@
+#include "app/workflow.h"
+
+#include <fmt/format.h>
+
+#include "member/leased_session.h"
+
+namespace penumbra::app {
+
+Workflow::Workflow(Services services, control::StateStore store, member::Membership* fleet)
+    : with_(std::move(services)), fleet_(fleet), store_(std::move(store)), sessions_(with_.background.size()) {}
+
+Task<void> Workflow::open_background() {
+    const auto open = [this](routing::Side side) {
+        auto session = context_.cluster(side).session();
+        if (fleet_) return member::leased_session(std::move(session), fleet_->standing());
+        return session;
+    };
+    for (std::size_t i = 0; i < sessions_.size(); ++i) {
+        const auto open_both = [&] { return Sessions{open(routing::Side::source), open(routing::Side::target)}; };
+        sessions_[i] = co_await call_on(*with_.background[i], open_both);
+    }
+    const auto make_work = [this] {
+        auto made = std::make_unique<Background>();
+        const auto awaits_schema = [pending = context_.owed_schema](routing::Side side) {
+            const auto changes = pending->list(side);
+            return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
+        };
+        made->promoter = std::make_unique<sync::Promoter>(
+            sync::Promoter::Dependencies{*context_.journal,
+                                         *context_.range_orders,
+                                         *with_.evidence.coverage,
+                                         *with_.evidence.at_risk,
+                                         {sessions_[0].source.get(), sessions_[0].target.get()},
+                                         awaits_schema});
+        return made;
+    };
+    work_ = co_await call_on(*with_.background[0], make_work);
+}
+
+void Workflow::apply_settings() {
+    copy_parallelism_ = settings_.copy_parallelism();
+    copy_rate_ = settings_.copy_rate();
+    allowed_p99_ = settings_.allowed_p99();
+    if (!coordinator_) return;
+    using Reads = control::UnmergeableReads;
+    const auto& name = settings_.unmergeable_reads();
+    const auto reads = name == "source" ? Reads::source : name == "refuse" ? Reads::refuse : Reads::gate;
+    coordinator_->set_gate_choices(reads, settings_.expected_clients());
+    coordinator_->set_failover_after(settings_.failover_after());
+    coordinator_->set_hold_timeout(settings_.hold_timeout());
+}
+
+Task<void> Workflow::on_schema() {
+    co_await coordinator_->on_schema();
+    if (schema_keeper_) schema_keeper_->look();
+}
+
+std::vector<std::string> Workflow::schema_problems(const routing::Scope& scope) const {
+    auto problems = context_.owed_schema->problems_of(scope);
+    const auto target = context_.cluster(routing::Side::target).schema();
+    if (!target) return problems;
+    for (const auto& [keyspace, table] : context_.condition_use->tables()) {
+        if (!scope.covers_table(keyspace, table) || !target->refuses_conditions(keyspace)) continue;
+        problems.push_back(
+            fmt::format("{}.{} is written to conditionally (IF), and this ScyllaDB refuses that where a keyspace uses "
+                        "tablets: make "
+                        "the keyspace with tablets = {{'enabled': false}}, or upgrade to ScyllaDB 2025.4",
+                        keyspace, table));
+    }
+    return problems;
+}
+
+/// On the background shard.
+Task<Result<sync::Promotion>> Workflow::promote(routing::ScopeId scope, routing::Side primary,
+                                                std::function<bool()> is_wanted) {
+    if (const auto& replayer = primary == routing::Side::target ? work_->to_target : work_->to_source)
+        co_await replayer->interrupt(scope);
+    auto promoted = co_await work_->promoter->run(scope, primary, std::move(is_wanted));
+    co_return promoted;
+}
+
+Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
+    // The control connection accepts an adopted cluster at its next attempt.
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
+    while (!context_.cluster(to).is_connected() && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(250));
+    schema::SchemaCopy copy(context_.schema_context(), routing::other(to));
+    auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
+    CO_TRY(auto report, std::move(copied));
+    co_return std::move(report.left);
+}
+
+control::MakeMover Workflow::movers() {
+    return [this](control::MoverOrder order) {
+        sync::WorkOptions options;
+        options.evidence = with_.evidence;
+        options.parallelism = copy_parallelism_;
+        options.rows_per_second = copy_rate_;
+        options.allowed_p99 = allowed_p99_;
+        options.answers = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
+        std::vector<control::MoverShard> shards;
+        shards.reserve(sessions_.size());
+        for (std::size_t i = 0; i < sessions_.size(); ++i)
+            shards.push_back({with_.background[i], sessions_[i].source.get(), sessions_[i].target.get()});
+        return control::sync_movers(std::move(shards), with_.proxy, work_->transit, with_.owed,
+                                    options)(std::move(order));
+    };
+}
+
+Task<Status> Workflow::start() {
+    co_await open_background();
+    control::CoordinatorOptions options;
+    options.default_phase = with_.default_phase();
+    options.tenant_column = settings_.tenant_column();
+    options.hold_timeout = settings_.hold_timeout();
+    options.allowed_skew = settings_.allowed_skew();
+    if (settings_.force()) options.force_reason = settings_.reason();
+    options.journal_quota = settings_.journal_quota().bytes;
+    options.disk_is_low = [this](bool low) { context_.range_orders->set_disk_low(low); };
+    options.copied = [reads = context_.reads](std::set<routing::ScopeId> scopes) {
+        reads->set_copied(std::move(scopes));
+    };
+    control::Surroundings surroundings{
+        *store_,         with_.proxy,
+        with_.owed,      *with_.views[0],
+        *with_.views[1], *with_.background[0],
+        movers(),        [this](const routing::Scope& scope) { return schema_problems(scope); },
+        fleet_,          with_.evidence};
+    surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
+        return run_on<Result<sync::Promotion>>(
+            *with_.background[0],
+            [this, scope, primary, is_wanted = std::move(is_wanted)] { return promote(scope, primary, is_wanted); });
+    };
+    surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
+    surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
+    surroundings.availability = [this](const auto& migrations) { return with_.roles.choose(migrations); };
+    coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
+    apply_settings();
+    auto loaded = co_await coordinator_->start();
+    is_running_ = loaded.has_value();
+    co_return loaded;
+}
+
+Task<Status> Workflow::start_upkeep() {
+    schema::SchemaKeeper::Options keeping;
+    keeping.continues = fleet_ == nullptr;
+    keeping.router = [this] { return with_.proxy.router(); };
+    keeping.on_resync = [this](schema::TableName table, std::string why) {
+        return coordinator_->void_table(std::move(table.first), std::move(table.second), std::move(why));
+    };
+    schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(keeping));
+    auto kept = co_await schema_keeper_->start();
+    CO_TRY(std::move(kept));
+    // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
+    co_await on_schema();
+
+    const auto start = [this] {
+        start_replay();
+        return Unit{};
+    };
+    co_await call_on(*with_.background[0], start);
+    is_replaying_ = true;
+    co_return ok();
+}
+
+void Workflow::start_replay() {
+    sync::ReplayOptions replay;
+    replay.schema_patience = 2 * context_.options.schema_timeout + Seconds(30);
+    replay.per_second = settings_.replay_rate();
+    replay.slow = settings_.replay_slow();
+    replay.allowed_p99 = settings_.allowed_p99();
+    replay.answers = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
+    replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
+    replay.is_failing_over = [this](routing::ScopeId scope) { return coordinator_->is_failing_over(scope); };
+    if (fleet_) replay.is_suspended = [this](routing::ScopeId scope) { return !fleet_->may_resync(scope); };
+    replay.range_orders = context_.range_orders;
+    replay.late = context_.late_writes.get();
+    replay.evidence = with_.evidence;
+    replay.owes_schema = [owed = context_.owed_schema](routing::Side to, const std::string& keyspace,
+                                                       const std::string& table) {
+        return owed->concerns(to, keyspace, table);
+    };
+    replay.stream = control::stream_of(routing::Side::target);
+    work_->to_target = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].target, *sessions_[0].source,
+                                                        with_.proxy, work_->transit, replay);
+    replay.stream = control::stream_of(routing::Side::source);
+    work_->to_source = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].source, *sessions_[0].target,
+                                                        with_.proxy, work_->transit, replay);
+    work_->to_target->start();
+    work_->to_source->start();
+    sync::MarkerWatchOptions watch;
+    watch.scopes = [this] {
+        auto scopes = coordinator_->replay_scopes();
+        if (fleet_) std::erase_if(scopes, [this](const auto& one) { return !fleet_->may_resync(one.first); });
+        return scopes;
+    };
+    watch.oldest_owed = [this](routing::ScopeId scope) {
+        return with_.owed.of(routing::Side::source, scope).oldest_waiting_at;
+    };
+    watch.ended = [this](routing::ScopeId scope, const std::string& table) {
+        coordinator_->ended_rows().note(scope, table, Shard::here().clock().wall_micros());
+    };
+    work_->markers = std::make_unique<sync::MarkerWatch>(*sessions_[0].source, *sessions_[0].target, with_.proxy,
+                                                         work_->transit, std::move(watch));
+    work_->markers->start();
+}
+
+void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
+    api.schema_changes = context_.schema_changes.get();
+    schema_copy_ =
+        std::make_unique<schema::SchemaCopy>(context_.schema_context(), routing::primary_of(with_.default_phase()));
+    api.schema_copy = schema_copy_.get();
+    set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);
+    api.set_aside = set_aside_.get();
+    repair_undo_ = std::make_unique<control::RepairUndo>(*with_.evidence.undo, *context_.journal, *coordinator_,
+                                                         std::array{context_.cluster(routing::Side::source).session(),
+                                                                    context_.cluster(routing::Side::target).session()});
+    api.undo = repair_undo_.get();
+    api.journal_quota = settings_.journal_quota().bytes;
+    api.journal_most_entries = context_.options.journal_most_entries;
+    api.replay = [this](routing::Side owed) { return replay_counts(owed); };
+    api.reads = [reads = context_.reads](routing::ScopeId scope) { return reads->of(scope); };
+
+    api_ = std::make_unique<admin::Api>(*coordinator_, std::move(api));
+    admin_ = &admin;
+    admin_->attach(*api_);
+}
+
+sync::ReplayCounts Workflow::replay_counts(routing::Side owed) const {
+    return (owed == routing::Side::target ? work_->to_target : work_->to_source)->counts();
+}
+
+void Workflow::collect(metrics::MetricWriter& out) const {
+    if (!is_replaying_) return;
+    for (const auto side : {routing::Side::source, routing::Side::target}) {
+        const auto counts = replay_counts(side);
+        const metrics::Labels cluster{{"cluster", routing::to_string(side)}};
+        out.counter("penumbra_replay_settled_total", "Pending writes that were replayed.", counts.settled, cluster);
+        out.counter("penumbra_replay_resyncs_total", "Orders to resync that were carried out.", counts.resyncs,
+                    cluster);
+        out.counter("penumbra_replay_rows_read_total", "Rows of the primary that resyncs have read.", counts.rows_read,
+                    cluster);
+        out.counter("penumbra_replay_retries_total", "Pauses because the cluster did not take pending writes.",
+                    counts.retries, cluster);
+        out.gauge("penumbra_replay_paused", "1 while the cluster does not take pending writes.", counts.paused ? 1 : 0,
+                  cluster);
+        out.gauge("penumbra_replay_per_second", "Pending writes replayed per second, over the last seconds.",
+                  counts.per_second, cluster);
+    }
+}
+
+Task<void> Workflow::stop_commands() {
+    if (!store_) co_return;
+    // A command may be waiting for a job, so both end together.
+    Gate detaching;
+    if (admin_) detaching.spawn(admin_->detach());
+    if (schema_keeper_) co_await schema_keeper_->stop();
+    if (coordinator_) co_await coordinator_->stop();
+    co_await detaching.drained();
+    is_running_ = false;
+    // Closing the store may wait for etcd, and the control shard has to renew the lease meanwhile.
+    Worker closer("state-close");
+    auto closing = closer.run([this] {
+        store_.reset();
+        return Unit{};
+    });
+    co_await std::move(closing);
+}
+
+Task<Unit> Workflow::stop_replay() {
+    if (work_->markers) co_await work_->markers->stop();
+    for (auto* replayer : {work_->to_target.get(), work_->to_source.get()}) {
+        if (replayer) co_await replayer->stop();
+    }
+    work_.reset();
+    co_return Unit{};
+}
+
+Task<void> Workflow::stop() {
+    co_await stop_commands();
+    is_replaying_ = false;
+    if (!work_) co_return;
+    auto stopping = run_on<Unit>(*with_.background[0], [this] { return stop_replay(); });
+    co_await std::move(stopping);
+    for (std::size_t i = 0; i < sessions_.size(); ++i) {
+        const auto close = [&] {
+            sessions_[i] = {};
+            return Unit{};
+        };
+        co_await call_on(*with_.background[i], close);
+    }
+}
+
+}  // namespace penumbra::app

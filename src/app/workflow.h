@@ -1,0 +1,108 @@
+#pragma once
+
+#include <array>
+#include <atomic>
+
+#include "admin/server.h"
+#include "app/cluster_roles.h"
+#include "app/settings/settings.h"
+#include "control/coordinator.h"
+#include "control/set_aside.h"
+#include "member/membership.h"
+#include "proxy/proxy.h"
+#include "schema/schema_copy.h"
+#include "schema/schema_keeper.h"
+#include "sync/jobs/marker_watch.h"
+#include "sync/locks/transit.h"
+#include "sync/replay/replayer.h"
+
+namespace penumbra::app {
+
+/// The parts of the process that outlive every Workflow.
+struct Services {
+    const Settings& settings;
+    std::vector<Shard*> background;  ///< the first replays; all of them copy and verify
+    proxy::ProxyContext& context;
+    proxy::Proxy& proxy;
+    control::OwedWrites& owed;
+    std::array<control::ClusterView*, 2> views;  ///< by Side
+    ClusterRoles& roles;
+    sync::Evidence evidence;
+
+    routing::Phase default_phase() const { return routing::parse_phase(settings.phase()).value(); }
+};
+
+/// What only a single process or the leader of a fleet runs: the state store, the coordinator with its jobs, the replay
+/// and the admin API. A fleet's proxy creates one for each term that it leads. Control shard.
+class Workflow {
+  public:
+    /// `fleet` is null for a single process.
+    Workflow(Services services, control::StateStore store, member::Membership* fleet);
+
+    /// Loads the state and publishes its routes. After an error, stop() is still required.
+    Task<Status> start();
+    /// Starts the replay of pending writes and schema changes.
+    Task<Status> start_upkeep();
+    /// `api` has the members that describe the process.
+    void attach(admin::AdminServer& admin, admin::ApiOptions api);
+    /// Ends commands and jobs, and closes the store. The replay goes on.
+    Task<void> stop_commands();
+    Task<void> stop();
+
+    /// Whether the routes come from the coordinator.
+    bool is_running() const { return is_running_; }
+    control::Coordinator& coordinator() { return *coordinator_; }
+    Task<void> on_schema();
+    /// Takes over the live settings.
+    void apply_settings();
+    sync::ReplayCounts replay_counts(routing::Side owed) const;
+    void collect(metrics::MetricWriter& out) const;
+
+  private:
+    /// Created, used and destroyed on their shard.
+    struct Sessions {
+        std::unique_ptr<cluster::Session> source, target;
+    };
+    /// The same on the first background shard.
+    struct Background {
+        sync::Transit transit;
+        std::unique_ptr<sync::Replayer> to_source, to_target;
+        std::unique_ptr<sync::MarkerWatch> markers;
+        std::unique_ptr<sync::Promoter> promoter;
+    };
+
+    Task<void> open_background();
+    void start_replay();
+    Task<Unit> stop_replay();
+    control::MakeMover movers();
+    /// See control::Surroundings.
+    Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
+                                          std::function<bool()> is_wanted);
+    Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);
+    /// What no comparison of the schemas shows, a sentence each.
+    std::vector<std::string> schema_problems(const routing::Scope& scope) const;
+
+    const Services with_;
+    const Settings& settings_ = with_.settings;
+    proxy::ProxyContext& context_ = with_.context;
+    member::Membership* const fleet_;
+    std::optional<control::StateStore> store_;
+    std::vector<Sessions> sessions_;  ///< by background shard
+    std::unique_ptr<Background> work_;
+    std::unique_ptr<control::Coordinator> coordinator_;
+    std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
+    std::unique_ptr<schema::SchemaCopy> schema_copy_;
+    std::unique_ptr<control::SetAside> set_aside_;
+    std::unique_ptr<control::RepairUndo> repair_undo_;
+    std::unique_ptr<admin::Api> api_;
+    admin::AdminServer* admin_ = nullptr;
+    bool is_running_ = false;
+    bool is_replaying_ = false;
+
+    // Of jobs that begin from now on. Written on the control shard, read in the background.
+    std::atomic<std::size_t> copy_parallelism_{0};
+    std::atomic<std::uint64_t> copy_rate_{0};
+    std::atomic<Nanos> allowed_p99_{Nanos{0}};
+};
+
+}  // namespace penumbra::app

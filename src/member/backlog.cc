@@ -1,0 +1,323 @@
+#include "member/backlog.h"
+
+#include <algorithm>
+
+#include "sync/pending/payload.h"
+
+namespace penumbra::member {
+
+using Kind = BacklogItem::Kind;
+using routing::ScopeId;
+
+namespace {
+
+constexpr std::size_t kBatchItems = 4096;
+constexpr std::size_t kBatchBytes = 1 << 20;
+
+BacklogItem item_of(const schema::OwedSchemaChange& change) {
+    BacklogItem item{Kind::schema_change,
+                     {journal::EntryId(change.id), static_cast<std::uint8_t>(change.to), 0, change.at},
+                     {},
+                     change.error};
+    Writer out(item.payload);
+    sync::write_run(out, to_string(change.state));
+    sync::write_run(out, change.statement);
+    sync::write_run(out, change.keyspace);
+    sync::write_run(out, BytesView(change.primary_table.bytes));
+    sync::write_run(out, BytesView(change.other_table.bytes));
+    return item;
+}
+
+Result<schema::OwedSchemaChange> change_of(const BacklogItem& item) {
+    schema::OwedSchemaChange change;
+    change.to = static_cast<routing::Side>(item.entry.stream);
+    change.at = item.entry.appended_at;
+    change.error = item.reason;
+    Reader in(item.payload);
+    TRY(const auto state, sync::read_text(in));
+    TRY(change.state, schema::parse_owed_state(state));
+    TRY(change.statement, sync::read_text(in));
+    TRY(change.keyspace, sync::read_text(in));
+    for (auto* table : {&change.primary_table, &change.other_table}) {
+        TRY(const auto bytes, sync::read_run(in));
+        TRY(*table, cql::Uuid::from_bytes(bytes));
+    }
+    return change;
+}
+
+std::vector<sync::OwedResync> rows_of(const sync::Owed& write) {
+    if (const auto* statement = std::get_if<sync::OwedStatement>(&write)) return statement->rows;
+    return {std::get<sync::OwedResync>(write)};
+}
+
+bool is_for_whole_table(BytesView payload) {
+    if (!sync::is_resync_payload(payload)) return false;
+    const auto write = sync::decode_owed(payload);
+    const auto* request = write ? std::get_if<sync::OwedResync>(&write.value()) : nullptr;
+    return request && request->partition_key.empty() && !request->range;
+}
+
+}  // namespace
+
+Bytes encode(const BacklogItems& items) {
+    Bytes bytes;
+    Writer out(bytes);
+    for (const auto& item : items) {
+        out.u8(static_cast<std::uint8_t>(item.kind));
+        out.u8(item.entry.stream);
+        out.u32(item.entry.scope);
+        out.i64(item.entry.appended_at);
+        sync::write_run(out, BytesView(item.payload));
+        sync::write_run(out, item.reason);
+    }
+    return bytes;
+}
+
+Result<BacklogItems> decode_backlog(BytesView bytes) {
+    BacklogItems items;
+    for (Reader in(bytes); !in.done();) {
+        auto& item = items.emplace_back();
+        TRY(const auto kind, in.u8());
+        item.kind = static_cast<BacklogItem::Kind>(kind);
+        TRY(item.entry.stream, in.u8());
+        if (item.kind > Kind::pending || item.entry.stream > (item.kind == Kind::record ? sync::AtRiskLog::kStream : 1))
+            return fail(Errc::malformed, "another proxy handed over an item of unknown kind");
+        TRY(item.entry.scope, in.u32());
+        TRY(item.entry.appended_at, in.i64());
+        TRY(const auto payload, sync::read_run(in));
+        item.payload.assign(payload.begin(), payload.end());
+        TRY(item.reason, sync::read_text(in));
+    }
+    return items;
+}
+
+journal::Journal& Backlog::journal_of(const BacklogItem& item) const {
+    return item.kind == Kind::record ? stores_.records : stores_.journal;
+}
+
+fleet::Scopes Backlog::scopes(const fleet::Scopes& shadowed) const {
+    auto all = shadowed;
+    all.insert(routing::kDefaultScope);
+    fleet::Scopes found;
+    for (const auto side : routing::kSides) {
+        const auto is_pending = [](const auto& change) {
+            return change.state == schema::OwedSchemaChange::State::owed;
+        };
+        if (std::ranges::any_of(stores_.schema_changes.list(side), is_pending)) return all;
+        const auto stream = static_cast<std::uint8_t>(side);
+        for (const auto id : all) {
+            if (stores_.journal.owed_of(stream, id.value()).entries + stores_.ranges.unwritten(stream, id) > 0)
+                found.insert(id);
+        }
+    }
+    for (const auto& late : stores_.late.all()) found.insert(late.scope);
+    return found;
+}
+
+bool Backlog::is_empty() const {
+    const auto has_changes = [this](routing::Side side) { return !stores_.schema_changes.list(side).empty(); };
+    return stores_.journal.owed_entries() + stores_.records.owed_entries() + stores_.ranges.unwritten() == 0 &&
+           !has_late_writes() && std::ranges::none_of(routing::kSides, has_changes);
+}
+
+Task<Result<BacklogItems>> Backlog::load(BacklogItems items) {
+    return reader_.run([this, items = std::move(items)]() mutable -> Result<BacklogItems> {
+        BacklogItems loaded;
+        std::size_t bytes = 0;
+        for (auto& item : items) {
+            if (item.payload.empty()) {
+                if (bytes >= kBatchBytes) break;
+                TRY(item.payload, journal_of(item).read(item.entry.id));
+                bytes += item.payload.size();
+            }
+            loaded.push_back(std::move(item));
+        }
+        return loaded;
+    });
+}
+
+Task<Result<BacklogItems>> Backlog::read() {
+    BacklogItems items;
+    for (const auto side : routing::kSides) {
+        for (const auto& change : stores_.schema_changes.list(side)) {
+            if (!change.in_flight) items.push_back(item_of(change));
+        }
+    }
+    for (std::uint8_t stream = 0; stream <= sync::AtRiskLog::kStream; ++stream) {
+        for (const auto& entry : stores_.records.owed(stream, kBatchItems)) items.push_back({Kind::record, entry});
+    }
+    if (!items.empty()) return load(std::move(items));
+    for (const auto& late : stores_.late.all()) {
+        items.push_back({Kind::late_write, {{}, late.stream, late.scope.value(), Shard::here().clock().wall_micros()}});
+        sync::encode_owed_resync(late.order, items.back().payload);
+    }
+    for (const auto& one : stores_.journal.set_aside_entries(std::nullopt, kBatchItems))
+        items.push_back({Kind::rejected, one.entry, {}, one.reason});
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), kBatchItems))
+            items.push_back({Kind::pending, entry});
+    }
+    return load(std::move(items));
+}
+
+Task<void> Backlog::remove(const BacklogItems* items) {
+    for (const auto& item : *items) {
+        if (item.kind == Kind::schema_change) {
+            co_await stores_.schema_changes.settle(item.entry.id.value());
+        } else if (item.kind == Kind::late_write) {
+            stores_.late.forget(ScopeId(item.entry.scope));
+        } else if (item.kind == Kind::rejected) {
+            stores_.journal.drop_set_aside(item.entry.id);
+        } else {
+            journal_of(item).discard(item.entry.id);
+        }
+    }
+    // A range that has left this journal must not stand for the writes of a later term.
+    stores_.ranges.forget_settled();
+}
+
+Task<Status> Backlog::append(const BacklogItem* item) {
+    using enum journal::Journal::Stays;
+    auto& journal = journal_of(*item);
+    const OneShot<Result<journal::EntryId>> durable;
+    journal.append(
+        item->entry.stream, item->entry.scope, item->payload,
+        [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); },
+        item->kind == Kind::pending && is_for_whole_table(item->payload) ? behind_older : until_settled,
+        item->entry.appended_at);
+    auto appended = co_await durable;
+    CO_TRY(const auto id, std::move(appended));
+    if (item->kind == Kind::rejected) {
+        journal.set_aside(id, item->reason);
+    } else {
+        journal.release(id);
+    }
+    co_return ok();
+}
+
+Task<Status> Backlog::add(const BacklogItems* items, const Context* context) {
+    std::vector<Task<Status>> appends;
+    for (const auto& item : *items) {
+        if (item.kind != Kind::schema_change) {
+            appends.push_back(context && item.kind != Kind::record ? add_one(&item, context) : append(&item));
+            continue;
+        }
+        auto decoded = change_of(item);
+        CO_TRY(auto change, std::move(decoded));
+        // In this state a change is made only if the other cluster's schema still shows it.
+        if (!context->is_awaited) change.state = schema::OwedSchemaChange::State::asked;
+        auto adopted = co_await stores_.schema_changes.adopt(std::move(change));
+        CO_TRY(std::move(adopted));
+    }
+    const auto results = co_await when_all(std::move(appends));
+    for (const auto& result : results) {
+        CO_TRY(result);
+    }
+    co_return ok();
+}
+
+Task<Status> Backlog::add_one(const BacklogItem* item, const Context* context) {
+    const ScopeId scope(item->entry.scope);
+    const auto* migration = context->migration(scope);
+    // Its migration was cancelled or completed.
+    if (!migration || (scope != routing::kDefaultScope && !routing::is_shadowed(migration->phase))) co_return ok();
+    Status done = ok();
+    if (item->kind == Kind::late_write) {
+        const auto write = sync::decode_owed(item->payload);
+        CO_TRY(write);
+        for (auto& row : rows_of(write.value()))
+            stores_.late.expect({item->entry.stream, scope, std::move(row)}, Shard::here().now());
+    } else if (item->kind == Kind::rejected || context->may_replay(scope)) {
+        done = co_await append(item);
+    } else {
+        done = co_await replace_by_resync(item, context);
+    }
+    co_return done;
+}
+
+Task<Status> Backlog::replace_by_resync(const BacklogItem* item, const Context* context) {
+    const auto& migration = *context->migration(ScopeId(item->entry.scope));
+    const auto primary = routing::primary_of(migration.phase);
+    const auto write = sync::decode_owed(item->payload);
+    const auto* statement = write ? std::get_if<sync::OwedStatement>(&write.value()) : nullptr;
+    BacklogItems replacements;
+    if (!write || (statement && !statement->source_frame.empty())) {
+        replacements.push_back(
+            {Kind::rejected, item->entry, item->payload,
+             write ? "the logged batch is from a journal that returned too late, so a replay could restore deleted data"
+                   : to_string(write.error())});
+    } else if (item->entry.stream == static_cast<std::uint8_t>(primary) &&
+               (migration.sync.failed_over_at || control::is_in_doubt(migration))) {
+        // A resync would delete the write from the one cluster that has it.
+        const auto rows = sync::at_risk_rows(&write.value(), context->schema.get(),
+                                             {migration.id,
+                                              primary,
+                                              item->entry.appended_at,
+                                              {},
+                                              {},
+                                              "not applied: its journal was missing when the primary changed"});
+        sync::AtRiskLog at_risk(stores_.records);
+        for (const auto& row : rows) {
+            auto listed = co_await at_risk.add(row);
+            CO_TRY(std::move(listed));
+        }
+    } else {
+        // A reversed request saves what it removes.
+        for (const auto& row : rows_of(write.value())) {
+            replacements.push_back({Kind::pending, item->entry, sync::encode_reversed(row)});
+            replacements.back().entry.stream = static_cast<std::uint8_t>(routing::other(primary));
+        }
+    }
+    auto done = co_await add(&replacements, nullptr);
+    co_return done;
+}
+
+Task<Status> Backlog::move_to_end(std::vector<journal::EntryInfo> entries, const Context* context) {
+    for (std::span left(entries); !left.empty();) {
+        BacklogItems wanted;
+        for (const auto& entry : left.first(std::min(left.size(), kBatchItems)))
+            wanted.push_back({Kind::pending, entry});
+        auto loaded = co_await load(std::move(wanted));
+        CO_TRY(const auto items, std::move(loaded));
+        auto added = co_await add(&items, context);
+        CO_TRY(std::move(added));
+        co_await remove(&items);
+        left = left.subspan(items.size());
+    }
+    co_return ok();
+}
+
+Task<Status> Backlog::review(journal::EntryId until, const Context* context) {
+    std::vector<journal::EntryInfo> stale;
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), SIZE_MAX)) {
+            if (entry.id < until && !context->may_replay(ScopeId(entry.scope))) stale.push_back(entry);
+        }
+        auto changes = stores_.schema_changes.list(side);
+        for (auto& change : changes) {
+            if (context->is_awaited || change.in_flight) continue;
+            change.state = schema::OwedSchemaChange::State::asked;
+            co_await stores_.schema_changes.update(change);
+        }
+    }
+    auto done = co_await move_to_end(std::move(stale), context);
+    co_return done;
+}
+
+Task<Status> Backlog::restore_order(ScopeId scope) {
+    // Clients append during a pass, so each further pass has only their entries to move.
+    constexpr int kPasses = 3;
+    for (const auto side : routing::kSides) {
+        for (int pass = 0; pass < kPasses; ++pass) {
+            auto entries = stores_.journal.owed_by_scope(static_cast<std::uint8_t>(side), scope.value());
+            std::ranges::stable_sort(entries, {}, &journal::EntryInfo::appended_at);
+            entries.erase(entries.begin(), std::ranges::is_sorted_until(entries, {}, &journal::EntryInfo::id));
+            if (entries.empty()) break;
+            auto moved = co_await move_to_end(std::move(entries), nullptr);
+            CO_TRY(std::move(moved));
+        }
+    }
+    co_return ok();
+}
+
+}  // namespace penumbra::member

@@ -1,0 +1,207 @@
+#include "member/journal_receiver.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "sync/rows/schema_check.h"
+
+namespace penumbra::member {
+
+using fleet::FormerJournal;
+using fleet::MemberId;
+using routing::ScopeId;
+
+Backlog::Context backlog_context(const fleet::Member& member, MemberId from,
+                                 const std::vector<control::Migration>& migrations, routing::Phase default_phase,
+                                 cql::SchemaPtr schema) {
+    const auto by_id = std::make_shared<std::map<ScopeId, control::Migration>>();
+    for (const auto& migration : migrations) by_id->emplace(migration.id, migration);
+    (*by_id)[routing::kDefaultScope].phase = default_phase;
+    Backlog::Context context;
+    context.migration = [by_id](ScopeId id) { return by_id->contains(id) ? &by_id->at(id) : nullptr; };
+    context.is_awaited = std::ranges::any_of(member.record().journals, [from](const auto& entry) {
+        return entry.second.member == from && entry.second.state != FormerJournal::State::lost;
+    });
+    // A logged batch over both primaries is in the default scope, and is announced by the scopes of its rows.
+    context.may_replay = [&member, from, is_awaited = context.is_awaited](ScopeId id) {
+        return member.may_replay(from, id) || (is_awaited && id == routing::kDefaultScope);
+    };
+    context.schema = std::move(schema);
+    return context;
+}
+
+JournalReceiver::JournalReceiver(Membership& membership, Backlog& backlog, control::Coordinator& coordinator)
+    : membership_(membership),
+      backlog_(backlog),
+      coordinator_(coordinator),
+      term_(membership.member().record().term),
+      waiting_since_(Shard::here().now()) {}
+
+Task<Status> JournalReceiver::start() {
+    std::map<FormerJournal::State, fleet::Scopes> scopes;
+    for (const auto& [term, journal] : membership_.member().record().journals)
+        scopes[journal.state].insert(journal.scopes.begin(), journal.scopes.end());
+    auto done = co_await coordinator_.lifecycle().doubt(scopes[FormerJournal::State::interrupted],
+                                                        control::SyncRecord::Cause::in_flight);
+    if (done) done = co_await doubt_lost(scopes[FormerJournal::State::lost]);
+    if (done) gate_.spawn(run());
+    co_return done;
+}
+
+Task<void> JournalReceiver::stop() {
+    gate_.close();
+    stop_.request();
+    co_await gate_.drained();
+}
+
+fleet::Scopes JournalReceiver::awaited_from(MemberId member) const {
+    fleet::Scopes scopes;
+    for (const auto& [term, journal] : membership_.member().record().journals) {
+        if (journal.member == member && journal.state != FormerJournal::State::lost)
+            scopes.insert(journal.scopes.begin(), journal.scopes.end());
+    }
+    return scopes;
+}
+
+Result<std::optional<BacklogItems>> JournalReceiver::assemble(MemberId from, BytesView part) {
+    Reader in(part);
+    TRY(const auto term, in.u64());
+    TRY(const auto size, in.u32());
+    TRY(const auto offset, in.u32());
+    auto& batch = parts_[from];
+    if (offset == 0) batch.clear();
+    if (term != term_.value() || offset != batch.size()) return fail(Errc::conflict, "the leader has changed");
+    const auto bytes = in.rest();
+    batch.insert(batch.end(), bytes.begin(), bytes.end());
+    if (batch.size() < size) return std::optional<BacklogItems>();
+    TRY(auto items, decode_backlog(parts_.extract(from).mapped()));
+    return std::optional(std::move(items));
+}
+
+Task<Status> JournalReceiver::receive(MemberId from, Bytes part) {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return fail(Errc::unavailable, "the leader is stopping");
+    auto assembled = assemble(from, part);
+    CO_TRY(const auto items, std::move(assembled));
+    if (!items) co_return ok();
+    const auto turn = co_await turns_.take(SIZE_MAX);
+    auto storing = items->empty() ? close(from) : add(from, &*items);
+    auto stored = co_await std::move(storing);
+    if (stored) waiting_since_ = Shard::here().now();
+    co_return stored;
+}
+
+Task<Status> JournalReceiver::add(MemberId from, const BacklogItems* items) {
+    const auto& with = coordinator_.surroundings();
+    auto context =
+        backlog_context(membership_.member(), from, coordinator_.list(), coordinator_.options().default_phase,
+                        with.source.schema() ? with.source.schema() : with.target.schema());
+    if (ended_.contains(from)) context.may_replay = [](ScopeId) { return false; };
+    auto done = co_await backlog_.add(items, &context);
+    // The sender deletes the batch, so our successor has to know that we hold it.
+    if (done) done = co_await membership_.announce_pending();
+    co_return done;
+}
+
+Task<Status> JournalReceiver::close(MemberId from) {
+    if (closed_.contains(from)) co_return ok();
+    const auto scopes = ended_.contains(from) ? fleet::Scopes() : awaited_from(from);
+    const auto check_no_failover = [&]() -> Status {
+        if (std::ranges::none_of(scopes, [this](ScopeId id) { return coordinator_.is_failing_over(id); })) return ok();
+        return fail(Errc::unavailable, "a failover is in progress");
+    };
+    auto done = check_no_failover();
+    for (const auto scope : scopes) {
+        if (done && from != membership_.member().self()) done = co_await backlog_.restore_order(scope);
+    }
+    if (done) done = co_await membership_.announce_pending();
+    if (done) done = check_no_failover();
+    // After a failover without this journal, its writes are pending for the new primary.
+    if (done && !scopes.empty()) done = co_await coordinator_.failover().start(coordinator_.options().default_phase);
+    CO_TRY(done);
+    if (membership_.member().record().term != term_) co_return fail(Errc::conflict, "the leader has changed");
+    ended_.insert(from);
+    closed_.insert(from);
+    membership_.input([from](fleet::Member& member, SteadyTime now) { member.journal_received(from, now); });
+    log_.info("the journal of a former leader is taken over",
+              {kv("proxy", fmt::format("{:08x}", from.value())), kv("scopes", scopes.size())});
+    co_return ok();
+}
+
+Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes) {
+    const auto& options = coordinator_.options();
+    // The default scope has no verify, so its tables are resynced.
+    if (scopes.contains(routing::kDefaultScope) && routing::is_shadowed(options.default_phase)) {
+        const auto primary = routing::primary_of(options.default_phase);
+        const auto& with = coordinator_.surroundings();
+        const auto schema = with.cluster(primary).schema() ? with.cluster(primary).schema()
+                                                           : with.cluster(routing::other(primary)).schema();
+        if (!schema) co_return fail(Errc::unavailable, "the schema is not loaded");
+        BacklogItems requests;
+        for (const auto* table : sync::tables_in_scope(*schema, {}, options.tenant_column)) {
+            requests.push_back({BacklogItem::Kind::pending,
+                                {{},
+                                 control::stream_of(routing::other(primary)),
+                                 routing::kDefaultScope.value(),
+                                 Shard::here().clock().wall_micros()}});
+            sync::encode_owed_resync({table->keyspace, table->name, {}}, requests.back().payload);
+        }
+        auto added = co_await backlog_.add(&requests, nullptr);
+        if (added) added = co_await membership_.announce_pending();
+        CO_TRY(std::move(added));
+    }
+    auto stored = co_await coordinator_.lifecycle().doubt(std::move(scopes), control::SyncRecord::Cause::lost_journal);
+    co_return stored;
+}
+
+Task<Status> JournalReceiver::give_up(MemberId of) {
+    const auto scopes = awaited_from(of);
+    auto stored = co_await doubt_lost(scopes);
+    CO_TRY(std::move(stored));
+    ended_.insert(of);
+    membership_.input([of](fleet::Member& member, SteadyTime now) { member.journal_lost(of, now); });
+    if (!scopes.empty())
+        log_.warn("the journal of a former leader is given up; its migrations are verified and repaired",
+                  {kv("proxy", fmt::format("{:08x}", of.value())), kv("scopes", scopes.size())});
+    co_return ok();
+}
+
+Task<Status> JournalReceiver::poll() {
+    const auto turn = co_await turns_.take(SIZE_MAX);
+    const auto record = membership_.member().stored().record;
+    if (record->term != term_) co_return ok();
+    // Without both clusters no verify can replace a journal, so waiting costs nothing.
+    const auto& with = coordinator_.surroundings();
+    if (!with.source.is_up() || !with.target.is_up()) waiting_since_ = Shard::here().now();
+    fleet::Scopes verified;
+    Status done = ok();
+    for (const auto& [term, journal] : record->journals) {
+        if (journal.member == membership_.member().self()) {
+            done = co_await close(journal.member);
+        } else if (journal.state == FormerJournal::State::lost) {
+            verified.insert(journal.scopes.begin(), journal.scopes.end());
+        } else if (!ended_.contains(journal.member) && Shard::here().now() >= waiting_since_ + kPatience) {
+            done = co_await give_up(journal.member);
+        }
+        CO_TRY(done);
+    }
+    if (verified.empty() || !membership_.store_is_ok()) co_return ok();
+    for (const auto& migration : coordinator_.list()) {
+        if (control::is_in_doubt(migration)) verified.erase(migration.id);
+    }
+    if (!verified.empty())
+        membership_.input([&](fleet::Member& member, SteadyTime now) { member.verified(verified, now); });
+    co_return ok();
+}
+
+Task<void> JournalReceiver::run() {
+    for (bool has_failed = false; !stop_.requested();) {
+        const auto polled = co_await poll();
+        if (!std::exchange(has_failed, !polled) && !polled)
+            log_.warn("the journal of a former leader stays open; retrying", {kv("error", polled.error())});
+        co_await sleep(Millis(500), &stop_);  // a journal is given up by the clock
+    }
+}
+
+}  // namespace penumbra::member

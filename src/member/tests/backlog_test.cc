@@ -1,0 +1,103 @@
+#include "member/backlog.h"
+
+#include <gtest/gtest.h>
+
+#include "proxy/tests/support/world.h"
+#include "storage/tests/temp_directory.h"
+
+namespace penumbra::member {
+namespace {
+
+class BacklogTest : public ::testing::Test {
+  protected:
+    static constexpr routing::ScopeId kScope{3};
+    static constexpr std::uint8_t kTarget = 1;
+
+    BacklogTest() {
+        migration_.id = kScope;
+        migration_.phase = routing::Phase::shadow_sync;
+    }
+
+    std::unique_ptr<journal::Journal> open(const char* name) const {
+        return journal::Journal::open({.directory = directory_.path() / name}, Clock::system()).value();
+    }
+    static BacklogItem write_at(std::int64_t at, BacklogItem::Kind kind = BacklogItem::Kind::pending) {
+        BacklogItem item{kind, {{}, kTarget, kScope.value(), at}};
+        sync::encode_owed_statement("", {}, {{"app", "rows", Bytes(4, 7)}}, Bytes(16, 0), item.payload);
+        if (kind == BacklogItem::Kind::rejected) item.reason = "too large";
+        return item;
+    }
+    Backlog::Context context(bool is_awaited) const {
+        return {[this](routing::ScopeId) { return &migration_; }, [is_awaited](routing::ScopeId) { return is_awaited; },
+                is_awaited};
+    }
+    void receive(const BacklogItems& sent, bool is_awaited) {
+        const auto items = decode_backlog(encode(sent)).value();
+        const auto known = context(is_awaited);
+        ASSERT_TRUE(loop_.run<Status>([&] { return backlog_.add(&items, &known); }));
+    }
+    BacklogItems held() {
+        return loop_.run<Result<BacklogItems>>([this] { return backlog_.read(); }).value();
+    }
+
+    decltype(proxy::testing::World::loop) loop_;
+    storage::testing::TempDirectory directory_;
+    std::unique_ptr<journal::Journal> journal_ = open("journal"), records_ = open("failover");
+    sync::RangeOrders ranges_{*journal_, 1 << 20};
+    sync::LateWrites late_;
+    schema::OwedSchema schema_;
+    Backlog backlog_{{*journal_, *records_, ranges_, late_, schema_}};
+    control::Migration migration_;
+};
+
+TEST_F(BacklogTest, AnAwaitedJournalArrivesUnchangedAndBeforeYoungerEntries) {
+    receive({write_at(300)}, true);
+    receive({write_at(50, BacklogItem::Kind::rejected), write_at(100)}, true);
+    ASSERT_TRUE(loop_.run<Status>([this] { return backlog_.restore_order(kScope); }));
+    const auto items = held();
+    EXPECT_EQ(encode(items),
+              encode(BacklogItems{write_at(50, BacklogItem::Kind::rejected), write_at(100), write_at(300)}));
+    EXPECT_EQ(backlog_.scopes({kScope, routing::ScopeId(4)}), fleet::Scopes{kScope});
+    loop_.run_void([&] { return backlog_.remove(&items); });
+    EXPECT_TRUE(backlog_.is_empty());
+}
+
+TEST_F(BacklogTest, OwnStatementsOfALostTermBecomeResyncs) {
+    receive({write_at(100)}, true);
+    const auto until = backlog_.next_id();
+    receive({write_at(200)}, true);
+    const auto known = context(false);
+    ASSERT_TRUE(loop_.run<Status>([&] { return backlog_.review(until, &known); }));
+    const auto items = held();
+    ASSERT_EQ(items.size(), 2U);
+    EXPECT_EQ(items[0].payload, write_at(200).payload);
+    EXPECT_EQ(std::get<sync::OwedResync>(sync::decode_owed(items[1].payload).value()).table, "rows");
+}
+
+TEST_F(BacklogTest, ALateWriteForTheNewPrimaryIsListedAndNotResyncedAway) {
+    migration_.phase = routing::Phase::target_primary;
+    migration_.sync.failed_over_at = 200;
+    receive({write_at(100)}, false);
+    EXPECT_EQ(journal_->owed_entries(), 0U);
+    EXPECT_EQ(sync::AtRiskLog(*records_).count(kScope), 1U);
+}
+
+TEST_F(BacklogTest, ACompletedMigrationTakesNothing) {
+    migration_.phase = routing::Phase::target_only;
+    receive({write_at(100)}, true);
+    EXPECT_TRUE(backlog_.is_empty());
+}
+
+TEST_F(BacklogTest, SchemaChangesKeepTheirOrderAndComeOnce) {
+    for (const std::int64_t at : {200, 100}) {
+        const schema::OwedSchemaChange change{.statement = "TRUNCATE app.rows", .at = at};
+        ASSERT_TRUE(loop_.run<Status>([&] { return schema_.adopt(change); }));
+    }
+    receive(held(), true);
+    const auto changes = schema_.list(routing::Side::target);
+    ASSERT_EQ(changes.size(), 2U);
+    EXPECT_EQ(changes[0].at, 100);
+}
+
+}  // namespace
+}  // namespace penumbra::member

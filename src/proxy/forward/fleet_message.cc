@@ -1,0 +1,28 @@
+#include "proxy/forward/fleet_message.h"
+
+#include "cql/protocol/responses.h"
+#include "proxy/proxy_shard.h"
+
+namespace penumbra::proxy {
+
+Task<void> answer_fleet_message(ProxyShard* shard, ClientPtr client, std::int16_t stream, Bytes frame) {
+    constexpr std::size_t kLongestError = 1024;
+    const auto& context = shard->context();
+    const auto mark = take_mark(frame);
+    std::string body(text_of(BytesView(frame).subspan(cql::kHeaderSize)));
+    std::string error;
+    if (mark == kCallMark) {
+        const auto done = co_await context.on_call(std::move(body));
+        if (!done) error = to_string(done.error()).substr(0, kLongestError);
+    } else if (mark) {
+        context.on_message(std::move(body));
+    }
+    cql::StringLists reply{{kClustersDownOption, {}}, {kFleetReplyOption, {error}}};
+    for (const auto side : routing::kSides) {
+        if (!context.cluster(side).is_connected()) reply.front().second.push_back(routing::to_string(side));
+    }
+    client->respond(stream,
+                    [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_supported(out, head, reply); });
+}
+
+}  // namespace penumbra::proxy
