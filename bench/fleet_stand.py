@@ -22,7 +22,7 @@ class Refused(Exception):
 
     def __init__(self, status: int, told: dict[str, Any]) -> None:
         super().__init__(f"{status} {json.dumps(told)[:1500]}")
-        self.told = told
+        self.status, self.told = status, told
 
     def closed_gates(self) -> set[str]:
         return {gate["gate"] for gate in self.told.get("gates", []) if not gate["passed"]}
@@ -111,15 +111,22 @@ class Fleet:
         while time.monotonic() < deadline:
             for proxy in self.proxies:
                 with contextlib.suppress(OSError, Refused):
-                    _ask(proxy, "GET", "/v1/migrations", None)
-                    self._last_leader = proxy
-                    return proxy
+                    if "\npenumbra_epoch " in _ask(proxy, "GET", "/metrics", None):
+                        self._last_leader = proxy
+                        return proxy
             time.sleep(0.05)
         raise CannotMeasure(f"no proxy leads within {within:.0f} s")
 
     def ask(self, method: str, path: str, body: dict[str, Any] | None = None) -> Any:
         """Of the proxy that led last: another leader is for those to find who killed it."""
         return _ask(self._last_leader, method, path, body)
+
+    def answer(self, method: str, path: str, body: dict[str, Any] | None = None) -> tuple[int, Any]:
+        """Like ask(), but returns a refusal with its status."""
+        try:
+            return 200, self.ask(method, path, body)
+        except Refused as refused:
+            return refused.status, refused.told
 
     def job(self, migration: str, kind: str, **body: Any) -> dict[str, Any]:
         job = self.ask("POST", f"/v1/migrations/{migration}/{kind}", body)
@@ -141,7 +148,7 @@ def _ask(proxy: Proxy, method: str, path: str, body: dict[str, Any] | None) -> A
     )
     try:
         with _OPENER.open(request, timeout=60) as answer:
-            return json.load(answer)
+            return answer.read().decode() if path == "/metrics" else json.load(answer)
     except urllib.error.HTTPError as error:
         with error:
             raise Refused(error.code, json.loads(error.read() or b"{}")) from None

@@ -100,7 +100,7 @@ def new_parser(name: str, description: str | None) -> argparse.ArgumentParser:
     add = parser.add_argument
     add("--json", type=Path, metavar="FILE", help="write all figures to this file")
     add("--penumbra", type=Path, metavar="PATH", help="default: PENUMBRA_BIN, or build/release/penumbra")
-    add("--network", default="127.0.75", metavar="A.B.C", help="the clusters and the proxy use .1, .2 and .9 of it")
+    add("--network", default="127.0.75", metavar="A.B.C", help="all processes listen on .1 to .13 of it")
     add("--logs", type=Path, metavar="DIR", help="keep the proxy's logs")
     return parser
 

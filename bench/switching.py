@@ -8,7 +8,7 @@ Part `switches`: a Cassandra 4.1 and a 5.0, etcd, three proxies, and a load on 3
 move one after the other to the target and back; then the leader is killed while one more is being switched. Each
 request of the load is kept with its times, so a wait is what a client saw. Afterwards each row must be at least as
 new as its last acknowledged write, through a proxy and on both clusters.
-tools/demo/compare.py compares the clusters. A repair runs only after these checks. Part `forward`: CPU time
+tools/demo/compare.py compares the clusters. The benchmark orders no repair. Part `forward`: CPU time
 between null servers. Needs `tools/build release penumbra bench_load bench_null_server`. What the figures mean is in
 bench/README.md. Exit status: 0 all goals met; 1 some missed; 2 cannot measure.
 """
@@ -37,7 +37,8 @@ from typing import Any
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import WhiteListRoundRobinPolicy
 from fleet_stand import Fleet, Refused
-from load_trace import Request, Trace
+from load_trace import Trace
+from recovery import wait_recovered
 from stand import ROOT, CannotMeasure, Pinning, Processes, program, schedule
 
 sys.path.insert(0, str(ROOT / "tools" / "demo"))
@@ -215,7 +216,6 @@ class Switches:
         self.moving = range(args.switches)
         self.staying = range(args.switches, args.tenants)
         self.acknowledged: dict[tuple[int, int], int] = {}
-        self.unacknowledged: list[Request] = []  # writes around the kill
 
     @staticmethod
     def name(tenant: int) -> str:
@@ -232,10 +232,9 @@ class Switches:
         load = Load(self.args, self.fleet, "kill", SETTLE / 5)
         killed = self.kill_leader()
         self.judge_kill(*load.finish(), killed)
-        self.drain()
+        self.wait_recovered()
         self.judge_application()
         self.count_differences()
-        self.repair()
 
     def shadow(self, tenant: int) -> None:
         name = self.name(tenant)
@@ -330,17 +329,18 @@ class Switches:
         """Its own clients' requests had an unknown outcome; no other client may notice more than a wait."""
         errors, unknown = self.count_errors(trace), sum(request.outcome == "lost" for request in trace.all())
         self.figures.values["takeover_ms"] = max(trace.goes_on_after_ms(tenant, killed) for tenant in self.moving)
-        self.unacknowledged = [request for request in trace.all() if request.writes and request.outcome != "ok"]
         self.figures.values["kill_errors"] = errors
         self.figures.values["kill_unknown"] = unknown
         self.figures.values["client_errors"] += max(0, errors - unknown) + load["not_sent"]
         self.remember(trace)
 
-    def drain(self) -> None:
+    def wait_recovered(self) -> None:
+        """The new leader replays the old journal and verifies by itself."""
         self.fleet.leader()
-        deadline = time.monotonic() + PATIENCE
-        while self.fleet.ask("GET", "/v1/status")["journal"]["owed"] and time.monotonic() < deadline:
-            time.sleep(0.1)
+        try:
+            wait_recovered(self.fleet.answer)
+        except AssertionError as error:
+            raise CannotMeasure(str(error)) from None
 
     def count_lost(self, session: Any, tenants: Iterable[int]) -> int:
         """Rows that are older than their last acknowledged write."""
@@ -375,20 +375,6 @@ class Switches:
             return False
         return True
 
-    def repair(self) -> None:
-        """Runs after every verdict, because a repair can hide a loss."""
-        results = [self.fleet.job(self.name(tenant), "verify", repair=True, discard_newer=True)
-                   for tenant in self.moving]
-        self.figures.values["repaired_after_kill"] = sum(result["repaired"] for result in results)
-
-    def is_cut_short(self, key: str) -> bool:
-        """True if the newest write of a differing row was never acknowledged. It may be on one cluster alone."""
-        return any(
-            key == f"system_domain_id={TENANT.format(write.tenant)}, id={write.row}"
-            and write.timestamp > self.acknowledged.get((write.tenant, write.row), 0)
-            for write in self.unacknowledged
-        )
-
     def count_differences(self) -> None:
         """Between the clusters, and between them and what clients were told."""
         source, target = (f"{address}:9042" for address in self.clusters.addresses)
@@ -406,11 +392,10 @@ class Switches:
             raise CannotMeasure("no row was there to compare")
         lost = self.count_lost(self.clusters.sessions[0], range(self.args.tenants))
         lost += self.count_lost(self.clusters.sessions[1], self.moving)
-        cut_short = sum(self.is_cut_short(each["key"]) for each in found["shown"])
         if found["differences"]:
             self.figures.notes.append(shown.getvalue()[:2000])
-        differences = found["differences"] - cut_short + lost
-        self.figures.values |= {"differences": differences, "lost_writes": lost, "cut_short": cut_short}
+        differences = found["differences"] + lost
+        self.figures.values |= {"differences": differences, "lost_writes": lost}
 
 
 def measure_switches(args: argparse.Namespace, directory: Path, figures: Figures) -> None:

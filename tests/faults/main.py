@@ -68,7 +68,7 @@ def play(stage: Stage, options: argparse.Namespace, seed: int) -> tuple[int, int
                         proxies=options.proxies)
     settings.situations = frozenset() if options.count else settings.situations | set(options.situations)
     numbers = [options.only_round] if options.only_round else range(options.first_round, options.first_round + options.rounds)
-    rounds = violations = memory = expected = repaired = 0
+    rounds = violations = memory = repaired = 0
     keyspace = ""
     for number in numbers:
         if not keyspace or rounds % ROUNDS_PER_KEYSPACE == 0:
@@ -81,10 +81,7 @@ def play(stage: Stage, options: argparse.Namespace, seed: int) -> tuple[int, int
         rounds += 1
         memory = max(memory, outcome.memory)
         print(outcome.line(), flush=True)
-        expected += len(outcome.expected)
         repaired += outcome.repaired
-        for finding in outcome.expected[-4:]:
-            print(f"    expected: {finding[:300]}")
         if outcome.problems:
             violations += len(outcome.problems)
             for problem in outcome.problems[:12]:
@@ -95,7 +92,7 @@ def play(stage: Stage, options: argparse.Namespace, seed: int) -> tuple[int, int
     if keyspace:
         drop_tables(stage, keyspace)
     print(f"most memory of a process: {memory >> 20} MiB")
-    print(f"expected findings (a leader's journal was lost): {expected}; differences repaired: {repaired}")
+    print(f"differences repaired: {repaired}")
     return rounds, violations
 
 

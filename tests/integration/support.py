@@ -137,7 +137,7 @@ def connect(contact_point: str, *, hosts: list[str] | None = None, timestamp_gen
         raise
 
 
-def eventually(condition: Callable[[], Any], what: str, within: float = 30.0) -> Any:
+def eventually(condition: Callable[[], Any], what: str, within: float = 30.0, interval: float = 0.05) -> Any:
     """Waits until `condition` gives something true, and returns that. Says what it waited for, and what it last saw."""
     deadline = time.monotonic() + within
     while True:
@@ -146,7 +146,7 @@ def eventually(condition: Callable[[], Any], what: str, within: float = 30.0) ->
             return seen
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {within:.0f} s: {what} (last seen: {seen!r})")
-        time.sleep(0.05)
+        time.sleep(interval)
 
 
 def known_tables(session: Session, keyspace: str) -> set[str]:
@@ -239,6 +239,12 @@ class Penumbra:
         if self._process is not None and self._process.poll() is None:
             self._process.kill()
             self._process.wait()
+
+    def freeze(self) -> None:
+        os.kill(self.pid, signal.SIGSTOP)
+
+    def thaw(self) -> None:
+        os.kill(self.pid, signal.SIGCONT)
 
     def restart(self) -> Penumbra:
         self.stop()

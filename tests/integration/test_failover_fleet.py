@@ -12,6 +12,7 @@ from support import eventually
 from test_fleet import etcd  # noqa: F401
 
 AUTOMATIC_AFTER = 5  # Seconds.
+YIELDS_WITHIN = 15
 
 
 @pytest.fixture
@@ -35,10 +36,12 @@ def test_failover_through_a_follower(start_fleet, lost) -> None:
     leader, *followers = fleet = start_fleet()
     sessions = [site.connect() for site in fleet]
     ledger = leader.tenant(sessions[1])
+    set_links(followers, leader.survivor, "cut")  # Otherwise the leader would yield.
     with leader.only_in_the_journal():
         for session in sessions:
             ledger.write(session, 1)
         set_links(followers, lost, "cut")
+    set_links(followers, leader.survivor, "open")
     moved = followers[0].fail_over("--all")["acme"]
     assert (moved["verdict"], moved["moved"]) == ("pending", True)
     for session in sessions:
@@ -56,13 +59,15 @@ def test_failover_through_a_follower(start_fleet, lost) -> None:
 
 
 @either_cluster
-def test_a_leader_that_alone_is_cut_off_does_not_fail_over(start_fleet, lost) -> None:
+def test_a_leader_that_alone_is_cut_off_yields_and_does_not_fail_over(start_fleet, lost) -> None:
     leader, *followers = start_fleet("--failover.after", f"{AUTOMATIC_AFTER}s")
     session = followers[0].connect()
     ledger = leader.tenant(session)
-    leader.cut(lost)
+    leader.relays[lost].set("cut")
+    leader_of([site.process for site in followers], YIELDS_WITHIN)
     time.sleep(AUTOMATIC_AFTER + 2)  # A failover would be due within this time.
     assert leader.migration()["phase"] == PHASE_ON[lost]
+    ledger.write(session, 1)
 
     set_links(followers, lost, "cut")
     eventually(lambda: leader.migration()["phase"] == PHASE_ON[leader.survivor], "the tenant fails over")

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 import support
-from faults.tcp import TcpProxy
 from load import TABLE, Load
 from members import Etcd, Member, leader_of
-from support import CommandFailed, Penumbra, eventually
+from recovery import wait_recovered
+from support import Penumbra, eventually
 from test_phases import assert_equal, bring_to, change, create, phase_of
 
 ADDRESSES = [f"{support.NET}.{last}" for last in (7, 8, 9)]
@@ -91,7 +91,7 @@ def test_the_leader_hands_over_when_it_is_stopped(fleet, load_on, made, source, 
     assert_equal(following, source, target, made, tenant)
 
 
-def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, connect, record_property) -> None:
+def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, connect) -> None:
     tenants = [uuid.uuid4() for _ in fleet]
     loads = {member: load_on(member, tenant) for member, tenant in zip(fleet, tenants, strict=True)}
     leader = leader_of(fleet)
@@ -115,61 +115,17 @@ def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, con
     assert time.monotonic() - before < 10
     eventually(followers[0].leads, "the workflow is at the proxy that is left", 60)
     loads[followers[0]].expects_failures = False
-    followers[0].settled()
-    with pytest.raises(CommandFailed) as refused:  # the lost journal may have owed writes
-        followers[0].cli("switch", "acme", "--to", "target_primary", "-o", "json")
-    assert "verified" in {gate["gate"] for gate in refused.value.json["gates"] if not gate["passed"]}
+    assert followers[0].http("GET", "/v1/migrations/acme")[1]["health"]["sync"] == "unknown"
     # The load ends here, because its later writes would hide a loss as a repair does.
     load, tenant = loads[followers[0]], tenants[fleet.index(followers[0])]
     load.stop()
     application = connect(followers[0])
     assert not load.errors, load.errors
     assert not load.wrong_on(application, tenant)
-    repair = followers[0].cli("verify", "acme", "--repair", "--discard-newer", "-o", "json")
-    record_property("repaired", repair["result"]["repaired"])
-    print(f"differences repaired after the verdict: {repair['result']['repaired']}")
-    followers[0].cli("verify", "acme", "-o", "json")
+    wait_recovered(followers[0].http)
     change(followers[0], "acme", "switch", "--to", "target_primary")
     assert not load.wrong_on(application, tenant)
     load.write_again_lost(0, time.monotonic())  # Every row: the new leader must serve writes in the new phase too.
     load.settle()
     assert_equal(followers[0], source, target, made, tenant)
     assert not load.wrong_on(both[1], tenant)
-
-
-def test_the_way_back_after_a_leader_was_lost_with_pending_writes(tmp_path, etcd, made, source, target,
-                                                                  connect) -> None:
-    with ExitStack() as running:
-        link = TcpProxy(f"{support.NET}.10:9042", source.contact_point).start()
-        running.callback(link.stop)
-        fleet = [Member(tmp_path / f"proxy{n}", link.listen, target.contact_point, (), address, etcd=etcd)
-                 for n, address in enumerate(ADDRESSES)]
-        for member in fleet:
-            running.callback(member.kill9)
-            member.start(60)
-        leader, tenant, written = leader_of(fleet), uuid.uuid4(), set(range(20))
-        others = [member for member in fleet if member is not leader]
-        application = connect(others[0])
-        create(leader, "acme", tenant, made)
-        bring_to(leader, "acme", "target_primary")
-
-        def read() -> set[int]:
-            rows = application.execute(f"SELECT id FROM {made}.items WHERE system_domain_id = {tenant}")
-            return {row.id for row in rows}
-
-        link.set("cut")
-        for number in written:
-            application.execute(f"INSERT INTO {made}.items (system_domain_id, id, a) VALUES ({tenant}, {number}, 1)")
-        assert leader.status()["journal"]["owed"] >= len(written)
-        leader.kill9()
-        link.set("open")
-        successor = leader_of(others, 60)
-        leader.start(60)
-        successor.settled()
-        assert read() == written
-
-        def reversed_() -> bool:
-            return successor.http("POST", "/v1/migrations/acme/reverse", {})[0] == 200
-
-        eventually(reversed_, "the gates allow the way back, once the clusters are compared and repaired", 120)
-        assert read() == written

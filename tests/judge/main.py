@@ -7,26 +7,29 @@ from __future__ import annotations
 
 import argparse
 import itertools
-import logging
+import multiprocessing
 import os
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from pathlib import Path
 
 sys.path.extend(str(Path(__file__).resolve().parents[1] / name) for name in ("faults", "differential", "integration"))
 
 import support
-from cassandra.cluster import NoHostAvailable
 from differ.wire import Lost
 from faults.client import Refused
-from faults.stage import HarnessError, Stage, made_stage
+from faults.stage import HarnessError, own_clusters, stage_on
 from judge.report import reasons_for_no_pass
 from judge.rounds import Round
 
 SHOWN_VIOLATIONS = 3
 LINE_LENGTH = 400
+ADDRESSES_PER_JOB = 10
+
+Clusters = dict[str, support.CassandraCluster]
 
 
 def parse() -> argparse.Namespace:
@@ -37,6 +40,8 @@ def parse() -> argparse.Namespace:
     length.add_argument("--rounds", type=int, default=3, metavar="N", help="default: 3")
     length.add_argument("--minutes", type=float, metavar="M", help="start rounds for this long")
     add("--only-round", type=int, metavar="K", help="run this round of the seed alone")
+    add("--proxies", type=int, choices=range(1, 7), default=1, metavar="N", help="more than 1: a fleet on etcd")
+    add("--jobs", type=int, choices=range(1, 21), default=1, metavar="N", help="rounds at once; default: 1")
     add("--penumbra", type=Path, metavar="PATH", help="default: PENUMBRA_BIN, or build/release/penumbra")
     add("--source", type=_with_port, metavar="ADDR", help="a running cluster; default: start a Cassandra 4.1")
     add("--target", type=_with_port, metavar="ADDR", help="a running cluster; default: start a Cassandra 5.0")
@@ -62,9 +67,33 @@ def round_numbers(options: argparse.Namespace) -> Iterable[int]:
     return itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(1))
 
 
-def play(stage: Stage, options: argparse.Namespace, number: int) -> Counter[str]:
-    one = Round(stage, f"{options.seed}/{number}", options.control, options.whole_keyspace)
-    one.run()
+def play_all(options: argparse.Namespace, own: Clusters) -> Iterator[Counter[str]]:
+    """Rounds share the clusters alone. Each has its own process, keyspace, relays, proxies and etcd."""
+    numbers, idle = iter(round_numbers(options)), list(range(options.jobs))
+    running: dict[Future[Counter[str]], int] = {}
+    with ProcessPoolExecutor(options.jobs, multiprocessing.get_context("spawn")) as pool:
+        while True:
+            for number in itertools.islice(numbers, len(idle)):
+                job = idle.pop()
+                running[pool.submit(play, options, own, job, number)] = job
+            if not running:
+                return
+            for ended in wait(running, return_when=FIRST_COMPLETED).done:
+                idle.append(running.pop(ended))
+                yield ended.result()
+
+
+def play(options: argparse.Namespace, own: Clusters, job: int, number: int) -> Counter[str]:
+    try:
+        with stage_on(options, own, ADDRESSES_PER_JOB * (job + 1)) as stage:
+            one = Round(stage, f"{options.seed}/{number}", options.control, options.whole_keyspace, options.proxies)
+            one.run()
+            return show(one, options, number)
+    except (Lost, Refused) as error:  # Refused cannot be pickled.
+        raise HarnessError(f"round {number}: {error!r}") from None
+
+
+def show(one: Round, options: argparse.Namespace, number: int) -> Counter[str]:
     violations = one.report.violations
     print(f"round {number}: {one.summary()}; {f'{len(violations)} VIOLATIONS' if violations else 'clean'}")
     for title, lines in list(violations.items())[:SHOWN_VIOLATIONS]:
@@ -79,26 +108,23 @@ def play(stage: Stage, options: argparse.Namespace, number: int) -> Counter[str]
 
 def main() -> int:
     options = parse()
-    logging.getLogger("cassandra").setLevel(logging.CRITICAL)
     if options.penumbra:
         os.environ["PENUMBRA_BIN"] = str(options.penumbra.resolve())
     print(f"seed {options.seed}", flush=True)
     figures: Counter[str] = Counter()
     try:
         support.binary()
-        with made_stage(options) as stage:
-            for session in stage.sessions.values():  # They would be clients that bypass the proxy.
-                session.cluster.shutdown()
-            for number in round_numbers(options):
-                figures.update(play(stage, options, number))
-    except (AssertionError, HarnessError, Lost, NoHostAvailable, OSError, Refused) as error:
+        with own_clusters(options) as own:
+            for of_round in play_all(options, own):
+                figures.update(of_round)
+    except (AssertionError, HarnessError, OSError) as error:
         print(f"tests/judge/run: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
     rounds, violations = figures.pop("rounds", 0), figures.pop("violations", 0)
     for name in sorted({*figures, "statements legally refused", "differences repaired"}):
         print(f"{figures[name]:8}  {name}")
     kind = "table" if options.whole_keyspace else "tenant"
-    reasons = [] if options.control and rounds else reasons_for_no_pass(figures, kind)
+    reasons = [] if options.control and rounds else reasons_for_no_pass(figures, kind, options.proxies)
     print(f"rounds {rounds}, violations {violations}" + "".join(f"; NO PASS: {reason}" for reason in reasons))
     return 1 if violations or reasons else 0
 

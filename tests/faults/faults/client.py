@@ -136,6 +136,11 @@ class Client:
         self._connection = None
         self._prepared = {}
 
+    def use(self, address: str) -> None:
+        """Closes the connection. The next one goes to this address first."""
+        self.close()
+        self._addresses.rotate(-self._addresses.index(address))
+
     def connected(self, within: float) -> bool:
         """Connects if need be; the proxy may be dead at the moment."""
         deadline = time.monotonic() + within

@@ -2,36 +2,26 @@
 
 from __future__ import annotations
 
-import itertools
-import json
 import random
 import threading
-from datetime import datetime
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
 from members import Etcd, Member, leader_of
 from support import Penumbra, eventually
 
-from .client import now_micros
 from .stage import Process, Stage
 from .tcp import TcpProxy
-
-# A leader that another one took over from ends, and is started again.
-GAVE_UP = "the state belongs to another process now"
-LONGEST_END = 5_000_000     # microseconds from its first closed connection until it is gone
-BEGAN_TO_LEAD = "this proxy leads the fleet"
 
 
 class FleetProcess(Process):
     """One of them."""
 
     def __init__(self, number: int, home: Path, stage: Stage, flags: tuple[str, ...], etcd: str) -> None:
-        prefix = stage.address.rpartition(".")[0]
-        self._address = f"{prefix}.{11 + number}"
-        self.to_etcd = TcpProxy(f"{prefix}.{31 + number}:2379", etcd).start()
-        self.to_here = TcpProxy(f"{prefix}.{21 + number}:9042", f"{self._address}:9042").start()
-        self._read = 0       # of the log: what the process before the present one wrote
+        self._address = str(ip_address(stage.address) + 2 + number)
+        self.to_etcd = TcpProxy(f"{self._address}:2379", etcd).start()
+        self.to_here = TcpProxy(f"{self._address}:9043", f"{self._address}:9042").start()
         self.serves = False
         super().__init__(home / f"proxy{number}", stage, flags)
 
@@ -41,7 +31,6 @@ class FleetProcess(Process):
         return self.member
 
     def start(self) -> None:
-        self._read = self.log.stat().st_size if self.log.exists() else 0
         super().start()
         self.serves = True
 
@@ -50,22 +39,11 @@ class FleetProcess(Process):
         super().kill9()
 
     def found_dead(self) -> str:
-        """Why it ended by itself, if that is no part of the design."""
+        """Why it ended by itself. Only a start may fail."""
         if not self.serves:
             return ""       # it did not even begin: etcd is away
         self.serves = False
-        with self._lock:
-            self._gone.append([now_micros() - LONGEST_END, None])
-        return "" if self.gave_up() else f"{self.contact_point} ended by itself:\n{self.member.log_tail(20)}"
-
-    def gave_up(self) -> bool:
-        with open(self.log, "rb") as log:
-            log.seek(self._read)
-            return GAVE_UP.encode() in log.read()
-
-    def excuses(self, began: int, ended: int, address: str = "") -> bool:
-        """It hangs up before it ends, and says why before that."""
-        return super().excuses(began, ended) or self.gave_up()
+        return f"{self.contact_point} ended by itself:\n{self.member.log_tail(20)}"
 
     def end(self) -> None:
         self.kill9()
@@ -83,8 +61,9 @@ class Fleet(Process):
         self.clock = None
         self.problems = []
         self.patience = 60.0     # seconds that an order waits for a leader
-        self.etcd = Etcd(home, f"{stage.address.rpartition('.')[0]}.10").start()
+        self.etcd = Etcd(home, str(ip_address(stage.address) + 1))
         self.all = [FleetProcess(number, home, stage, flags, self.etcd.address) for number in range(proxies)]
+        self._leader = self.all[0]
         self._chosen = threading.local()    # each fault has a thread of its own, and begins and ends there
         self._expected: set[FleetProcess] = set()    # to run
         self._starting = threading.Lock()
@@ -111,6 +90,19 @@ class Fleet(Process):
     def _victim(self) -> FleetProcess:
         return self._chosen.one
 
+    def leader(self) -> FleetProcess:
+        likeliest_first = sorted(self.all, key=lambda one: one is not self._leader)
+        member = leader_of([one.member for one in likeliest_first], self.patience)
+        self._leader = next(one for one in self.all if one.member is member)
+        return self._leader
+
+    def term(self) -> int:
+        return int(self.must("GET", "/v1/fleet")["term"])
+
+    def release(self, one: FleetProcess) -> None:
+        """The supervisor leaves this proxy alone until start()."""
+        self._expected.discard(one)
+
     def choose(self) -> str:
         """The leader as often as not."""
         leading = [one for one in self.all if one.running() and one.member.leads()]
@@ -130,6 +122,8 @@ class Fleet(Process):
 
     def start(self) -> None:
         begun = self._guard.is_alive()
+        if not begun:
+            self.etcd.start()
         for one in self.all:
             self._start(one, must=not begun)
         if not begun:
@@ -143,7 +137,7 @@ class Fleet(Process):
             one.stop()
 
     def kill9(self) -> None:
-        self._expected.discard(self._victim)
+        self.release(self._victim)
         self._victim.kill9()
 
     def tear(self, rng: random.Random) -> int:
@@ -162,13 +156,7 @@ class Fleet(Process):
         return next(one for one in self.all if one.contact_point == address).excuses(began, ended)
 
     def ask(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
-        return leader_of([one.member for one in self.all], self.patience).http(method, path, body)
-
-    def last_takeover(self) -> int | None:
-        leads = sorted((datetime.fromisoformat(json.loads(line)["time"]), log) for log in self.logs
-                       for line in log.read_text(errors="replace").splitlines() if BEGAN_TO_LEAD in line)
-        changes = [at for (_, before), (at, after) in itertools.pairwise(leads) if before != after]
-        return int(changes[-1].timestamp() * 1_000_000) if changes else None
+        return self.leader().ask(method, path, body)
 
     def end(self) -> None:
         self._over.set()
@@ -182,7 +170,7 @@ class Fleet(Process):
         """Until all of them run and one leads."""
         self.patience = 60.0
         eventually(lambda: self.running() or self.start(), "all proxies run", 90)
-        leader_of([one.member for one in self.all], self.patience)
+        self.leader()
 
     # --- what a supervisor does ---
 

@@ -19,13 +19,13 @@ from typing import Any
 import compare as comparer
 from cassandra import DriverException
 from cassandra.cluster import NoHostAvailable
+from recovery import wait_recovered
 from support import connect, eventually
 
 from .client import Client, Request, Statement, now_micros
 from .history import OK, UNKNOWN, Effect, History, Op, wrong_list
 from .fleet import Fleet
 from .kinds import CLOCK_STEP, Fault, Scene, all_faults, run_fault
-from .lost_journal import LostJournal
 from .stage import SIDES, ClockShift, HarnessError, Process, Stage, Tmpfs, may_mount
 from .workload import CROWD, CROWD_SIZE, FEW, MARKER, TABLES, TENANT, Load
 
@@ -74,7 +74,6 @@ class Outcome:
     immortal: int = 0
     memory: int = 0
     slowest: float = 0       # answer, seconds
-    expected: list[str] = field(default_factory=list)    # findings that a lost leader's journal explains
     repaired: int = 0
 
     def line(self) -> str:
@@ -83,7 +82,6 @@ class Outcome:
         bare = f" ({self.bare_rows} bare on one side)" if self.bare_rows else ""
         bare += f" ({self.unacknowledged} cut short)" if self.unacknowledged else ""
         bare += f" ({self.immortal} without their TTL)" if self.immortal else ""
-        bare += f" ({len(self.expected)} expected: a leader's journal was lost)" if self.expected else ""
         bare += f" ({self.repaired} repaired)" if self.repaired else ""
         return (f"round {self.number}: {' > '.join(self.phases)}; {counts}, slowest {self.slowest:.1f} s; {self.rows} rows{bare}; "
                 f"{', '.join(self.faults) or 'no fault'}; {self.seconds:.1f} s; {said}")
@@ -101,8 +99,6 @@ class Round:
         self._bare: set[tuple] = set()
         self._unacknowledged = 0
         self._immortal = 0
-        self._lost_journal: LostJournal | None = None
-        self._expected: list[str] = []
         self._repaired = 0
         self._forgets = False
         self._forgets_ends = False
@@ -145,7 +141,6 @@ class Round:
             rows = self._judge()
             if isinstance(self.process, Fleet):
                 phases += self._judge_from_other_cluster()
-                self._repair()
             self.process.stop()
             if self.process.largest > MEMORY:
                 self.problems.append(f"penumbra took {self.process.largest >> 20} MiB of memory")
@@ -161,7 +156,7 @@ class Round:
                        time.monotonic() - began, rows, len(self._bare), self._unacknowledged,
                        self._immortal, self.process.largest if self.process else 0,
                        max((writer.longest for writer in self.load.writers), default=0) if self.load else 0,
-                       self._expected, self._repaired)
+                       self._repaired)
 
     def _choose(self) -> list[Fault]:
         rng, settings = self._rng, self._settings
@@ -287,8 +282,8 @@ class Round:
             if at == "target_primary":
                 verb, body = "reverse", {}
             elif at == "shadow_sync":
-                # This repair tests repairs under load. After a takeover it would hide what the lost journal held.
-                if self._rng.random() < 0.3 and self.process.last_takeover() is None:
+                # This repair tests repairs under load. In a fleet it could hide a lost journal.
+                if self._rng.random() < 0.3 and not isinstance(self.process, Fleet):
                     self._repair(within=20)
                 else:
                     self.process.job(self._name, "verify", within=20)
@@ -407,8 +402,10 @@ class Round:
         except AssertionError:
             raise AssertionError(f"what is owed was not paid in {within:.0f} s: {json.dumps(self._left)}; "
                                  f"{self._reasons()}") from None
+        if isinstance(process, Fleet):
+            wait_recovered(process.ask)
 
-    def _repair(self, within: float = 120.0) -> None:
+    def _repair(self, within: float) -> None:
         assert self.process
         job = self.process.job(self._name, "verify", within=within, repair=True, discard_newer=True)
         if job["state"] != "done":
@@ -465,8 +462,6 @@ class Round:
 
     def _judge(self) -> int:
         assert self.load and self.process
-        if takeover := self.process.last_takeover():
-            self._lost_journal = LostJournal(self.load.history, takeover)
         found = self._compared()
         if found["differences"]:
             # What is about to expire may be there on one side alone, and the comparer cannot see that of elements.
@@ -483,9 +478,7 @@ class Round:
             elif all(self._mortal_elements(each["table"], each["key"], column) for column in each["held"] or [each["column"]]):
                 self._immortal += 1
             else:
-                known = self._lost_journal and each["key"] and self._lost_journal.explains_row(_row(each["table"], each["key"]))
-                (self._expected if known else self.problems).append(
-                    f"{each['kind']}: {each['table']} ({each['key']}) {each['column']}: {each['text']}")
+                self.problems.append(f"{each['kind']}: {each['table']} ({each['key']}) {each['column']}: {each['text']}")
         self._judge_application("the application reads", shadow=False)
         for side in SIDES:
             self._against_history(f"on the {side}", functools.partial(self._stage.execute, side), side != self._primary())
@@ -509,7 +502,6 @@ class Round:
         if self._phase() == "target_primary":
             status, _ = self._change("reverse", {})
         else:
-            self._lost_journal = None    # The gate `verified` must notice a loss in this direction.
             if self._phase() == "shadow_async":
                 self._change("switch", {"to": "shadow_sync"})
             self.process.job(self._name, "verify")
@@ -559,13 +551,13 @@ class Round:
     def _against_history(self, where: str, execute: Callable[[str], Any], shadow: bool) -> None:
         """`shadow`: the cluster that answers was the shadow when the load ended."""
         assert self.load
-        history, lost = self.load.history, self._lost_journal if shadow else None
+        history = self.load.history
 
-        def report(problem: str, explained: bool | None) -> None:
-            (self._expected if explained else self.problems).append(f"{where}: {problem}")
+        def report(problem: str) -> None:
+            self.problems.append(f"{where}: {problem}")
 
         def report_cell(path: tuple, wrong: str) -> None:
-            report(f"{path}: {wrong}", lost and lost.explains_cell(path, seen.get(path), asked, answered))
+            report(f"{path}: {wrong}")
         asked = now_micros()
         seen = self._read_all(execute)
         answered = now_micros()
@@ -598,15 +590,15 @@ class Round:
         for ident in {ident for writer in self.load.writers for ident in writer.lists}:
             path = ("lists", ident, None, "l")
             for wrong in wrong_list(history, path, seen.get(path, []), asked, answered, any(map(self._stage.is_scylla, SIDES))):
-                report(f"list {ident}: {wrong}", lost and lost.explains_row(path[:3]))
+                report(f"list {ident}: {wrong}")
         for path in history.counters:
             if wrong := history.wrong_counter(path, seen.get(path)):
-                report(f"{path}: {wrong}", lost and lost.explains_counter(path, seen.get(path)))
+                report(f"{path}: {wrong}")
         may_miss = shadow and not self._intent
         for writer in self.load.writers:
             for ident, register in writer.registers().items():
                 if wrong := register.wrong(seen.get(("cas", ident, None, "v")), may_miss):
-                    report(f"conditional row {ident}: {wrong}", lost and lost.explains_row(("cas", ident, None)))
+                    report(f"conditional row {ident}: {wrong}")
 
     def _read_all(self, execute: Callable[[str], Any]) -> dict[tuple, Any]:
         """Every cell of the tenant."""

@@ -189,19 +189,15 @@ class Process:
         """Chooses the process that the next fault hits, and names it. Empty: there is one alone."""
         return ""
 
-    def last_takeover(self) -> int | None:
-        """When the lead last went to another proxy, in microseconds since 1970. None if it never did."""
-        return None
-
     def end(self) -> None:
         self.kill9()
 
     def freeze(self) -> None:
         self._away()
-        os.kill(self._penumbra.pid, signal.SIGSTOP)
+        self._penumbra.freeze()
 
     def thaw(self) -> None:
-        os.kill(self._penumbra.pid, signal.SIGCONT)
+        self._penumbra.thaw()
         self._back()
 
     def running(self) -> bool:
@@ -247,7 +243,10 @@ class Stage:
     def __init__(self, sides: dict[str, Side], address: str, home: Path) -> None:
         self.sides, self.address, self.home = sides, address, home
         self._scylla: dict[str, bool] = {}
-        self.sessions = {name: support.connect(side.contact_point) for name, side in sides.items()}
+        self.sessions: dict[str, Any] = {}
+
+    def connect(self) -> None:
+        self.sessions = {name: support.connect(side.contact_point) for name, side in self.sides.items()}
 
     def close(self) -> None:
         for session in self.sessions.values():
@@ -275,29 +274,39 @@ class Stage:
 
 
 @contextlib.contextmanager
-def made_stage(options: argparse.Namespace) -> Iterator[Stage]:
-    """On clusters of our own, or on those that the options name."""
-    parts = options.addresses.split(",")
-    sides: dict[str, Side] = {}
-    own: list[CassandraCluster] = []
+def own_clusters(options: argparse.Namespace) -> Iterator[dict[str, CassandraCluster]]:
+    """Starts the clusters that the options do not name."""
+    own: dict[str, CassandraCluster] = {}
     try:
-        for name, version, prefix, given in (("source", "4.1", parts[0], options.source), ("target", "5.0", parts[1], options.target)):
-            cluster = None
-            if given is None:
+        for name, version, prefix in zip(SIDES, ("4.1", "5.0"), options.addresses.split(",")):
+            if getattr(options, name) is None:
                 # What a node acknowledged is on its disk, so that killing it is a fault that the cluster itself survives.
-                cluster = CassandraCluster.up(f"{options.names}-{name}", "--version", version, "--address", f"{prefix}.1",
-                                              "--set", "auto_snapshot=false", "--set", "commitlog_sync=batch",
-                                              "--set", "commitlog_sync_period=0ms")
-                own.append(cluster)
-            contact = given or cluster.contact_point
-            sides[name] = Side(name, contact, TcpProxy(f"{prefix}.9:9042", contact).start(), cluster)
-        with tempfile.TemporaryDirectory(prefix="penumbra-faults-") as home:
-            stage = Stage(sides, f"{parts[2]}.9", Path(home))
-            try:
-                yield stage
-            finally:
-                stage.close()
+                own[name] = CassandraCluster.up(f"{options.names}-{name}", "--version", version, "--address", f"{prefix}.1",
+                                                "--set", "auto_snapshot=false", "--set", "commitlog_sync=batch",
+                                                "--set", "commitlog_sync_period=0ms")
+        yield own
     finally:
         if not options.keep:
-            for cluster in own:
+            for cluster in own.values():
                 cluster.down()
+
+
+@contextlib.contextmanager
+def stage_on(options: argparse.Namespace, own: dict[str, CassandraCluster], first: int = 7) -> Iterator[Stage]:
+    """Takes addresses of the third network from `first` on: two relays, the proxy, then a fleet's etcd and proxies."""
+    prefix = options.addresses.split(",")[2]
+    sides: dict[str, Side] = {}
+    for last, name in enumerate(SIDES, first):
+        contact = getattr(options, name) or own[name].contact_point
+        sides[name] = Side(name, contact, TcpProxy(f"{prefix}.{last}:9042", contact).start(), own.get(name))
+    with tempfile.TemporaryDirectory(prefix="penumbra-faults-") as home:
+        with contextlib.closing(Stage(sides, f"{prefix}.{first + 2}", Path(home))) as stage:
+            yield stage
+
+
+@contextlib.contextmanager
+def made_stage(options: argparse.Namespace) -> Iterator[Stage]:
+    """On clusters of our own, or on those that the options name."""
+    with own_clusters(options) as own, stage_on(options, own) as stage:
+        stage.connect()
+        yield stage

@@ -46,6 +46,9 @@ class Application:
         self.at_risk = AtRisk()
         self.disturbed = False  # A fault may end connections now.
 
+    def use(self, proxy: str) -> None:
+        self._client.use(proxy)
+
     def write(self, write: Write) -> None:
         """Skips a write to a partition in doubt: its order against the undecided write would be unknown."""
         if any(self._model.in_doubt(change.table, change.partition) for change in write.changes):

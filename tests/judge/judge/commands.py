@@ -9,7 +9,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from differ.moving import PHASES, SIDE
+from faults.fleet import Fleet
 from faults.stage import Process
+from recovery import CHANGE_OF_PRIMARY
 from support import eventually
 
 from .report import Report
@@ -49,7 +51,7 @@ class Operator:
     def __init__(self, process: Process, migrations: list[Migration], report: Report) -> None:
         self._process, self.migrations, self._report = process, migrations, report
         self.target_may_answer = False  # A switch of a tenant to the target was requested.
-        self._last_at_risk = 0
+        self._at_risk: list[Any] = []
 
     def migration_of(self, table: Table, partition: Key) -> Migration | None:
         tenant = table.tenant_of(partition)
@@ -59,6 +61,8 @@ class Operator:
         weights = [0.5 if each.phase == "target_only" else each.weight for each in self.migrations]
         migration = rng.choices(self.migrations, weights)[0]
         verb = rng.choices(list(VERBS), [weight for weight, _ in VERBS.values()])[0]
+        if isinstance(self._process, Fleet):
+            return "verify" if verb in NOT_IN_A_FLEET else verb, migration
         return "repair" if verb == "advance" and migration.differs else verb, migration
 
     def run(self, verb: str, migration: Migration, disturbed: bool = False) -> None:
@@ -83,6 +87,13 @@ class Operator:
         sync = {each["name"]: each["health"]["sync"] for each in self._status()["migrations"]}
         return [each for each in self.migrations if sync.get(each.name) in ("in_step", "behind", "unknown")]
 
+    def unknown(self) -> list[str]:
+        return [each["name"] for each in self._status()["migrations"] if each["health"]["sync"] == "unknown"]
+
+    def pending(self, migrations: list[Migration]) -> int:
+        names = {each.name for each in migrations}
+        return sum(each["owed"] for each in self._status()["migrations"] if each["name"] in names)
+
     def wait_until_up(self, side: str) -> None:
         eventually(lambda: self._status()["clusters"][side]["state"] == "up", f"the {side} is up", 60)
 
@@ -103,9 +114,21 @@ class Operator:
         self.refresh()
 
     def new_at_risk(self) -> Iterator[Any]:
-        while page := self._process.must("GET", f"/v1/at-risk?after={self._last_at_risk}")["at_risk"]:
-            self._last_at_risk = page[-1]["entry"]
-            yield from page
+        """Reads the whole list, since each leader numbers the entries itself."""
+        last = 0
+        while page := self._process.must("GET", f"/v1/at-risk?after={last}")["at_risk"]:
+            last = page[-1]["entry"]
+            new = [entry for entry in page if entry not in self._at_risk]
+            self._at_risk += new
+            yield from new
+
+    def change_primary(self, migration: Migration) -> bool:
+        """False if the change is refused."""
+        before = migration.primary
+        verb, body = CHANGE_OF_PRIMARY[migration.phase]
+        self.post(migration, verb, **body)
+        self.refresh()
+        return migration.primary != before
 
     def create(self, migration: Migration) -> None:
         body = {"name": migration.name, "tenants": [*map(str, migration.tenants)]}
@@ -178,6 +201,8 @@ def _job(verb: str, **body: Any) -> Verb:
     return lambda operator, migration: operator.job(migration, verb, **body)
 
 
+# A repair could hide what a change of leader lost. A cancel leaves rows on the target that only a repair removes.
+NOT_IN_A_FLEET = ("repair", "cancel", "switch to source_only")
 REMEDIES = {"copied": "copy", "verified": "verify"}  # The job that opens a gate.
 # The weight and the action of each verb.
 VERBS: dict[str, tuple[int, Verb]] = {

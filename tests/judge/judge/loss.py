@@ -35,15 +35,13 @@ class ClusterLoss:
         self.application.disturbed = True
         self.report.figures["faults"] += 1
         try:
-            # A disturbed shadow leaves writes in the journal alone, or at risk.
-            self._set_link(survivor, mode := rng.choice(("open", "cut", "cut", "mute", "deaf")))
-            if mode in ("mute", "deaf"):
-                self._write(exposed, most=2)  # Each waits for the shadow's timeout.
-                self._set_link(survivor, "cut")
-            self._write(exposed)
+            self._before_loss(rng, exposed, survivor)
+            exposed = [each for each in exposed if each.primary == lost]
+            if not exposed:
+                return
             loss = threading.Timer(rng.uniform(0, 0.05), self._set_link, (lost, rng.choice(("cut", "stall", "mute"))))
             loss.start()
-            self._write(exposed)
+            self._write(exposed, self._writes_at_loss())
             loss.join()
             self._set_link(survivor, "open")
             self.operator.fail_over(survivor)
@@ -58,6 +56,21 @@ class ClusterLoss:
         finally:
             for side in OTHER:
                 self._set_link(side, "open")
+
+    def _before_loss(self, rng: random.Random, exposed: list[Migration], survivor: str) -> None:
+        self._disturb_shadow(exposed, survivor, rng.choice(("open", "cut", "cut", "mute", "deaf")))
+
+    def _writes_at_loss(self) -> int | None:
+        """None sets no limit."""
+        return None
+
+    def _disturb_shadow(self, exposed: list[Migration], shadow: str, mode: str) -> None:
+        """A disturbed shadow leaves writes in the journal alone, or at risk."""
+        self._set_link(shadow, mode)
+        if mode in ("mute", "deaf"):
+            self._write(exposed, most=2)  # Each waits for the shadow's timeout.
+            self._set_link(shadow, "cut")
+        self._write(exposed)
 
     def _set_link(self, side: str, mode: str) -> None:
         self.stage.sides[side].proxy.set(mode)

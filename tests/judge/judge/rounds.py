@@ -10,8 +10,9 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from faults.fleet import Fleet
 from faults.kinds import Fault, Scene, all_faults, run_fault
-from faults.stage import Process, Stage
+from faults.stage import HarnessError, Process, Stage
 from support import eventually
 
 from . import direct, settings
@@ -21,15 +22,16 @@ from .commands import Migration, Operator, plan
 from .loss import ClusterLoss
 from .model import EXPIRES_LATE
 from .reads import draw_read, plain_read
-from .report import Report
+from .report import LEADER_CHANGES, Report
 from .schema import GRACE_SECONDS, SHORT_GRACE, Table, draw_tables
+from .takeover import Takeover
 from .writes import SHORT_TTLS, Writes, delete_partition
 
 UNKNOWN_WRITES_PER_STEP = 2  # More would leave few partitions with a certain content.
 
 
 class Round:
-    def __init__(self, stage: Stage, seed: str, control: bool, whole_keyspace: bool) -> None:
+    def __init__(self, stage: Stage, seed: str, control: bool, whole_keyspace: bool, proxies: int) -> None:
         """With `control` the application talks to the source itself, and no command or fault runs."""
         self._stage, self._seed, self._control = stage, seed, control
         self._keyspace = f"judge_{uuid.uuid4().hex[:6]}"
@@ -37,7 +39,9 @@ class Round:
         self._tables = draw_tables(self._rng("schema"), self._keyspace)
         self._to_shorten = [table for table in self._tables if table.short_grace == "later"]
         self._writes = Writes(self._rng("writes"), self._tables)
-        self._process = Process(stage.home / self._keyspace, stage, settings.proxy_flags(self._rng("flags")))
+        home, flags = stage.home / self._keyspace, settings.proxy_flags(self._rng("flags"))
+        self._fleet = Fleet(home, stage, flags, proxies, self._rng("fleet")) if proxies > 1 else None
+        self._process = self._fleet or Process(home, stage, flags)
         self._operator = Operator(self._process, plan(self._keyspace, self._tables, whole_keyspace), self.report)
         addresses = [stage.sides["source"].contact_point] if control else self._process.contact_points
         self._client = direct.new_client(addresses, self._rng("protocol").choice((4, 4, 5)))
@@ -48,26 +52,33 @@ class Round:
         with direct.keyspace_on_both(self._stage, self._keyspace, self._tables), contextlib.closing(self._client):
             try:
                 self._process.start()
+                first_term = self._fleet.term() if self._fleet else 0
                 self._fill()
                 self._play()
                 self._conclude()
+                if self._fleet:
+                    drawn = self.report.figures[LEADER_CHANGES]
+                    self.report.figures["further terms"] += self._fleet.term() - first_term - drawn
                 self._client.close()
                 self._process.stop()
-            except (AssertionError, OSError) as error:
+            except (AssertionError, HarnessError, OSError) as error:
                 self.report.violation("the round could not go on", *str(error).splitlines())
             finally:
                 self._process.end()
+        for problem in self._process.problems:
+            self.report.violation("a proxy exited", *problem.splitlines())
         for migration in self._operator.migrations:
             kind = "tenant" if migration.tenants else "table"
             self.report.figures.update(f"{kind} migrations that reached {phase}" for phase in migration.reached)
 
     def summary(self) -> str:
         figures = self.report.figures
+        changes = f"{figures[LEADER_CHANGES]} changes of leader; " if self._fleet else ""
         return (
             f"{', '.join(table.name.partition('.')[2] for table in self._tables)}; "
             f"{', '.join(migration.phase for migration in self._operator.migrations)}; "
             f"{figures['writes acknowledged']} writes, {figures['reads judged']} reads, {figures['faults']} faults; "
-            f"{self.report.seconds():.0f} s"
+            f"{changes}{self.report.seconds():.0f} s"
         )
 
     def write_down(self, folder: Path) -> None:
@@ -77,7 +88,8 @@ class Round:
         examples = ["\n    ".join([title, *lines]) for title, lines in self.report.violations.items()]
         (folder / "violations.txt").write_text("\n".join([*examples, ""]))
         for number, log in enumerate(self._process.logs):
-            shutil.copy(log, folder / f"proxy{number}.log")
+            if log.exists():
+                shutil.copy(log, folder / f"proxy{number}.log")
 
     def _rng(self, purpose: str) -> random.Random:
         """Each purpose has its own stream, so timing in one does not change the choices of another."""
@@ -92,7 +104,8 @@ class Round:
 
     def _play(self) -> None:
         rng = self._rng("faults")
-        kinds = [fault for fault in all_faults() if fault.name in settings.FAULTS]
+        names = settings.LINK_FAULTS if self._fleet else settings.FAULTS
+        kinds = [fault for fault in all_faults() if fault.name in names]
         steps = rng.sample(range(2, settings.STEPS), rng.choice(settings.FAULTS_PER_ROUND))
         faults = {step: rng.choices(kinds, [kind.weight for kind in kinds])[0] for step in steps}
         losses = sorted(rng.sample(range(2, settings.STEPS * 2 // 3), rng.choice(settings.LOSSES_PER_ROUND)))
@@ -114,6 +127,8 @@ class Round:
     def _step(self, step: int, fault: Fault | None) -> None:
         verb, migration = self._operator.draw(self._rng(f"command {step}"))
         phase = migration.phase
+        if self._fleet:
+            self._application.use(self._fleet.contact_point)
         if verb == "repair":
             self._read_partitions(migration)
         self._application.disturbed = fault is not None
@@ -135,7 +150,8 @@ class Round:
 
     def _lose_primary(self, rng: random.Random, copied: list[Migration]) -> None:
         lost = rng.choice(copied).primary
-        loss = ClusterLoss(self._stage, self._operator, self._application, self._tables, self._writes, self.report)
+        parts = self._stage, self._operator, self._application, self._tables, self._writes, self.report
+        loss = Takeover(*parts, self._fleet) if self._fleet else ClusterLoss(*parts)
         loss.play(rng, lost)
         self._operator.wait_until_up(lost)
         self._recover()

@@ -5,7 +5,8 @@ from __future__ import annotations
 import random
 
 # Names from tests/faults/faults/kinds.py.
-FAULTS = ("penumbra_kill", "source_cut", "target_cut", "source_stall", "target_stall", "source_mute", "target_mute")
+LINK_FAULTS = ("source_cut", "target_cut", "source_stall", "target_stall", "source_mute", "target_mute")
+FAULTS = ("penumbra_kill", *LINK_FAULTS)  # A fleet loses proxies in takeover.py alone, where writes are pending.
 FAULTS_PER_ROUND = (0, 1, 1, 2)
 LOSSES_PER_ROUND = (1, 1, 2)
 DRAWS_AROUND_A_LOSS = 50  # Of these writes, only those of the affected migrations are sent.

@@ -1,0 +1,204 @@
+"""Pending writes outlive their leader. No test orders a repair."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+from fleet_sites import QUIET, Fleet, fleet_fixture, new_fleet_fixture  # noqa: F401
+from ledger import FULL_ROUNDS
+from outage import Site, tables_fixture  # noqa: F401
+from recovery import TAKEOVER_WAIT, open_gates
+from support import eventually
+from tenants import rows
+
+TAKEOVER_WITHIN = 5  # Seconds, with room for a busy machine. bench/fleet measures it.
+
+
+@pytest.fixture(scope="module")
+def shared_fleet(new_fleet: Fleet) -> Fleet:
+    new_fleet.start()
+    new_fleet.begin(**dict.fromkeys(("idle", "busy", "stop", "kill9", "listed", "schema"), "shadow_sync"))
+    new_fleet.begin(**dict.fromkeys(("returns", "recent", "late", "frozen"), "target_primary"))
+    return new_fleet
+
+
+def leave_pending(fleet: Fleet, name: str, shadow: str) -> list[Site]:
+    """Cuts the shadow off and sends every kind of write. Returns the proxies, the leader first."""
+    fleet.cut(shadow)
+    sites = fleet.by_role()
+    fleet.write(name, sites[1], FULL_ROUNDS)
+    assert sites[0].migration(name)["owed"] > 0
+    return sites
+
+
+def verified(fleet: Fleet, name: str) -> dict:
+    fleet.leader().cli("verify", name)
+    return fleet.leader().migration(name)["verify"]
+
+
+def test_every_proxy_shows_the_fleet(fleet: Fleet) -> None:
+    leader = fleet.leader()
+    roles = {site.process.contact_point: "leader" if site is leader else "follower" for site in fleet.sites}
+    for site in fleet.sites:
+        shown, metrics = site.get("/v1/fleet"), site.metrics()
+        assert shown["term"] == leader.get("/v1/fleet")["term"] > 0
+        assert shown["leader"] == leader.process.contact_point
+        assert {each["address"]: each["role"] for each in shown["proxies"]} == roles
+        assert (shown["journals"], shown["etcd"]["state"]) == ([], "ok")
+        assert metrics["penumbra_fleet_leader"] == (site is leader)
+        assert metrics["penumbra_fleet_members_lost"] == metrics["penumbra_fleet_journals_missing"] == 0
+
+
+@pytest.mark.parametrize("stopped", [1, 3], ids=["leader", "whole_fleet"])
+def test_an_orderly_restart_voids_no_verify(fleet: Fleet, stopped: int) -> None:
+    before = verified(fleet, "busy")
+    fleet.write("busy")
+    for site in fleet.by_role()[:stopped]:
+        site.process.stop()
+    fleet.heal()
+    assert fleet.leader().migration("busy")["verify"] == before
+    assert {"verified", "in_step"} <= open_gates(fleet.ask, "busy", "shadow_sync")
+
+
+@pytest.mark.parametrize("end", ["stop", "kill9"])
+def test_a_failover_applies_the_journal_of_the_former_leader(fleet: Fleet, end: str) -> None:
+    former, *_ = leave_pending(fleet, end, "target")
+    getattr(former.process, end)()
+    leader = fleet.leader()
+    if end == "kill9":
+        fleet.start()
+    fleet.wait_for_journals()
+    eventually(lambda: leader.health(end)["sync"] == "behind", "the leader knows the pending writes")
+    fleet.cut("source")
+    fleet.restore("target")
+    assert fleet.leader().fail_over(end)[end]["moved"]
+    fleet.assert_nothing_lost(end)
+
+
+def test_a_kill_puts_only_written_migrations_in_doubt(fleet: Fleet) -> None:
+    idle, busy = verified(fleet, "idle"), verified(fleet, "busy")
+    former, *followers = leave_pending(fleet, "returns", "source")
+    time.sleep(QUIET)  # From now on only its pending writes make `returns` affected.
+    fleet.write("recent")
+    term, killed = former.get("/v1/fleet")["term"], time.monotonic()
+    former.process.kill9()
+
+    def taken_over() -> bool:
+        for site in followers:
+            site.get("/v1/fleet")
+            site.get("/v1/status")
+        return any(site.process.leads() for site in followers)
+
+    eventually(taken_over, "a follower has the workflow", TAKEOVER_WITHIN)
+    leader = fleet.leader()
+    assert {name for name in fleet.ledgers if leader.health(name)["sync"] == "unknown"} == {"returns", "recent"}
+    shown = leader.get("/v1/fleet")
+    (journal,) = shown["journals"]
+    assert shown["term"] > journal["term"] == term
+    assert (journal["proxy"], journal["state"]) == (former.process.contact_point, "missing")
+    assert set(journal["migrations"]) == {"returns", "recent"}
+    assert leader.metrics()["penumbra_fleet_journals_missing"] == 1
+    eventually(lambda: leader.metrics()["penumbra_fleet_members_lost"] == 1, "the former leader counts as lost")
+
+    before = leader.migration("returns")["verify"]["finished_at"]
+    fleet.start()
+    eventually(lambda: leader.health("returns")["sync"] == "behind", "the journal is back")
+    fleet.restore("source")
+    eventually(lambda: not fleet.leader().migration("returns")["owed"], "replay ends", 60)
+    assert time.monotonic() - killed > TAKEOVER_WAIT
+    fleet.change_primary("returns")
+    fleet.assert_nothing_lost("returns")
+    assert leader.migration("returns")["verify"]["finished_at"] != before
+    assert [leader.migration(name)["verify"] for name in ("idle", "busy")] == [idle, busy]
+
+
+def test_a_deposed_leader_follows_and_an_unacknowledged_write_is_repaired(fleet: Fleet) -> None:
+    former = fleet.leader()
+    direct, table = former.connect("target"), f"{former.keyspace}.items"
+    key = f"tenant = '{fleet.ledgers['frozen'].tenant}' AND id = 0 AND c = 0"
+    fleet.write("frozen")
+    former.wait_in_step("frozen")
+    frozen = time.monotonic()
+    former.process.freeze()
+    try:
+        # It stands for a write in flight that reached the primary alone.
+        direct.execute(f"UPDATE {table} SET v = 1 WHERE {key}")
+        leader = fleet.leader(TAKEOVER_WITHIN)
+    finally:
+        former.process.thaw()
+    eventually(lambda: not former.process.leads(), "the former leader gives up the workflow")
+    fleet.wait_for_journals()
+    eventually(lambda: leader.health("frozen")["sync"] == "in_step", "the journal ends the doubt")
+    fleet.change_primary("frozen")
+    assert time.monotonic() - frozen > TAKEOVER_WAIT
+    assert former.get("/v1/fleet")["leader"] == leader.process.contact_point
+    assert rows(former.connect(), f"SELECT v FROM {table} WHERE {key}") == [(1,)]
+    fleet.write("frozen", former)
+    fleet.assert_nothing_lost("frozen", former)
+
+
+def test_a_missing_journal_is_given_up_and_brings_nothing_back_later(fleet: Fleet) -> None:
+    former, follower, _ = leave_pending(fleet, "late", "source")  # Some writes delete rows of the source.
+    session, table = follower.connect(), f"{former.keyspace}.items"
+    key = f"tenant = '{fleet.ledgers['late'].tenant}' AND id = 0 AND c = 0"
+    session.execute(f"UPDATE {table} SET v = 1 WHERE {key}")
+    former.process.kill9()
+    assert fleet.leader().health("late")["sync"] == "unknown"
+    # The source gets no tombstone of this row, so a replay of the old write would bring it back.
+    follower.connect("target").execute(f"DELETE FROM {table} WHERE {key}")
+    fleet.restore("source")
+    fleet.change_primary("late")
+    fleet.assert_nothing_lost("late")
+
+    fleet.write("late")
+    fleet.heal()
+    fleet.assert_nothing_lost("late", former)
+    assert rows(session, f"SELECT v FROM {table} WHERE {key}") == []
+    fleet.leader().assert_equal(fleet.ledgers["late"])
+
+
+def test_the_at_risk_list_is_handed_over(fleet: Fleet) -> None:
+    def listed() -> list[tuple[str, str]]:
+        entries = fleet.leader().cli("at-risk", "list", "listed")["at_risk"]
+        return [(each["table"], each["key"]) for each in entries]
+
+    former = fleet.leader()
+    session, key = former.connect(), f"tenant = '{fleet.ledgers['listed'].tenant}' AND id = 0 AND c = 0"
+    former.relays["target"].set("mute")
+    session.execute(f"UPDATE {former.keyspace}.counts SET v = v + 1 WHERE {key}")
+    fleet.cut("target")
+    fleet.cut("source")
+    fleet.restore("target")
+    former.fail_over("listed")
+    before = eventually(listed, "the counter is listed")
+    former.process.stop()
+    fleet.wait_for_journals()
+    assert listed() == before
+
+
+def test_rejected_writes_and_pending_schema_changes_are_handed_over(fleet: Fleet) -> None:
+    def rejected() -> list[str]:
+        return [each["where"] for each in fleet.leader().get("/v1/set-aside")["set_aside"]]
+
+    former = fleet.leader()
+    session, target, table = former.connect(), former.connect("target"), f"{former.keyspace}.items"
+    key = f"tenant = '{fleet.ledgers['schema'].tenant}' AND id = 0"
+    session.execute(f"ALTER TABLE {table} ADD long text")
+    target.execute(f"CREATE INDEX short_values ON {table} (long)")  # An index rejects values over 64 KiB.
+    session.execute(f"UPDATE {table} SET long = '{'x' * 70_000}' WHERE {key} AND c = 0")
+    before = eventually(rejected, "the target rejects the write", 60)
+    target.execute(f"DROP INDEX {former.keyspace}.short_values")
+    fleet.cut("target")
+    session.execute(f"ALTER TABLE {table} ADD added int")
+    session.execute(f"UPDATE {table} SET added = 1 WHERE {key} AND c = 1")
+    former.process.stop()
+    fleet.wait_for_journals()
+    assert rejected() == before
+
+    fleet.restore("target")
+    eventually(lambda: fleet.leader().migration("schema")["owed"] == len(before), "only the rejected write is left")
+    fleet.leader().cli("set-aside", "retry")
+    fleet.leader().process.settled()
+    found = rows(target, f"SELECT long, added FROM {table} WHERE {key}")
+    assert [(len(long or ""), added) for long, added in found] == [(70_000, None), (0, 1)]
