@@ -161,12 +161,24 @@ Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
     CO_TRY(read);
     followed_ = record;
     // No request of the new term is served before this returns.
-    if (std::exchange(routed_term_, record->term) != record->term) unreviewed_until_ = backlog_->next_id();
+    const bool is_new_term = std::exchange(routed_term_, record->term) != record->term;
+    if (is_new_term) unreviewed_until_ = backlog_->next_id();
     for (auto& migration : migrations_) {
         if (record->scopes.contains(migration.id)) migration.phase = record->scope(migration.id).phase;
     }
     co_await publish();
-    co_return ok();
+    if (!is_new_term || !membership_->member().is_leader()) co_return ok();
+    // The former leader was applying pending writes to a new primary. Clients wait until its journal is here.
+    std::vector<routing::ScopeId> unfinished;
+    for (const auto& migration : migrations_) {
+        if (migration.sync.is_promoting && record->awaits(migration.id)) unfinished.push_back(migration.id);
+    }
+    if (unfinished.empty()) co_return ok();
+    paused_until_ = Shard::here().now() + member::JournalReceiver::kPatience;
+    // No request of theirs is in flight, so the cluster does not matter.
+    auto paused = co_await with_->proxy.pause(unfinished, routing::Side::source, Nanos(0));
+    paused_.insert(paused_.end(), unfinished.begin(), unfinished.end());
+    co_return paused;
 }
 
 Task<void> FleetNode::publish() {
@@ -326,7 +338,11 @@ Task<void> FleetNode::resume_paused() {
     if (!workflow_ && membership_->member().is_leader()) co_return;
     const auto paused = std::exchange(paused_, {});
     for (const auto id : paused) {
-        if (!workflow_ || !workflow_->coordinator().is_failing_over(id)) co_await with_->proxy.resume(id);
+        if (workflow_ && membership_->awaits_journal(id) && Shard::here().now() < paused_until_) {
+            paused_.push_back(id);
+        } else if (!workflow_ || !workflow_->coordinator().is_failing_over(id)) {
+            co_await with_->proxy.resume(id);
+        }
     }
 }
 

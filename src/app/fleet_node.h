@@ -81,6 +81,7 @@ class FleetNode {
     bool takes_journals_ = false;
     int refused_starts_ = 0;
     std::vector<routing::ScopeId> paused_;  ///< by a failover that a workflow did not finish
+    SteadyTime paused_until_;
     SteadyTime well_placed_at_;
     SteadyTime sent_at_;
 

@@ -207,8 +207,8 @@ Task<Status> ClusterLifecycle::doubt(std::set<routing::ScopeId> scopes, SyncReco
             sync.doubt = cause == lost_journal ? "the journal of a former leader is lost"
                                                : "a leader was lost while it was writing";
         }
-        if (has_other_origin) sync.cause = other;
-        sync.doubt_since = Shard::here().clock().wall_micros();
+        if (has_other_origin || (cause == lost_journal && sync.is_promoting)) sync.cause = other;
+        if (!had_doubt || !primary_changed_in_doubt(*migration)) sync.doubt_since = Shard::here().clock().wall_micros();
         if (migration->verify.state == VerifyState::clean) migration->verify.outdated = sync.doubt;
         records.emplace_back(id, sync);
     }
@@ -224,7 +224,9 @@ Task<void> ClusterLifecycle::clear_finished(routing::ScopeId scope) {
     const auto before = migration->sync;
     if (migration->copy.state == CopyState::done) migration->sync.is_partial = false;
     if (!is_in_doubt(*migration))
-        migration->sync = {.is_partial = migration->sync.is_partial, .failed_over_at = before.failed_over_at};
+        migration->sync = {.is_partial = migration->sync.is_partial,
+                           .failed_over_at = before.failed_over_at,
+                           .is_promoting = before.is_promoting};
     if (migration->sync == before) co_return;
     const auto stored = co_await book_.store_sync(scope);
     if (!stored) log_.error("the state of a shadow cannot be stored", {kv("error", stored.error())});

@@ -28,7 +28,8 @@ Task<Status> Coordinator::start() {
         if (!routing::is_shadowed(migration.phase)) surroundings_.owed.forget(id);
     }
     co_await publish();
-    auto continued = co_await failover_.start(options_.default_phase);
+    auto continuing = failover_.start(options_.default_phase, {});
+    auto continued = co_await std::move(continuing);
     CO_TRY(std::move(continued));
     auto running_task = book_.on_store([](StateStore& store) { return store.running_jobs(); });
     auto running = co_await std::move(running_task);

@@ -96,6 +96,7 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
     facts.health = health_.of(migration);
     facts.is_in_doubt =
         is_in_doubt(migration) || (surroundings_.others && surroundings_.others->awaits_journal(migration.id));
+    facts.has_failed_over = migration.sync.failed_over_at.has_value();
     facts.uncertain_for = surroundings_.owed.uncertain_for(migration.id);
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = options_.owed_allowed;
@@ -426,6 +427,7 @@ Task<Status> Coordinator::move_on(ScopeId scope, Move move) {
     after.phase = move.to;
     after.last_switch = LastSwitch{move.from, move.to, Nanos(0), 0, now};
     after.sync.failed_over_at.reset();
+    after.sync.is_promoting = false;
     if (move.from == Phase::shadow_async && after.copy.state != CopyState::done) after.sync.is_partial = true;
     if (move.changes_primary()) after.sync.is_partial = false;
     if (move.ends_shadowing()) after.sync = {};

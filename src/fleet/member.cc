@@ -67,7 +67,7 @@ void Member::learn(const Stored& stored, SteadyTime now) {
     if (stored.revision <= stored_.revision) return;
     const auto before = std::exchange(stored_, stored);
     renewed_at_ = now;
-    if (record().removed != before.record->removed) removed_at_ = now;
+    if (!std::ranges::includes(before.record->removed, record().removed)) removed_at_ = now;
     if (record().term != before.record->term) {
         heard_ = unechoed_ = Round(0);
         heard_written_.reset();

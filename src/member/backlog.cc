@@ -50,6 +50,17 @@ std::vector<sync::OwedResync> rows_of(const sync::Owed& write) {
     return {std::get<sync::OwedResync>(write)};
 }
 
+/// The statements of an entry's effect, or else the entry itself.
+std::vector<sync::Owed> statements_of(const sync::Owed& write, BytesView payload) {
+    const auto effect = sync::decode_effect(payload);
+    if (!effect || !effect.value() || effect.value()->writes.empty()) return {write};
+    std::vector<sync::Owed> statements;
+    for (const auto& one : effect.value()->writes)
+        statements.push_back(one.frame.empty() ? sync::Owed(one.row)
+                                               : sync::OwedStatement{.rows = {one.row}, .frame = one.frame});
+    return statements;
+}
+
 bool is_for_whole_table(BytesView payload) {
     if (!sync::is_resync_payload(payload)) return false;
     const auto write = sync::decode_owed(payload);
@@ -143,8 +154,16 @@ Task<Result<BacklogItems>> Backlog::read() {
             if (!change.in_flight) items.push_back(item_of(change));
         }
     }
-    for (std::uint8_t stream = 0; stream <= sync::AtRiskLog::kStream; ++stream) {
-        for (const auto& entry : stores_.records.owed(stream, kBatchItems)) items.push_back({Kind::record, entry});
+    for (const auto& entry : stores_.records.owed(sync::AtRiskLog::kStream, kBatchItems))
+        items.push_back({Kind::record, entry});
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : stores_.records.owed(static_cast<std::uint8_t>(side), SIZE_MAX)) {
+            if (stores_.journal.owed_entries() == 0) {
+                stores_.records.discard(entry.id);
+            } else if (entry.id > records_read_[entry.stream]) {
+                items.push_back({Kind::record, entry});
+            }
+        }
     }
     if (!items.empty()) return load(std::move(items));
     for (const auto& late : stores_.late.all()) {
@@ -168,6 +187,8 @@ Task<void> Backlog::remove(const BacklogItems* items) {
             stores_.late.forget(ScopeId(item.entry.scope));
         } else if (item.kind == Kind::rejected) {
             stores_.journal.drop_set_aside(item.entry.id);
+        } else if (item.kind == Kind::record && item.entry.stream != sync::AtRiskLog::kStream) {
+            records_read_[item.entry.stream] = item.entry.id;
         } else {
             journal_of(item).discard(item.entry.id);
         }
@@ -196,6 +217,7 @@ Task<Status> Backlog::append(const BacklogItem* item) {
 }
 
 Task<Status> Backlog::add(const BacklogItems* items, const Context* context) {
+    if (context) table_resyncs_.clear();
     std::vector<Task<Status>> appends;
     for (const auto& item : *items) {
         if (item.kind != Kind::schema_change) {
@@ -216,18 +238,39 @@ Task<Status> Backlog::add(const BacklogItems* items, const Context* context) {
     co_return ok();
 }
 
+bool Backlog::is_superseded(const BacklogItem& item) {
+    // Both order a resync of the table on the shadow, which stays pending while a journal is awaited.
+    const auto [known, is_new] = table_resyncs_.try_emplace(item.entry.scope);
+    auto& ordered_at = known->second;
+    if (is_new) {
+        for (const auto& entry : stores_.journal.owed_by_scope(item.entry.stream ^ 1, item.entry.scope)) {
+            if ((entry.tags & sync::tag::kAtRisk) == 0) continue;
+            const auto payload = stores_.journal.read(entry.id);
+            if (!payload || !is_for_whole_table(payload.value())) continue;
+            const auto table = rows_of(sync::decode_owed(payload.value()).value()).front();
+            ordered_at[{table.keyspace, table.table, {}}] = entry.appended_at;
+        }
+    }
+    const auto write = sync::decode_owed(item.payload);
+    return write && std::ranges::any_of(rows_of(write.value()), [&](const auto& row) {
+               return ordered_at[{row.keyspace, row.table, {}}] > item.entry.appended_at;
+           });
+}
+
 Task<Status> Backlog::add_one(const BacklogItem* item, const Context* context) {
     const ScopeId scope(item->entry.scope);
     const auto* migration = context->migration(scope);
     // Its migration was cancelled or completed.
     if (!migration || (scope != routing::kDefaultScope && !routing::is_shadowed(migration->phase))) co_return ok();
+    const bool is_for_primary = item->entry.stream == static_cast<std::uint8_t>(routing::primary_of(migration->phase));
     Status done = ok();
     if (item->kind == Kind::late_write) {
         const auto write = sync::decode_owed(item->payload);
         CO_TRY(write);
         for (auto& row : rows_of(write.value()))
             stores_.late.expect({item->entry.stream, scope, std::move(row)}, Shard::here().now());
-    } else if (item->kind == Kind::rejected || context->may_replay(scope)) {
+    } else if (is_for_primary ? item->kind == Kind::rejected || (context->may_replay(scope) && !is_superseded(*item))
+                              : context->may_replay(scope)) {
         done = co_await append(item);
     } else {
         done = co_await replace_by_resync(item, context);
@@ -249,13 +292,17 @@ Task<Status> Backlog::replace_by_resync(const BacklogItem* item, const Context* 
     } else if (item->entry.stream == static_cast<std::uint8_t>(primary) &&
                (migration.sync.failed_over_at || control::is_in_doubt(migration))) {
         // A resync would delete the write from the one cluster that has it.
-        const auto rows = sync::at_risk_rows(&write.value(), context->schema.get(),
-                                             {migration.id,
-                                              primary,
-                                              item->entry.appended_at,
-                                              {},
-                                              {},
-                                              "not applied: its journal was missing when the primary changed"});
+        std::vector<sync::AtRiskWrite> rows;
+        for (const auto& one : statements_of(write.value(), item->payload))
+            std::ranges::move(
+                sync::at_risk_rows(&one, context->schema.get(),
+                                   {migration.id,
+                                    primary,
+                                    item->entry.appended_at,
+                                    {},
+                                    {},
+                                    "may be missing: its journal returned after the primary had changed"}),
+                std::back_inserter(rows));
         sync::AtRiskLog at_risk(stores_.records);
         for (const auto& row : rows) {
             auto listed = co_await at_risk.add(row);
@@ -288,6 +335,13 @@ Task<Status> Backlog::move_to_end(std::vector<journal::EntryInfo> entries, const
 }
 
 Task<Status> Backlog::review(journal::EntryId until, const Context* context) {
+    // A failover retries rejected statements, so those for a shadow become resyncs too.
+    for (const auto& [entry, reason, at] : stores_.journal.set_aside_entries(std::nullopt, SIZE_MAX)) {
+        const auto* migration = context->migration(ScopeId(entry.scope));
+        if (entry.id < until && migration && !context->may_replay(migration->id) &&
+            entry.stream != static_cast<std::uint8_t>(routing::primary_of(migration->phase)))
+            stores_.journal.retry_set_aside(entry.id);
+    }
     std::vector<journal::EntryInfo> stale;
     for (const auto side : routing::kSides) {
         for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), SIZE_MAX)) {

@@ -58,7 +58,9 @@ class Backlog {
 
     /// The next items to hand over, about a megabyte. Leaves out what a request is still working on.
     Task<Result<BacklogItems>> read();
-    /// Deletes what read() returned.
+    /// For another receiver: the coverage records are read again.
+    void rewind() { records_read_ = {}; }
+    /// Deletes what read() returned. Coverage records stay for as long as the journal has entries.
     Task<void> remove(const BacklogItems* items);
     /// The items are on disk when this succeeds. Repeating it is harmless. Without a context they stay as they are.
     Task<Status> add(const BacklogItems* items, const Context* context);
@@ -77,7 +79,13 @@ class Backlog {
     Task<Status> append(const BacklogItem* item);
     journal::Journal& journal_of(const BacklogItem& item) const;
 
+    /// Whether one of its tables was truncated or created again after this write.
+    bool is_superseded(const BacklogItem& item);
+
     const Stores stores_;
+    std::array<journal::EntryId, 2> records_read_ = {};  ///< by stream
+    /// When each table was last ordered to be resynced. Read once for a scope in each batch.
+    std::map<std::uint32_t, std::map<sync::OwedResync, std::int64_t>> table_resyncs_;
     Worker reader_{"backlog"};
 };
 

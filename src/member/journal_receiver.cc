@@ -88,7 +88,7 @@ Task<Status> JournalReceiver::receive(MemberId from, Bytes part) {
     const auto turn = co_await turns_.take(SIZE_MAX);
     auto storing = items->empty() ? close(from) : add(from, &*items);
     auto stored = co_await std::move(storing);
-    if (stored) waiting_since_ = Shard::here().now();
+    if (stored || items->empty()) waiting_since_ = Shard::here().now();
     co_return stored;
 }
 
@@ -104,9 +104,7 @@ Task<Status> JournalReceiver::add(MemberId from, const BacklogItems* items) {
     co_return done;
 }
 
-Task<Status> JournalReceiver::close(MemberId from) {
-    if (closed_.contains(from)) co_return ok();
-    const auto scopes = ended_.contains(from) ? fleet::Scopes() : awaited_from(from);
+Task<Status> JournalReceiver::conclude(MemberId from, fleet::Scopes scopes) {
     const auto check_no_failover = [&]() -> Status {
         if (std::ranges::none_of(scopes, [this](ScopeId id) { return coordinator_.is_failing_over(id); })) return ok();
         return fail(Errc::unavailable, "a failover is in progress");
@@ -118,7 +116,15 @@ Task<Status> JournalReceiver::close(MemberId from) {
     if (done) done = co_await membership_.announce_pending();
     if (done) done = check_no_failover();
     // After a failover without this journal, its writes are pending for the new primary.
-    if (done && !scopes.empty()) done = co_await coordinator_.failover().start(coordinator_.options().default_phase);
+    if (done && !scopes.empty())
+        done = co_await coordinator_.failover().start(coordinator_.options().default_phase, scopes);
+    co_return done;
+}
+
+Task<Status> JournalReceiver::close(MemberId from) {
+    if (closed_.contains(from)) co_return ok();
+    const auto scopes = ended_.contains(from) ? fleet::Scopes() : awaited_from(from);
+    auto done = co_await conclude(from, scopes);
     CO_TRY(done);
     if (membership_.member().record().term != term_) co_return fail(Errc::conflict, "the leader has changed");
     ended_.insert(from);
@@ -158,6 +164,7 @@ Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes) {
 Task<Status> JournalReceiver::give_up(MemberId of) {
     const auto scopes = awaited_from(of);
     auto stored = co_await doubt_lost(scopes);
+    if (stored) stored = co_await conclude(of, scopes);
     CO_TRY(std::move(stored));
     ended_.insert(of);
     membership_.input([of](fleet::Member& member, SteadyTime now) { member.journal_lost(of, now); });
@@ -181,7 +188,10 @@ Task<Status> JournalReceiver::poll() {
             done = co_await close(journal.member);
         } else if (journal.state == FormerJournal::State::lost) {
             verified.insert(journal.scopes.begin(), journal.scopes.end());
-        } else if (!ended_.contains(journal.member) && Shard::here().now() >= waiting_since_ + kPatience) {
+        } else if (!ended_.contains(journal.member) &&
+                   Shard::here().now() >=
+                       waiting_since_ +
+                           (journal.state == FormerJournal::State::orderly ? kRestartPatience : kPatience)) {
             done = co_await give_up(journal.member);
         }
         CO_TRY(done);

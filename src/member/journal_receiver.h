@@ -20,6 +20,8 @@ class JournalReceiver {
   public:
     /// A journal is given up after this long without progress, while both clusters are up.
     static constexpr Nanos kPatience = Seconds(15);
+    /// The same for a proxy that was stopped in order, and is probably being restarted.
+    static constexpr Nanos kRestartPatience = Seconds(60);
 
     JournalReceiver(Membership& membership, Backlog& backlog, control::Coordinator& coordinator);
 
@@ -33,6 +35,8 @@ class JournalReceiver {
     /// Returns the batch when it is complete.
     Result<std::optional<BacklogItems>> assemble(fleet::MemberId from, BytesView part);
     Task<Status> add(fleet::MemberId from, const BacklogItems* items);
+    /// No further entries come for these scopes. Those that have come are put in order, or applied to a new primary.
+    Task<Status> conclude(fleet::MemberId from, fleet::Scopes scopes);
     Task<Status> close(fleet::MemberId from);
     Task<Status> give_up(fleet::MemberId of);
     Task<Status> doubt_lost(fleet::Scopes scopes);

@@ -14,6 +14,7 @@ Task<Status> JournalSender::send() {
     constexpr std::size_t kPartBytes = 60 << 10;
     if (!membership_.leader() || !membership_.is_settled()) co_return fail(Errc::unavailable, "no leader is ready");
     const auto record = membership_.member().stored().record;
+    if (std::exchange(term_, record->term) != record->term) backlog_.rewind();
     auto read = co_await backlog_.read();
     CO_TRY(const auto items, std::move(read));
     if (items.empty() && !backlog_.is_empty())

@@ -20,6 +20,7 @@ class JournalSender {
   private:
     Membership& membership_;
     Backlog& backlog_;
+    fleet::Term term_{0};  ///< of the last batch
 };
 
 }  // namespace penumbra::member

@@ -26,6 +26,8 @@ class Links {
     /// clock that the others are told, in microseconds.
     Links(fleet::MemberId self, std::string secret, TlsContextPtr tls, std::function<std::int64_t()> clock);
 
+    /// A rebuild of etcd may bring another one.
+    void set_secret(const std::string& secret) { secret_ = secret; }
     void set_address(fleet::MemberId member, const Endpoint& address);
     void send(fleet::MemberId to, const fleet::Message& message);
     /// Returns when the receiver has carried it out. It has a connection of its own, so it delays no beat. One at a
@@ -65,7 +67,7 @@ class Links {
     Bytes envelope() const;
 
     const fleet::MemberId self_;
-    const std::string secret_;
+    std::string secret_;
     const TlsContextPtr tls_;
     const std::function<std::int64_t()> clock_;
     Log log_{"fleet"};

@@ -81,6 +81,7 @@ void Membership::see_proxies() {
     // A member of protocol 1 has no lease in etcd. It takes over, or renews by writes, within this many polls.
     constexpr int kVacantPolls = 3;
     const auto& addresses = store_.view().addresses;
+    links_->set_secret(store_.view().secret);
     bool is_vacant = true;
     bool one_is_gone = options_.is_forced && !was_member_;
     for (const auto& entry : addresses) {
@@ -364,6 +365,16 @@ void Membership::carry_out(const fleet::Hold& hold) {
 }
 
 Task<Status> Membership::leave(ScopeId scope, Phase to, Deadline by) {
+    // A proxy that restarts is back within this time. Other commands wait behind this one.
+    constexpr Nanos kRestart = 8s;
+    const auto none_is_lost = [&] {
+        return member_.record().removed.empty() || member_.record().scope(scope).phase != Phase::source_only;
+    };
+    const bool may_begin = co_await changed_.wait_until(Deadline::in(control_.clock(), kRestart), none_is_lost);
+    if (!may_begin)
+        co_return fail(Errc::timeout, fmt::format("a lost proxy may still write to the source alone; nothing changed. "
+                                                  "Start it again, or repeat the command {} s after its loss",
+                                                  fleet::kForgotten / 1s));
     const auto now = lease_clock();
     if (!standing_->leads()) co_return fail(Errc::conflict, "this proxy does not lead its fleet now");
     const auto may_hold = changes_.insert_or_assign(scope, Change{to, {scope}, {}, {}}).first->second.may_hold;

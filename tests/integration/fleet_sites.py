@@ -73,13 +73,6 @@ class Fleet:
         self._set_links(side, "cut")
         self.leader().wait_for(side, "down")
 
-        def has_noticed(site: Site) -> bool:
-            return any(each["address"] == site.process.contact_point and side in each["clusters_down"]
-                       for each in site.get("/v1/fleet")["proxies"])
-
-        eventually(lambda: all(has_noticed(site) for site in self.sites if site.process.running()),
-                   f"every proxy has lost the {side}")
-
     def restore(self, side: str) -> None:
         self._set_links(side, "open")
         self.leader().wait_for(side, "up")

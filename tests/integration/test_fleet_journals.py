@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 import pytest
+from cassandra.cluster import NoHostAvailable
 from fleet_sites import QUIET, Fleet, fleet_fixture, new_fleet_fixture  # noqa: F401
 from ledger import FULL_ROUNDS
 from outage import Site, tables_fixture  # noqa: F401
@@ -18,15 +19,24 @@ TAKEOVER_WITHIN = 5  # Seconds, with room for a busy machine. bench/fleet measur
 @pytest.fixture(scope="module")
 def shared_fleet(new_fleet: Fleet) -> Fleet:
     new_fleet.start()
-    new_fleet.begin(**dict.fromkeys(("idle", "busy", "stop", "kill9", "listed", "schema"), "shadow_sync"))
+    new_fleet.begin(**dict.fromkeys(("idle", "busy", "stop", "kill9", "after", "listed", "schema"), "shadow_sync"))
     new_fleet.begin(**dict.fromkeys(("returns", "recent", "late", "frozen"), "target_primary"))
     return new_fleet
+
+
+def takes_sessions(site: Site) -> bool:
+    try:
+        site.connect().cluster.shutdown()
+    except NoHostAvailable:
+        return False
+    return True
 
 
 def leave_pending(fleet: Fleet, name: str, shadow: str) -> list[Site]:
     """Cuts the shadow off and sends every kind of write. Returns the proxies, the leader first."""
     fleet.cut(shadow)
     sites = fleet.by_role()
+    eventually(lambda: takes_sessions(sites[1]), "the follower has noticed the loss, too")
     fleet.write(name, sites[1], FULL_ROUNDS)
     assert sites[0].migration(name)["owed"] > 0
     return sites
@@ -74,6 +84,23 @@ def test_a_failover_applies_the_journal_of_the_former_leader(fleet: Fleet, end: 
     fleet.restore("target")
     assert fleet.leader().fail_over(end)[end]["moved"]
     fleet.assert_nothing_lost(end)
+
+
+def test_a_journal_that_returns_after_a_failover_is_applied(fleet: Fleet) -> None:
+    former, follower, _ = leave_pending(fleet, "after", "target")
+    session, table = follower.connect(), f"{former.keyspace}.counts"
+    key = f"tenant = '{fleet.ledgers['after'].tenant}' AND id = 0 AND c = 0"
+    session.execute(f"UPDATE {table} SET v = v + 1 WHERE {key}")
+    former.process.kill9()
+    leader = fleet.leader()
+    session.execute(f"UPDATE {table} SET v = v + 10 WHERE {key}")
+    fleet.cut("source")
+    fleet.restore("target")
+    assert leader.fail_over("after")["after"]["verdict"] == "unknown"
+    fleet.start()
+    fleet.wait_for_journals()
+    assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
+    fleet.assert_nothing_lost("after")
 
 
 def test_a_kill_puts_only_written_migrations_in_doubt(fleet: Fleet) -> None:

@@ -49,7 +49,7 @@ Task<Status> Failover::load() {
     co_return stored;
 }
 
-Task<Status> Failover::start(routing::Phase default_phase) {
+Task<Status> Failover::start(routing::Phase default_phase, std::set<ScopeId> arrived) {
     std::map<ScopeId, Side> unfinished;
     const auto look = [&](ScopeId id, routing::Phase phase, bool has_failed_over) {
         const auto pending = with_.owed.of(routing::primary_of(phase), id);
@@ -58,8 +58,11 @@ Task<Status> Failover::start(routing::Phase default_phase) {
             unfinished[id] = routing::primary_of(phase);
     };
     look(routing::kDefaultScope, default_phase, false);
-    for (const auto& [id, migration] : book_.all())
+    for (const auto& [id, migration] : book_.all()) {
         look(id, migration.phase, migration.sync.failed_over_at.has_value());
+        if (migration.sync.is_promoting && arrived.contains(id) && !replay_.is_failing_over(id))
+            unfinished[id] = routing::primary_of(migration.phase);
+    }
     for (const auto& [id, primary] : unfinished) {
         replay_.set_failing_over(id, true);
         auto paused = co_await with_.data_plane.pause(Scopes(1, id), routing::other(primary), kDrainGrace);
@@ -290,6 +293,13 @@ Failover::Scopes Failover::apply(const FailoverRecord& record) {
         migration->epoch = record.epoch;
         migration->sync.failed_over_at = record.at;
         migration->sync.is_partial = false;
+        migration->sync.is_promoting = with_.others != nullptr;
+        // The doubt has to be older than the failover, in case the journal is given up later.
+        if (with_.others && with_.others->awaits_journal(id) && !is_in_doubt(*migration)) {
+            migration->sync.doubt = "the primary changed while the journal of a former leader was missing";
+            migration->sync.doubt_since = record.at - 1;
+            migration->sync.cause = SyncRecord::Cause::in_flight;
+        }
         changed.push_back(id);
     }
     return changed;
@@ -343,8 +353,9 @@ Task<void> Failover::promote(ScopeId scope, Side primary) {
         migration->sync.doubt = "ranges of tables were pending at a failover";
         migration->sync.doubt_since = Shard::here().clock().wall_micros();
     }
+    const bool was_marked = migration && std::exchange(migration->sync.is_promoting, false);
     co_await with_.data_plane.resume(scope);
-    if (!has_gaps) co_return;
+    if (!has_gaps && !was_marked) co_return;
     const auto stored = co_await book_.store_sync(scope);
     if (!stored) log_.error("the state of a shadow cannot be stored", {kv("error", stored.error())});
 }

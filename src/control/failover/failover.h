@@ -56,7 +56,8 @@ class Failover {
     /// Applies the last record to the migrations that were loaded.
     Task<Status> load();
     /// Continues with the scopes whose primary lacks writes. Requires a published router.
-    Task<Status> start(routing::Phase default_phase);
+    /// `arrived`: scopes for which no further entry will come from a former leader.
+    Task<Status> start(routing::Phase default_phase, std::set<routing::ScopeId> arrived);
     Task<void> stop();
 
     Task<Result<FailoverReport>> run(FailoverOrder order);

@@ -79,6 +79,7 @@ struct SyncRecord {
     /// With `lost_journal` the primary has every acknowledged write. With `in_flight` the shadow or the journal has,
     /// too.
     enum class Cause : std::uint8_t { other, lost_journal, in_flight } cause = Cause::other;
+    bool is_promoting = false;  ///< in a fleet: a failover has not applied all pending writes to the new primary yet
 
     bool operator==(const SyncRecord&) const = default;
 };
@@ -140,13 +141,19 @@ inline bool is_in_doubt(const Migration& migration) {
     return !migration.sync.doubt.empty() && !is_cleared;
 }
 
-/// Whether a lost leader explains the values that are newer on the shadow and older than the doubt. A change of the
-/// primary since then ends that: the shadow may have the only copy of an acknowledged write.
-inline bool leader_explains_doubt(const Migration& migration) {
+inline bool primary_changed_in_doubt(const Migration& migration) {
     const auto& last = migration.last_switch;
-    const bool has_switched = last && last->at > migration.sync.doubt_since &&
-                              routing::primary_of(last->from) != routing::primary_of(last->to);
-    return is_in_doubt(migration) && migration.sync.cause != SyncRecord::Cause::other && !has_switched;
+    return is_in_doubt(migration) && last && last->at > migration.sync.doubt_since &&
+           routing::primary_of(last->from) != routing::primary_of(last->to);
+}
+
+/// Whether a lost leader explains the values that only the shadow has. If the primary changed without a journal, the
+/// shadow may have the only copy of an acknowledged write.
+inline bool leader_explains_doubt(const Migration& migration) {
+    const auto cause = migration.sync.cause;
+    return is_in_doubt(migration) &&
+           (cause == SyncRecord::Cause::in_flight ||
+            (cause == SyncRecord::Cause::lost_journal && !primary_changed_in_doubt(migration)));
 }
 
 }  // namespace penumbra::control

@@ -118,8 +118,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
                 verify.work.newer_since =
                     forward ? order.migration.shadow_since.value_or(0) : std::numeric_limits<std::int64_t>::min();
-                if (leader_explains_doubt(order.migration)) verify.work.newer_since = order.migration.sync.doubt_since;
-                verify.work.discards_newer = order.discards_newer;
+                verify.work.discards_newer = order.discards_newer || leader_explains_doubt(order.migration);
                 verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
                 return std::make_unique<VerifyMover>(std::move(pair), std::move(verify));
             }

@@ -283,6 +283,11 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::verified:
             return check_verify(facts);
         case MoveGate::journal_drained: {
+            if (move.ends_shadowing() && facts.has_failed_over && facts.is_in_doubt &&
+                facts.health.sync == SyncState::unknown)
+                return result(gate, false,
+                              fmt::format("the {} may lack writes since the failover: {}", creditor,
+                                          facts.health.unknown_reason));
             const bool passed = facts.owed.entries <= facts.owed_allowed;
             // Like what is owed, time opens it. Only where the clusters have to be equal.
             if (passed && facts.uncertain_for && std::ranges::count(gates_of(move), MoveGate::verified) > 0) {

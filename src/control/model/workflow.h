@@ -89,6 +89,7 @@ struct Facts {
     std::uint64_t owed_allowed = 0;
     std::optional<JobKind> running;
     Health health;
+    bool has_failed_over = false;
     bool is_in_doubt = false;
     std::vector<GateResult> decided;  ///< the gates of data_gates.h
 };

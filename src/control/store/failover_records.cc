@@ -31,6 +31,7 @@ Result<Record> decode_note(std::string_view text, Fill fill) {
 std::string encode_sync(const SyncRecord& record) {
     if (record == SyncRecord()) return {};
     return json::serialize(json::object{{"partial", record.is_partial},
+                                        {"promoting", record.is_promoting},
                                         {"doubt", record.doubt},
                                         {"doubt_since", record.doubt_since},
                                         {"cause", kCauses.at(static_cast<std::size_t>(record.cause))},
@@ -41,6 +42,7 @@ Result<SyncRecord> decode_sync(std::string_view text) {
     return decode_note<SyncRecord>(text, [](const json::value& in, SyncRecord& record) {
         record = {in.at("partial").as_bool(), std::string(in.at("doubt").as_string()), in.at("doubt_since").as_int64()};
         if (const auto at = in.at("failed_over_at").as_int64(); at != 0) record.failed_over_at = at;
+        record.is_promoting = etcd::flag(in, "promoting");
         for (std::size_t cause = 0; cause < kCauses.size(); ++cause) {
             if (etcd::text(in, "cause") == kCauses[cause]) record.cause = static_cast<SyncRecord::Cause>(cause);
         }

@@ -19,7 +19,9 @@ class BacklogTest : public ::testing::Test {
     }
 
     std::unique_ptr<journal::Journal> open(const char* name) const {
-        return journal::Journal::open({.directory = directory_.path() / name}, Clock::system()).value();
+        journal::Options options{.directory = directory_.path() / name};
+        if (std::string_view(name) == "journal") sync::tag_entries(options);
+        return journal::Journal::open(options, Clock::system()).value();
     }
     static BacklogItem write_at(std::int64_t at, BacklogItem::Kind kind = BacklogItem::Kind::pending) {
         BacklogItem item{kind, {{}, kTarget, kScope.value(), at}};
@@ -97,6 +99,28 @@ TEST_F(BacklogTest, SchemaChangesKeepTheirOrderAndComeOnce) {
     const auto changes = schema_.list(routing::Side::target);
     ASSERT_EQ(changes.size(), 2U);
     EXPECT_EQ(changes[0].at, 100);
+}
+
+TEST_F(BacklogTest, AWriteFromBeforeATruncateDoesNotReachTheNewPrimary) {
+    migration_.phase = routing::Phase::target_primary;
+    migration_.sync.failed_over_at = 150;
+    BacklogItem truncated{BacklogItem::Kind::pending, {{}, 0, kScope.value(), 200}};
+    sync::encode_owed_resync({"app", "rows", {}}, truncated.payload);
+    receive({truncated}, true);
+    receive({write_at(100)}, true);
+    EXPECT_EQ(journal_->owed_of(kTarget, kScope.value()).entries, 0U);
+    EXPECT_EQ(sync::AtRiskLog(*records_).count(kScope), 1U);
+}
+
+TEST_F(BacklogTest, EachReceiverGetsTheCoverageBeforeTheEffects) {
+    receive({write_at(100), write_at(110, BacklogItem::Kind::record)}, true);
+    for (int receiver = 0; receiver < 2; ++receiver) {
+        backlog_.rewind();
+        const auto first = held();
+        ASSERT_EQ(first.at(0).kind, BacklogItem::Kind::record);
+        loop_.run_void([&] { return backlog_.remove(&first); });
+        EXPECT_EQ(held().at(0).kind, BacklogItem::Kind::pending);
+    }
 }
 
 }  // namespace

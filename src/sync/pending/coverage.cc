@@ -9,12 +9,14 @@ namespace penumbra::sync {
 
 namespace {
 
-/// u8 done, i64 sequence, then each row as a run. A record without rows is about the whole scope.
+/// u8 done, i64 sequence, then each row as a run. A record without rows is about the whole scope, and may end with the
+/// i64 oldest sequence.
 Bytes encode_coverage(const Coverage::Rows& rows, bool is_done) {
     Bytes record;
     Writer out(record);
     out.u8(is_done ? 1 : 0);
     out.i64(rows.sequence);
+    if (rows.rows.empty()) out.i64(rows.oldest);
     for (const auto& row : rows.rows) {
         Bytes encoded;
         encode_owed_resync(row, encoded);
@@ -31,6 +33,10 @@ Status Coverage::Snapshot::add(BytesView record) {
     TRY(const auto sequence, in.i64());
     const auto raise = [at = sequence](std::int64_t& mark) { mark = std::max(mark, at); };
     if (in.rest().empty()) raise(in_doubt_until_);
+    if (in.left() == sizeof(std::int64_t)) {  // shorter than any row
+        TRY(const auto oldest, in.i64());
+        attempted_.emplace_back(oldest, sequence);
+    }
     while (!in.rest().empty()) {
         TRY(const auto encoded, read_run(in));
         TRY(const auto decoded, decode_owed(encoded));
@@ -45,6 +51,9 @@ Status Coverage::Snapshot::add(BytesView record) {
 
 Coverage::Verdict Coverage::Snapshot::of(const EffectWrite& write, std::int64_t sequence) const {
     auto in_doubt_until = in_doubt_until_;
+    for (const auto& [oldest, until] : attempted_) {
+        if (oldest <= sequence) in_doubt_until = std::max(in_doubt_until, until);
+    }
     if (!write.is_one_row) {
         const auto found = touched_.find({write.row.keyspace, write.row.table, write.row.partition_key});
         if (found != touched_.end()) in_doubt_until = std::max(in_doubt_until, found->second);
@@ -82,11 +91,11 @@ void Coverage::done(const Rows& rows) {
                     });
 }
 
-Task<Coverage::Snapshot> Coverage::take(routing::Side shadow, routing::ScopeId scope) {
+Task<Coverage::Snapshot> Coverage::take(routing::Side shadow, routing::ScopeId scope, std::int64_t oldest) {
     Snapshot snapshot;
     if (!is_needed(shadow, scope)) co_return snapshot;
     snapshot.in_doubt_until_ = unrecorded_until_;
-    const Rows all{shadow, scope, next_effect_sequence()};
+    const Rows all{shadow, scope, next_effect_sequence(), {}, oldest};
     const auto own = co_await record_begin(all);
     for (const auto& entry : records_.owed_by_scope(static_cast<std::uint8_t>(shadow), scope.value())) {
         if (entry.id == own) continue;

@@ -23,6 +23,7 @@ class Coverage {
         routing::ScopeId scope;
         std::int64_t sequence = 0;  ///< taken under the hold
         std::vector<OwedResync> rows = {};
+        std::int64_t oldest = 0;  ///< without rows: older effects are not concerned
     };
 
     enum class Verdict : std::uint8_t { missing, covered, in_doubt };
@@ -42,6 +43,7 @@ class Coverage {
         std::map<OwedResync, Mark> rows_;
         std::map<OwedResync, std::int64_t> touched_;  ///< by partition and by table
         std::int64_t in_doubt_until_ = 0;
+        std::vector<std::pair<std::int64_t, std::int64_t>> attempted_;  ///< sequences that a failover had
     };
 
     /// `records` is a journal of its own, of which this uses streams 0 and 1.
@@ -53,7 +55,8 @@ class Coverage {
     /// The shadow's lists and counters of these rows equal what was read.
     void done(const Rows& rows);
     /// For a failover that is about to apply the effects. If it is interrupted, the next one finds them all in doubt.
-    Task<Snapshot> take(routing::Side shadow, routing::ScopeId scope);
+    /// `oldest` is their lowest sequence: the journal of a former leader may bring older ones later.
+    Task<Snapshot> take(routing::Side shadow, routing::ScopeId scope, std::int64_t oldest);
     /// Deletes the records that no pending effect depends on.
     /// The effects of a suspended scope may still be arriving.
     void prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended = {});

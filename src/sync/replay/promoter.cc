@@ -93,7 +93,9 @@ Task<Status> Promoter::Pass::for_each(const Items* items, Step<typename Items::v
 Task<Status> Promoter::Pass::run(std::vector<journal::EntryInfo> entries) {
     auto done = co_await for_each(&entries, &Pass::apply_entry);
     CO_TRY(done);
-    coverage_ = co_await with_.coverage.take(primary_, scope_);
+    std::int64_t oldest = INT64_MAX;
+    for (const auto& [partition, deltas] : deltas_) oldest = std::min(oldest, deltas.begin()->first.first);
+    coverage_ = co_await with_.coverage.take(primary_, scope_, oldest);
     done = co_await for_each(&deltas_, &Pass::apply_deltas);
     if (done) done = co_await for_each(&reversed_, &Pass::reverse);
     CO_TRY(done);

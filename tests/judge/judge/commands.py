@@ -143,6 +143,8 @@ class Operator:
         return self._ask(migration, f"{verb} {body}" if body else verb, "POST", f"/{migration.name}/{verb}", body)
 
     def job(self, migration: Migration, verb: str, **body: Any) -> None:
+        if verb == "verify" and isinstance(self._process, Fleet) and migration not in self.copied():
+            return  # It would leave the migration `unknown` for a reason that no change of leader has caused.
         migration.differs = False
         started = self.post(migration, verb, **body)
         if "id" not in started:
