@@ -4,6 +4,7 @@
 
 #include "control/model/migration.h"
 #include "fleet/record.h"
+#include "runtime/async.h"
 #include "schema/owed_schema.h"
 #include "sync/pending/at_risk_log.h"
 #include "sync/pending/late_writes.h"

@@ -280,8 +280,9 @@ Task<void> repair_body(Clusters* clusters) {
     EXPECT_EQ(after.differences, 0U);
 
     // The primary still says what it said: only a write time rose where the shadow's could not be lowered.
+    const cluster::QueryOptions defaults;
     auto rows = co_await from->execute(
-        fmt::format("SELECT v, writetime(v) FROM {}.t WHERE k = 1 AND c = 9", keyspace_name()), {}, {});
+        fmt::format("SELECT v, writetime(v) FROM {}.t WHERE k = 1 AND c = 9", keyspace_name()), {}, defaults);
     EXPECT_TRUE(rows);
     if (rows && rows.value().size() == 1) {
         EXPECT_EQ(rows.value()[0].int32("v").value(), 1);
