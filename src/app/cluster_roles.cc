@@ -52,7 +52,7 @@ bool ClusterRoles::needs_stand_in(routing::Side side) const {
            });
 }
 
-routing::Availability ClusterRoles::choose(const std::vector<routing::ScopeRoute>& migrations) {
+routing::Availability ClusterRoles::choose(const routing::PhaseSet& migration_phases) {
     records_ = with_.records();
     routing::Availability next;
     for (const auto side : routing::kSides) {
@@ -61,9 +61,9 @@ routing::Availability ClusterRoles::choose(const std::vector<routing::ScopeRoute
     const auto usual = routing::primary_of(with_.default_phase);
     const auto other = routing::other(usual);
     const auto& candidate = *with_.clusters[static_cast<std::size_t>(other)];
-    const auto is_its_primary = [other](const auto& one) { return routing::primary_of(one.phase) == other; };
+    const auto is_its_primary = [other](routing::Phase phase) { return routing::primary_of(phase) == other; };
     if (next.retired == usual || (needs_stand_in(usual) && candidate.schema() && !candidate.is_down() &&
-                                  std::ranges::any_of(migrations, is_its_primary)))
+                                  std::ranges::any_of(migration_phases, is_its_primary)))
         next.stand_in = other;
     if (next.stand_in != chosen_.stand_in)
         log_.info("logins, system tables and schema changes go to another cluster",
@@ -79,7 +79,7 @@ void ClusterRoles::start() {
 Task<void> ClusterRoles::update() {
     const auto before = chosen_;
     const auto router = with_.router();
-    const bool has_changed = choose(router->migrations()) != before;
+    const bool has_changed = choose(router->migration_phases()) != before;
     for (const auto side : routing::kSides) {
         with_.known.allow(side, records_[static_cast<std::size_t>(side)].adopted_hosts);
         with_.clusters[static_cast<std::size_t>(side)]->set_retired(router->is_retired(side));

@@ -34,7 +34,7 @@ class ClusterRoles {
     explicit ClusterRoles(Dependencies with) : with_(std::move(with)) {}
 
     /// For the next router.
-    routing::Availability choose(const std::vector<routing::ScopeRoute>& migrations);
+    routing::Availability choose(const routing::PhaseSet& migration_phases);
     void start();
     Task<void> stop();
 

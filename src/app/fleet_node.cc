@@ -187,21 +187,15 @@ Task<void> FleetNode::publish() {
         if (workflow_->is_running()) co_await workflow_->on_schema();
         co_return;
     }
-    routing::Router::Input input;
-    input.default_phase = with_->default_phase();
-    input.tenant_column = with_->settings.tenant_column();
+    control::RouterBuilder::Input input{routing::Epoch(0), with_->default_phase(), with_->settings.tenant_column()};
     for (const auto& migration : migrations_) {
         input.epoch = std::max(input.epoch, migration.epoch);
-        input.migrations.push_back({migration.id, migration.name, migration.phase, migration.scope,
-                                    migration.sync.failed_over_at.has_value()});
+        input.migrations.push_back(&migration);
     }
-    input.availability = with_->roles.choose(input.migrations);
-    const auto side = input.availability.stand_in.value_or(routing::primary_of(input.default_phase));
-    input.schema = with_->context.cluster(side).schema();
-    if (!input.schema) input.schema = with_->context.cluster(routing::other(side)).schema();
-    std::vector<std::string> warnings;
-    auto router = routing::Router::build(std::move(input), &warnings);
-    for (const auto& warning : warnings) log_.warn(warning);
+    std::ranges::sort(input.migrations, {}, &control::Migration::id);
+    input.availability = [this](const auto& phases) { return with_->roles.choose(phases); };
+    input.schema = [this](routing::Side side) { return with_->context.cluster(side).schema(); };
+    auto router = routers_.build(input);
     co_await with_->proxy.publish(std::move(router));
 }
 

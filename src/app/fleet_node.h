@@ -2,6 +2,7 @@
 
 #include "app/settings/tls_legs.h"
 #include "app/workflow.h"
+#include "control/model/router_builder.h"
 #include "member/journal_receiver.h"
 #include "member/journal_sender.h"
 
@@ -69,6 +70,7 @@ class FleetNode {
     std::function<void(const Error&)> fatal_;
 
     std::shared_ptr<const fleet::Record> followed_;
+    control::RouterBuilder routers_;
     std::vector<control::Migration> migrations_;        ///< with the phases of `followed_`
     std::optional<journal::EntryId> unreviewed_until_;  ///< the entries before it are of earlier terms
     fleet::Term routed_term_{0};

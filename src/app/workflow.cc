@@ -132,7 +132,7 @@ Task<Status> Workflow::start() {
     };
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
-    surroundings.availability = [this](const auto& migrations) { return with_.roles.choose(migrations); };
+    surroundings.availability = [this](const auto& phases) { return with_.roles.choose(phases); };
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();
     auto loaded = co_await coordinator_->start();

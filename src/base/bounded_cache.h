@@ -44,6 +44,11 @@ class BoundedCache {
         }
     }
 
+    /// Visits every value, without counting that as a use.
+    void for_each(const auto& visit) {
+        for (auto* entry : ring_) visit(entry->second.value);
+    }
+
     std::size_t size() const { return ring_.size(); }
 
   private:

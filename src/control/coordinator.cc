@@ -7,7 +7,6 @@
 namespace penumbra::control {
 
 using routing::Phase;
-using routing::ScopeId;
 using routing::Side;
 
 Coordinator::Coordinator(CoordinatorOptions options, Surroundings surroundings)
@@ -156,48 +155,16 @@ journal::Owed Coordinator::owed(const Migration& migration) const {
     return source;
 }
 
-void Coordinator::update_replay_scopes() {
-    std::map<ScopeId, sync::ReplayScope> scopes;
-    // Of the default scope also while it is not shadowed: it has no cancel that would have said that nobody wants it.
-    const auto rest = routing::primary_of(options_.default_phase);
-    auto& of_rest = scopes[routing::kDefaultScope];
-    of_rest = {routing::Scope{}, options_.tenant_column, default_shadow_since_.value_or(0) - kUnknownTimestampMargin,
-               rest};
-    of_rest.is_shadowed = routing::is_shadowed(options_.default_phase);
-    for (const auto& [id, migration] : book_.all()) {
-        const auto primary = routing::primary_of(migration.phase);
-        if (of_rest.is_shadowed) of_rest.scope.except.push_back(migration.scope);
-        if (routing::is_shadowed(migration.phase))
-            scopes[id] = {migration.scope, options_.tenant_column,        unknown_timestamp(migration),
-                          primary,         source_known_until(migration), true,
-                          migration.name};
-    }
-    replay_scopes_.set(std::move(scopes));
-}
-
 Task<void> Coordinator::publish() {
     auto turn = co_await publishing_.take(SIZE_MAX);
     // Before the router: from the first request that it shadows something may be owed.
-    update_replay_scopes();
-    routing::Router::Input input;
-    input.epoch = book_.epoch;
-    input.default_phase = options_.default_phase;
-    input.tenant_column = options_.tenant_column;
-    for (const auto& [id, migration] : book_.all())
-        input.migrations.push_back(
-            {id, migration.name, migration.phase, migration.scope, migration.sync.failed_over_at.has_value()});
-    // The default phase's primary decides on schema changes, so what it has is what clients may speak of. Should it not
-    // have told yet, complete scopes are served all the same.
-    if (surroundings_.availability) input.availability = surroundings_.availability(input.migrations);
-    const bool from_source =
-        input.availability.stand_in.value_or(routing::primary_of(options_.default_phase)) == Side::source;
-    const auto& authority = from_source ? surroundings_.source : surroundings_.target;
-    const auto& other = from_source ? surroundings_.target : surroundings_.source;
-    input.schema = authority.schema();
-    if (!input.schema) input.schema = other.schema();
-    std::vector<std::string> warnings;
-    auto router = routing::Router::build(std::move(input), &warnings);
-    for (const auto& warning : warnings) log_.warn(warning);
+    replay_scopes_.update(book_.all(), options_.default_phase, default_shadow_since_, options_.tenant_column);
+    RouterBuilder::Input input{book_.epoch, options_.default_phase, options_.tenant_column};
+    input.migrations.reserve(book_.all().size());
+    for (const auto& [id, migration] : book_.all()) input.migrations.push_back(&migration);
+    input.availability = surroundings_.availability;
+    input.schema = [this](Side side) { return surroundings_.cluster(side).schema(); };
+    auto router = routers_.build(input);
     co_await surroundings_.data_plane.publish(std::move(router));
 }
 

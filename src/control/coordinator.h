@@ -16,6 +16,7 @@
 #include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
 #include "control/model/others.h"
+#include "control/model/router_builder.h"
 #include "control/model/scope_edit.h"
 #include "control/model/scope_tables.h"
 #include "control/model/surroundings.h"
@@ -219,13 +220,12 @@ class Coordinator {
     Task<void> drain_beforehand(routing::ScopeId scope, Move move);
     Task<Status> wait_until_drained(routing::ScopeId scope, Move move, Deadline by);
     Task<void> publish();
-    void update_replay_scopes();
     Task<Status> load();
     /// The leader before may have died between the fleet's record of a change and ours.
     Task<Status> follow_fleet();
     Status check_scope(const routing::Scope& scope, const Migrations& others) const;
     /// Checked, beside the others, and not stored.
-    Task<Result<Migration>> prepare(NewMigration order, Migrations others);
+    Task<Result<Migration>> prepare(NewMigration order, const Migrations* migrations);
 
     Task<std::vector<Remaining>> left_on_source(Migrations migrations);
     /// Errc::conflict when --phase jumps to the target past rows that only the source has.
@@ -248,6 +248,7 @@ class Coordinator {
     Book book_;
     Jobs jobs_;
     ReplayScopes replay_scopes_;
+    RouterBuilder routers_;
     EndedRows ended_rows_;
     std::optional<WallMicros> default_shadow_since_;
     storage::DiskRoom::Look disk_;

@@ -55,7 +55,8 @@ Status Coordinator::check_scope(const routing::Scope& scope, const Migrations& o
     return ok();
 }
 
-Task<Result<Migration>> Coordinator::prepare(NewMigration order, Migrations others) {
+Task<Result<Migration>> Coordinator::prepare(NewMigration order, const Migrations* migrations) {
+    const auto& others = *migrations;
     auto named = check_name(order.name);
     CO_TRY(std::move(named));
     if (options_.default_phase != Phase::source_only) {
@@ -101,8 +102,7 @@ Task<Result<Migration>> Coordinator::create(NewMigration order) {
     auto turn = co_await changes_.take();
     if (!turn) co_return too_many();
     auto by = order.by;
-    auto others = book_.all();
-    auto prepared = co_await prepare(std::move(order), std::move(others));
+    auto prepared = co_await prepare(std::move(order), &book_.all());
     CO_TRY(const auto fresh, std::move(prepared));
     auto created_task = book_.on_store([fresh](StateStore& store) { return store.create(fresh); });
     auto created = co_await std::move(created_task);
@@ -129,8 +129,7 @@ Task<Result<Migration>> Coordinator::create(NewMigration order) {
 Task<Result<Draft>> Coordinator::draft(NewMigration order) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
-    auto others = book_.all();
-    auto prepared = co_await prepare(std::move(order), std::move(others));
+    auto prepared = co_await prepare(std::move(order), &book_.all());
     CO_TRY(auto migration, std::move(prepared));
     co_return drafted(std::move(migration));
 }
@@ -159,7 +158,7 @@ Task<Result<Draft>> Coordinator::edit(std::string name, ScopeEdit edit, bool dry
     auto others = book_.all();
     others.erase(migration.id);
     NewMigration order{migration.name, std::move(scope).value()};
-    auto prepared = co_await prepare(std::move(order), std::move(others));
+    auto prepared = co_await prepare(std::move(order), &others);
     CO_TRY(const auto changed, std::move(prepared));
     migration.scope = changed.scope;
     if (dry_run) co_return drafted(std::move(migration));

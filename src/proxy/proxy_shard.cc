@@ -67,6 +67,12 @@ ProxyShard::~ProxyShard() {
     shard_.forget(*this);
 }
 
+void ProxyShard::publish(routing::RouterPtr router) {
+    router_ = std::move(router);
+    // Later, because clients wait for this call during a switch.
+    if (!drop_old_plans_at_) drop_old_plans_at_ = shard_.now() + Millis(500);
+}
+
 bool ProxyShard::journal_is_full() const {
     const auto& journal = *context_.journal;
     return context_.range_orders->is_disk_low() || journal.bytes_on_disk() >= options().journal_quota ||
@@ -373,6 +379,11 @@ void ProxyShard::sweep() {
         late.on_shadow_deadline();
     }
     if (leader_ && leader_->has_waiting()) leader_->look_again(now);
+    if (drop_old_plans_at_ && *drop_old_plans_at_ <= now) {
+        drop_old_plans_at_.reset();
+        statements_.keep_plans_of(router_);
+        texts_.keep_plans_of(router_);
+    }
     sweep_timer_ = shard_.call_in(left > 0 ? kSweepEvery : Nanos(0), [this] { sweep(); });
 }
 

@@ -145,7 +145,7 @@ class ProxyShard final : Deferred {
     Task<void> drain(Deadline by);
     Task<void> stop();
 
-    void publish(routing::RouterPtr router) { router_ = std::move(router); }
+    void publish(routing::RouterPtr router);
     /// This proxy is one of a fleet, with this part in it from now on.
     void take_part(FleetPart part);
     /// For a shadowed write at the leader of a fleet.
@@ -274,6 +274,7 @@ class ProxyShard final : Deferred {
     bool memory_is_short_ = false;    ///< of this turn: shadows are given up at its end
     Log log_{"proxy"};
     routing::RouterPtr router_;
+    std::optional<SteadyTime> drop_old_plans_at_;
     std::optional<FleetPart> fleet_;
     WrittenScopes written_;
     cluster::Pool* pools_[2];

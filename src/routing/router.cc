@@ -1,16 +1,16 @@
 #include "routing/router.h"
 
 #include <algorithm>
+#include <utility>
 
-#include <fmt/format.h>
-
-#include "cql/types/value.h"
+#include "base/assert.h"
 
 namespace penumbra::routing {
 
-void TableRoutes::add(Route route) {
-    all_.push_back(route);
-    if (std::ranges::find(phases_, route.phase) == phases_.end()) phases_.push_back(route.phase);
+std::vector<Route> TableRoutes::all() const {
+    std::vector<Route> routes;
+    for_each([&routes](const Route& route) { routes.push_back(route); });
+    return routes;
 }
 
 bool share_primary(std::span<const Phase> phases) {
@@ -33,81 +33,74 @@ Phase meet(std::span<const Phase> phases) {
     return wait ? Phase::shadow_sync : Phase::shadow_async;
 }
 
-Phase Router::of_everything() const {
-    if (const auto retired = input_.availability.retired) return only(other(*retired));
-    std::vector<Phase> phases{input_.default_phase};
-    for (const auto& migration : input_.migrations) phases.push_back(migration.phase);
-    return meet(phases);
+Router::Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
+               Availability availability)
+    : epoch_(epoch), scopes_(std::move(scopes)), migrations_(std::move(migrations)), availability_(availability) {
+    ASSERT(migrations_.size() == scopes_->selectors().size());
+    untouched_.others_ = {kDefaultScope, default_phase};
+    untouched_.has_default_scope_ = true;
+    untouched_.phases_.add(default_phase);
+    system_table_.others_ = {kDefaultScope, only(metadata_side())};
+    system_table_.phases_.add(system_table_.others_.phase);
+
+    std::vector<PhaseSet> by_selector(scopes_->selector_count());
+    for (std::size_t at = 0; at < migrations_.size(); ++at) {
+        by_selector[scopes_->selectors()[at]].add(migrations_[at].route.phase);
+        migration_phases_.add(migrations_[at].route.phase);
+    }
+    tables_.reserve(scopes_->tables().size());
+    for (const auto& table : scopes_->tables()) tables_.push_back(routes_of(table, by_selector));
+}
+
+TableRoutes Router::routes_of(const ScopeMap::Table& table, std::span<const PhaseSet> by_selector) const {
+    if (!table.has_named_tenants && !table.whole) return untouched_;
+    TableRoutes routes;
+    routes.table_ = &table;
+    if (table.has_named_tenants) routes.tenants_ = &scopes_->tenants(table);
+    routes.migrations_ = migrations_;
+    routes.selectors_ = scopes_->selectors();
+    routes.others_ = table.whole ? migrations_[*table.whole].route : default_route();
+    routes.has_default_scope_ = !table.whole;
+    for (std::size_t selector = 0; selector < by_selector.size(); ++selector) {
+        if (!table.selectors[selector]) continue;
+        for (const auto phase : by_selector[selector]) routes.phases_.add(phase);
+    }
+    routes.phases_.add(routes.others_.phase);
+    return routes;
 }
 
 std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string>* warnings) {
-    auto router = std::make_shared<Router>();
-    router->input_ = std::move(input);
-    const auto& in = router->input_;
-    router->default_ = {kDefaultScope, in.default_phase};
-    router->system_ = {kDefaultScope, only(router->metadata_side())};
-    router->untouched_.others_ = router->default_;
-    router->untouched_.add(router->default_);
-    router->system_table_.others_ = router->system_;
-    router->system_table_.phases_ = {router->system_.phase};
-    if (!in.schema) return router;
-
-    for (const auto* table : in.schema->tables()) {
-        if (is_system_keyspace(table->keyspace)) continue;
-        // A view is where its table is, whatever patterns say of the view's own name.
-        const auto* holder = table->is_view ? in.schema->table(table->keyspace, table->base) : table;
-        if (holder == nullptr) holder = table;
-        const auto* tenant_column = in.tenant_column.empty() ? nullptr : holder->column(in.tenant_column);
-        TableRoutes routes;
-        routes.others_ = router->default_;
-        for (const auto& migration : in.migrations) {
-            if (!migration.scope.moves(*holder, in.tenant_column)) continue;
-            const Route route{migration.id, migration.phase};
-            if (migration.scope.all_tenants()) {
-                routes.others_ = route;
-                routes.add(route);
-                continue;
-            }
-            bool any = false;
-            for (const auto& tenant : migration.scope.tenants) {
-                auto bytes = cql::from_text(*tenant_column->type, tenant);
-                if (!bytes) {
-                    if (warnings && holder == table) {
-                        warnings->push_back(fmt::format("migration {}: tenant '{}' is no value of {}.{} ({}): {}",
-                                                        migration.name, tenant, table->cql_name(), tenant_column->name,
-                                                        cql::to_cql(*tenant_column->type), bytes.error().what));
-                    }
-                    continue;
-                }
-                routes.by_tenant_.put(bytes.value(), route);
-                any = true;
-            }
-            if (any) routes.add(route);
-        }
-        if (routes.all_.empty()) continue;
-        if (tenant_column) routes.tenant_column_ = *tenant_column;
-        if (routes.others_.scope == kDefaultScope) routes.add(routes.others_);
-        router->tables_[table->keyspace].insert_or_assign(table->name, std::move(routes));
+    std::ranges::sort(input.migrations, {}, &ScopeRoute::id);
+    auto scopes = std::make_shared<ScopeMap>(std::move(input.schema), std::move(input.tenant_column));
+    std::vector<MigrationRoute> routes;
+    for (const auto& migration : input.migrations) {
+        scopes->add(migration.name, migration.scope, warnings);
+        routes.push_back({{migration.id, migration.phase}, migration.has_failed_over});
     }
-    return router;
+    return std::make_shared<Router>(input.epoch, input.default_phase, std::move(scopes), std::move(routes),
+                                    input.availability);
 }
 
 const TableRoutes& Router::table(std::string_view keyspace, std::string_view name) const {
-    if (const auto tables = tables_.find(std::string(keyspace)); tables != tables_.end()) {
-        if (const auto found = tables->second.find(name); found != tables->second.end()) return found->second;
-    }
+    if (const auto found = scopes_->find(keyspace, name)) return tables_[*found];
     return is_system_keyspace(keyspace) ? system_table_ : untouched_;
 }
 
-bool Router::source_is_done() const {
-    return input_.default_phase == Phase::target_only &&
-           std::ranges::all_of(input_.migrations,
-                               [](const auto& migration) { return migration.phase == Phase::target_only; });
+MigrationRoute Router::of_scope(ScopeId scope) const {
+    const auto found = std::ranges::lower_bound(migrations_, scope, {}, [](const auto& one) { return one.route.scope; });
+    return found != migrations_.end() && found->route.scope == scope ? *found : MigrationRoute{default_route()};
 }
 
-bool Router::anything_shadowed() const {
-    return is_shadowed(input_.default_phase) ||
-           std::ranges::any_of(input_.migrations, [](const auto& migration) { return is_shadowed(migration.phase); });
+Phase Router::of_everything() const {
+    if (availability_.retired) return only(other(*availability_.retired));
+    auto phases = migration_phases_;
+    phases.add(default_phase());
+    return meet(phases);
+}
+
+bool Router::source_is_done() const {
+    return default_phase() == Phase::target_only &&
+           std::ranges::all_of(migration_phases_, [](Phase phase) { return phase == Phase::target_only; });
 }
 
 }  // namespace penumbra::routing

@@ -1,14 +1,13 @@
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <initializer_list>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "base/bytes.h"
@@ -16,49 +15,56 @@
 #include "base/strong.h"
 #include "cql/schema/schema.h"
 #include "routing/phase.h"
+#include "routing/phase_set.h"
 #include "routing/route.h"
 #include "routing/scope.h"
-#include "routing/tenant_table.h"
+#include "routing/scope_map.h"
 
 namespace penumbra::routing {
 
-/// One migration as the router sees it.
-struct ScopeRoute {
-    ScopeId id;
-    std::string name;
-    Phase phase = Phase::source_only;
-    Scope scope;
+/// What a switch changes of a migration.
+struct MigrationRoute {
+    Route route;
     bool has_failed_over = false;
 };
 
-/// How the requests for one table find their route.
+/// How the requests for one table find their route. A view of its Router.
 class TableRoutes {
   public:
     /// Column that holds the tenant; null when the table has none.
-    const cql::ColumnDef* tenant_column() const { return tenant_column_ ? &*tenant_column_ : nullptr; }
+    const cql::ColumnDef* tenant_column() const { return table_ ? table_->tenant_column : nullptr; }
     /// Route of rows of this tenant (the column's bytes).
     const Route& of_tenant(BytesView tenant) const {
-        const auto* found = by_tenant_.find(tenant);
-        return found ? *found : others_;
+        if (!tenants_) return others_;
+        const auto* owner =
+            tenants_->find(tenant, [this](TenantTable::Owner one) -> bool { return table_->selectors[one.selector]; });
+        return owner ? migrations_[owner->migration].route : others_;
     }
     /// Route of the rows whose tenant no migration names.
     const Route& others() const { return others_; }
     /// False if all rows have the route others().
-    bool depends_on_tenant() const { return !by_tenant_.empty(); }
-    /// The route of every scope with rows in this table.
-    const std::vector<Route>& all() const { return all_; }
-    /// The distinct phases of all().
-    const std::vector<Phase>& phases() const { return phases_; }
+    bool depends_on_tenant() const { return tenants_ != nullptr; }
+    /// Visits the route of every scope with rows in this table. A system table has none.
+    void for_each(std::invocable<const Route&> auto visit) const {
+        for (std::size_t at = 0; at < migrations_.size(); ++at) {
+            if (table_->selectors[selectors_[at]]) visit(migrations_[at].route);
+        }
+        if (has_default_scope_) visit(others_);
+    }
+    std::vector<Route> all() const;
+    /// The phases of the table's rows.
+    const PhaseSet& phases() const { return phases_; }
 
   private:
     friend class Router;
-    void add(Route route);
 
-    std::optional<cql::ColumnDef> tenant_column_;
-    TenantTable by_tenant_;  // key: the column's bytes
-    Route others_;           // tenants that no migration names
-    std::vector<Route> all_;
-    std::vector<Phase> phases_;
+    const ScopeMap::Table* table_ = nullptr;  // null if no migration covers the table
+    const TenantTable* tenants_ = nullptr;
+    std::span<const MigrationRoute> migrations_;
+    std::span<const std::uint32_t> selectors_;
+    Route others_;
+    bool has_default_scope_ = false;
+    PhaseSet phases_;
 };
 
 /// What the loss of a cluster changes besides the phases.
@@ -70,10 +76,25 @@ struct Availability {
     bool operator==(const Availability&) const = default;
 };
 
-/// The routing of everything under one epoch: immutable, built by the control plane, one pointer per shard, swapped
-/// whole.
+/// One migration of Router::Input.
+struct ScopeRoute {
+    ScopeId id;
+    std::string name;
+    Phase phase = Phase::source_only;
+    Scope scope;
+    bool has_failed_over = false;
+};
+
+/// The routing of everything under one epoch: a ScopeMap and a phase for each of its migrations. Immutable, built by
+/// the control plane, one pointer per shard, swapped whole.
 class Router {
   public:
+    /// `migrations` are those of `scopes`, in its order, which must be the order of their ids.
+    Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
+           Availability availability);
+    Router(const Router&) = delete;
+    Router& operator=(const Router&) = delete;
+
     struct Input {
         Epoch epoch{0};
         Phase default_phase = Phase::source_only;
@@ -82,37 +103,43 @@ class Router {
         cql::SchemaPtr schema;  ///< of metadata_side(): types of tenant columns
         Availability availability = {};
     };
-    /// Tenants whose text is no value of a table's tenant column type do not route there; `warnings` says which.
+    /// A router with a ScopeMap of its own. See ScopeMap::add() for `warnings`.
     static std::shared_ptr<const Router> build(Input input, std::vector<std::string>* warnings = nullptr);
 
-    Epoch epoch() const { return input_.epoch; }
-    const Route& default_route() const { return default_; }
-    Phase default_phase() const { return input_.default_phase; }
+    Epoch epoch() const { return epoch_; }
+    const Route& default_route() const { return untouched_.others(); }
+    Phase default_phase() const { return default_route().phase; }
     /// Routes of a table; for tables that no migration touches, one that always gives the default route. System
     /// keyspaces go to the default primary alone.
     const TableRoutes& table(std::string_view keyspace, std::string_view name) const;
-    const std::vector<ScopeRoute>& migrations() const { return input_.migrations; }
-    const std::string& tenant_column() const { return input_.tenant_column; }
-    const cql::SchemaPtr& schema() const { return input_.schema; }
+    const std::vector<MigrationRoute>& migrations() const { return migrations_; }
+    const PhaseSet& migration_phases() const { return migration_phases_; }
+    /// A scope that is no migration has the default route.
+    MigrationRoute of_scope(ScopeId scope) const;
+    const ScopeMapPtr& scopes() const { return scopes_; }
+    const std::string& tenant_column() const { return scopes_->tenant_column(); }
+    const cql::SchemaPtr& schema() const { return scopes_->schema(); }
     /// Of a statement that may touch anything: not understood, or no table of the schema.
     Phase of_everything() const;
     /// Everything is target_only: nothing of the source is read, written or kept in step any more, and it may be gone.
     bool source_is_done() const;
     bool is_retired(Side side) const {
-        return input_.availability.retired == side || (side == Side::source && source_is_done());
+        return availability_.retired == side || (side == Side::source && source_is_done());
     }
     /// The cluster that answers what no table decides.
-    Side metadata_side() const { return input_.availability.stand_in.value_or(primary_of(input_.default_phase)); }
-    /// Whether any scope or the default is shadowed: schema changes then matter to both clusters.
-    bool anything_shadowed() const;
+    Side metadata_side() const { return availability_.stand_in.value_or(primary_of(default_phase())); }
 
   private:
-    Input input_;
-    Route default_;
-    Route system_;
+    TableRoutes routes_of(const ScopeMap::Table& table, std::span<const PhaseSet> by_selector) const;
+
+    Epoch epoch_;
+    ScopeMapPtr scopes_;
+    std::vector<MigrationRoute> migrations_;
+    Availability availability_;
+    PhaseSet migration_phases_;
     TableRoutes untouched_;
     TableRoutes system_table_;
-    std::map<std::string, std::map<std::string, TableRoutes, std::less<>>, std::less<>> tables_;
+    std::vector<TableRoutes> tables_;  // as in scopes_
 };
 using RouterPtr = std::shared_ptr<const Router>;
 

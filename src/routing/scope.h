@@ -55,6 +55,7 @@ struct Scope {
     bool moves(const cql::Table& table, std::string_view tenant_column) const;
     /// Whether a row could belong to both, so that two migrations would fight over it.
     bool overlaps(const Scope& other) const;
+    bool operator==(const Scope&) const = default;
 };
 
 /// system, system_schema, system_auth, …: never shadowed, never moved.

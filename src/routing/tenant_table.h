@@ -1,62 +1,77 @@
 #pragma once
 
+#include <algorithm>
+#include <concepts>
 #include <cstdint>
-#include <string>
+#include <functional>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "base/bytes.h"
-#include "routing/route.h"
 
 namespace penumbra::routing {
 
-/// The routes of tenants, by the bytes of their column. Every request looks one up, of thousands that are rarely the
-/// same twice in a row: a look-up touches one line of memory where the tenant is a uuid, as most are. Other keys are in
-/// an ordinary map. Filled once, then read.
+/// The migrations of each tenant, by the bytes of the tenant column. Every request looks one up, and rarely the same
+/// one twice in a row, so the table is flat: a uuid costs one cache line, and a copy is two memcpys.
 class TenantTable {
   public:
-    void put(BytesView tenant, Route route);
-    /// Null when nobody put it.
-    const Route* find(BytesView tenant) const {
-        if (tenant.size() != kUuidSize) return find_other(tenant);
+    /// Positions in the ScopeMap.
+    struct Owner {
+        std::uint32_t migration = 0;
+        std::uint32_t selector = 0;
+    };
+
+    /// A tenant can have several owners, which cover different tables.
+    void put(BytesView tenant, Owner owner);
+
+    /// The newest owner of the tenant that `accepts`, or null.
+    template <std::predicate<Owner> Accepts>
+    const Owner* find(BytesView tenant, Accepts accepts) const {
         if (slots_.empty()) return nullptr;
-        const auto high = load_be<std::uint64_t>(tenant.data());
-        const auto low = load_be<std::uint64_t>(tenant.data() + 8);
-        for (auto at = place_of(high, low);; at = (at + 1) & (slots_.size() - 1)) {
-            const auto& slot = slots_[at];
-            if (!slot.taken) return nullptr;
-            if (slot.high == high && slot.low == low) return &slot.route;
+        const auto key = key_of(tenant);
+        for (auto at = home_of(key); slots_[at].is_taken; at = after(at)) {
+            if (has_key(slots_[at], key, tenant) && accepts(slots_[at].owner)) return &slots_[at].owner;
         }
+        return nullptr;
     }
-    bool empty() const { return uuids_ == 0 && others_.empty(); }
 
   private:
     static constexpr std::size_t kUuidSize = 16;
+
+    /// A tenant of 16 bytes is stored in place. Any other has its hash in `high` and its offset in `spilled_` in `low`.
     struct alignas(32) Slot {
         std::uint64_t high = 0;
         std::uint64_t low = 0;
-        Route route;
-        bool taken = false;
-    };
-    struct BytesHash {
-        using is_transparent = void;
-        std::size_t operator()(std::string_view bytes) const noexcept { return std::hash<std::string_view>{}(bytes); }
+        Owner owner = {};
+        std::uint32_t size = 0;
+        bool is_taken = false;
     };
 
-    /// The keys are the operator's, so nobody can choose them to collide.
-    std::size_t place_of(std::uint64_t high, std::uint64_t low) const {
+    static Slot key_of(BytesView tenant) {
+        const auto size = static_cast<std::uint32_t>(tenant.size());
+        if (size != kUuidSize) return {.high = std::hash<std::string_view>{}(text_of(tenant)), .size = size};
+        return {.high = load_be<std::uint64_t>(tenant.data()),
+                .low = load_be<std::uint64_t>(tenant.data() + 8),
+                .size = size};
+    }
+    bool has_key(const Slot& slot, const Slot& key, BytesView tenant) const {
+        if (slot.high != key.high || slot.size != key.size) return false;
+        return key.size == kUuidSize ? slot.low == key.low
+                                     : std::ranges::equal(BytesView(spilled_).subspan(slot.low, slot.size), tenant);
+    }
+    /// The operator chooses the keys, so a client cannot make them collide.
+    std::size_t home_of(const Slot& key) const {
         constexpr std::uint64_t kMultiplier = 0x9fb21c651e98df25ULL;
-        auto mixed = (high ^ high >> 29) * kMultiplier ^ low;
+        auto mixed = (key.high ^ key.high >> 29) * kMultiplier ^ (key.size == kUuidSize ? key.low : 0);
         mixed = (mixed ^ mixed >> 32) * kMultiplier;
         return static_cast<std::size_t>(mixed >> 32) & (slots_.size() - 1);
     }
-    void put_uuid(std::uint64_t high, std::uint64_t low, Route route);
-    const Route* find_other(BytesView tenant) const;
+    std::size_t after(std::size_t at) const { return (at + 1) & (slots_.size() - 1); }
+    void insert(Slot slot);
 
-    std::vector<Slot> slots_;  ///< a power of two, at most half of them taken; a key is at its place or right behind it
-    std::size_t uuids_ = 0;
-    std::unordered_map<std::string, Route, BytesHash, std::equal_to<>> others_;
+    std::vector<Slot> slots_;  ///< a power of two, at most half taken; along a probe, newer migrations come first
+    std::size_t taken_ = 0;
+    Bytes spilled_;
 };
 
 }  // namespace penumbra::routing

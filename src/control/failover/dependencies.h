@@ -32,7 +32,7 @@ struct Surroundings {
     /// Gives a cluster the schema of the other one, and returns what is left to do by hand.
     std::function<Task<Result<std::vector<std::string>>>(routing::Side to)> copy_schema = {};
     /// For each router. May be empty.
-    std::function<routing::Availability(const std::vector<routing::ScopeRoute>&)> availability = {};
+    std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
 
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
 };

@@ -142,14 +142,14 @@ Result<Scope> without_moved(const cql::Schema& schema, Scope fresh, const Migrat
 bool has_split_partitions(const cql::Schema& schema, const routing::Scope& fresh, const Migrations& migrations,
                           std::string_view tenant_column) {
     if (fresh.all_tenants()) return false;
-    for (const auto* table : schema.tables()) {
-        const auto* column = table->column(tenant_column);
-        if (table->is_view || !column || column->kind == cql::ColumnKind::partition_key ||
-            !fresh.covers_table(table->keyspace, table->name))
+    const auto tables = schema.tables();
+    for (const auto& [id, other] : migrations) {
+        if (!other.scope.splits_partitions || other.phase == routing::Phase::source_only || other.scope.all_tenants())
             continue;
-        for (const auto& [id, other] : migrations) {
-            if (other.phase != routing::Phase::source_only && !other.scope.all_tenants() &&
-                other.scope.moves(*table, tenant_column))
+        for (const auto* table : tables) {
+            const auto* column = table->column(tenant_column);
+            if (!table->is_view && column && column->kind != cql::ColumnKind::partition_key &&
+                fresh.covers_table(table->keyspace, table->name) && other.scope.moves(*table, tenant_column))
                 return true;
         }
     }

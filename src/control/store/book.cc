@@ -43,4 +43,31 @@ Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
     co_return stored;
 }
 
+void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migrations, routing::Phase default_phase,
+                          std::optional<WallMicros> default_since, const std::string& tenant_column) {
+    // The default scope is listed also while it is not shadowed: no cancel says that its entries are obsolete.
+    sync::ReplayScope rest{{}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin,
+                           routing::primary_of(default_phase)};
+    rest.is_shadowed = routing::is_shadowed(default_phase);
+    if (rest.is_shadowed) {
+        for (const auto& [id, migration] : migrations) rest.scope.except.push_back(migration.scope);
+    }
+    const std::lock_guard lock(mutex_);
+    auto known = std::next(scopes_.insert_or_assign(routing::kDefaultScope, std::move(rest)).first);
+    // Both maps are ordered by id. Tenants and tables are fixed while a scope is shadowed, so they are copied once.
+    for (const auto& [id, migration] : migrations) {
+        if (!routing::is_shadowed(migration.phase)) continue;
+        while (known != scopes_.end() && known->first < id) known = scopes_.erase(known);
+        if (known == scopes_.end() || known->first != id) {
+            known = scopes_.emplace_hint(known, id, sync::ReplayScope{migration.scope, tenant_column});
+            known->second.name = migration.name;
+        }
+        auto& scope = known++->second;
+        scope.unknown_timestamp = unknown_timestamp(migration);
+        scope.primary = routing::primary_of(migration.phase);
+        scope.source_known_until = source_known_until(migration);
+    }
+    scopes_.erase(known, scopes_.end());
+}
+
 }  // namespace penumbra::control

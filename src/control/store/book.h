@@ -60,10 +60,9 @@ class Book {
 /// What replayers have to know of the scopes, for any thread.
 class ReplayScopes {
   public:
-    void set(std::map<routing::ScopeId, sync::ReplayScope> scopes) {
-        const std::lock_guard lock(mutex_);
-        scopes_ = std::move(scopes);
-    }
+    /// Follows the migrations and the default scope, which has had its phase since `default_since`.
+    void update(const std::map<routing::ScopeId, Migration>& migrations, routing::Phase default_phase,
+                std::optional<WallMicros> default_since, const std::string& tenant_column);
     /// Nothing: the scope is gone or no longer shadowed; what it was owed is wanted by nobody.
     std::optional<sync::ReplayScope> find(routing::ScopeId id) const {
         const std::lock_guard lock(mutex_);

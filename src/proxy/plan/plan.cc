@@ -78,13 +78,16 @@ void add_route(const routing::Route& route, Phases& phases, Scopes& scopes) {
     add_scope(route.scope, scopes);
 }
 
+void remove_repeats(Scopes& scopes) {
+    std::sort(scopes.begin(), scopes.end());
+    scopes.erase(std::unique(scopes.begin(), scopes.end()), scopes.end());
+}
+
 void add_all_routes(const routing::TableRoutes& routes, Phases& phases, Scopes& scopes) {
     for (const auto phase : routes.phases()) phases.push_back(phase);
     const bool may_repeat = !scopes.empty();
-    for (const auto& route : routes.all()) scopes.push_back(route.scope);
-    if (!may_repeat) return;
-    std::sort(scopes.begin(), scopes.end());
-    scopes.erase(std::unique(scopes.begin(), scopes.end()), scopes.end());
+    routes.for_each([&scopes](const routing::Route& route) { scopes.push_back(route.scope); });
+    if (may_repeat) remove_repeats(scopes);
 }
 
 void add_part(const Statement& statement, const ValueFinder& finder, std::string_view session_keyspace, Plan& plan) {
@@ -246,7 +249,8 @@ void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& pha
         phases.push_back(stands_in ? routing::only(side) : plan.router->of_everything());
         add_scope(routing::kDefaultScope, scopes);
         if (plan.kind != Plan::Kind::read) {
-            for (const auto& migration : plan.router->migrations()) add_scope(migration.id, scopes);
+            for (const auto& migration : plan.router->migrations()) scopes.push_back(migration.route.scope);
+            remove_repeats(scopes);
         }
         return;
     }

@@ -83,4 +83,10 @@ const PlanPtr& Statements::plan_of(Prepared& prepared, const routing::RouterPtr&
     return prepared.plan;
 }
 
+void Statements::keep_plans_of(const routing::RouterPtr& router) {
+    known_.for_each([&router](const PreparedPtr& prepared) {
+        if (prepared->plan && prepared->plan->router != router) prepared->plan.reset();
+    });
+}
+
 }  // namespace penumbra::proxy

@@ -101,6 +101,8 @@ class Statements {
     const PreparedPtr& add(PreparedTextPtr text);
     /// The plan under this router.
     static const PlanPtr& plan_of(Prepared& prepared, const routing::RouterPtr& router);
+    /// Drops the plans of all other routers, which they would keep in memory.
+    void keep_plans_of(const routing::RouterPtr& router);
 
   private:
     PreparedRegistry& registry_;

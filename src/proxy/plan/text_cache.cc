@@ -7,7 +7,7 @@ namespace penumbra::proxy {
 PlanPtr TextCache::plan(std::string_view text, std::string_view keyspace, const routing::RouterPtr& router) {
     const KeyView key{text, keyspace};
     auto* known = plans_.find(key);
-    if (known && (*known)->router == router) return *known;
+    if (known && *known && (*known)->router == router) return *known;
 
     ++parsed_;
     auto plan = make_plan(cql::parse(text), keyspace, router);
@@ -24,6 +24,12 @@ PlanPtr TextCache::plan(std::string_view text, std::string_view keyspace, const 
         seen = hash;
     }
     return plan;
+}
+
+void TextCache::keep_plans_of(const routing::RouterPtr& router) {
+    plans_.for_each([&router](PlanPtr& plan) {
+        if (plan && plan->router != router) plan.reset();
+    });
 }
 
 }  // namespace penumbra::proxy

@@ -19,6 +19,8 @@ class TextCache {
 
     /// The plan under this router.
     PlanPtr plan(std::string_view text, std::string_view keyspace, const routing::RouterPtr& router);
+    /// See Statements::keep_plans_of().
+    void keep_plans_of(const routing::RouterPtr& router);
 
     std::size_t size() const { return plans_.size(); }
     /// How many texts had to be parsed.

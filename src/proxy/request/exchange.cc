@@ -599,9 +599,7 @@ bool Exchange::is_strict() const {
         return false;
     if (shadow_.outcome != Outcome::refused && shadow_.outcome != Outcome::unknown) return true;
     // A failover is the decision to go on without the other cluster.
-    return std::ranges::none_of(shard_.router()->migrations(), [this](const auto& one) {
-        return one.has_failed_over && std::ranges::count(scopes_, one.id) > 0;
-    });
+    return std::ranges::none_of(scopes_, [this](auto scope) { return shard_.router()->of_scope(scope).has_failed_over; });
 }
 
 // ---- what the merge rule says

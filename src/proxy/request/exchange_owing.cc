@@ -26,11 +26,6 @@ struct Range {
     auto operator<=>(const Range&) const = default;
 };
 
-routing::Phase phase_of(const routing::Router& router, routing::ScopeId scope) {
-    const auto found = std::ranges::find(router.migrations(), scope, &routing::ScopeRoute::id);
-    return found == router.migrations().end() ? router.default_phase() : found->phase;
-}
-
 }  // namespace
 
 bool Exchange::adds_to_lists() const {
@@ -153,7 +148,7 @@ Scopes Exchange::owing_scopes() const {
         return scopes;
     }
     for (const auto scope : scopes_) {
-        const auto phase = phase_of(*pieces_.front().plan->router, scope);
+        const auto phase = pieces_.front().plan->router->of_scope(scope).route.phase;
         if (routing::is_shadowed(phase) && routing::primary_of(phase) == routing::primary_of(phase_))
             scopes.push_back(scope);
     }

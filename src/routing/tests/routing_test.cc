@@ -108,6 +108,28 @@ TEST(Router, SendsEachTenantItsOwnWay) {
     EXPECT_EQ(router->epoch(), Epoch(3));
 }
 
+TEST(Router, OneTenantCanMoveItsTablesInSeveralMigrations) {
+    auto more = std::make_shared<cql::Schema>(*schema());
+    more->add_table(table("shop", "carts"));
+    more->add_table(table("shop", "wishes"));
+    auto in = input({migration(1, Phase::target_only, {kAcme}, {"shop.orders"}),
+                     migration(2, Phase::shadow_async, {kAcme, kZeta}, {"shop.carts"})});
+    in.schema = more;
+    const auto router = Router::build(in);
+    const auto route = [&](std::string_view name, const std::string& tenant) {
+        return router->table("shop", name).of_tenant(uuid_bytes(tenant));
+    };
+    const Route first{ScopeId(1), Phase::target_only}, second{ScopeId(2), Phase::shadow_async}, rest;
+    EXPECT_EQ(route("orders", kAcme), first);
+    EXPECT_EQ(route("orders", kZeta), rest);
+    EXPECT_EQ(route("carts", kAcme), second);
+    EXPECT_EQ(route("wishes", kAcme), rest);
+    EXPECT_THAT(router->table("shop", "orders").all(), testing::ElementsAre(first, rest));
+    EXPECT_THAT(router->table("shop", "carts").phases(), testing::ElementsAre(Phase::shadow_async, Phase::source_only));
+    EXPECT_EQ(router->of_scope(ScopeId(2)).route, second);
+    EXPECT_EQ(router->of_scope(ScopeId(3)).route, rest);
+}
+
 TEST(Router, TablesWithoutTheTenantColumnBelongToNoNamedTenant) {
     const auto router = Router::build(input({migration(1, Phase::target_primary, {kAcme})}));
     const auto& settings = router->table("shop", "settings");

@@ -15,37 +15,37 @@ Bytes some_key(std::mt19937_64& random) {
     return key;
 }
 
+constexpr auto kAny = [](TenantTable::Owner) { return true; };
+
 TEST(TenantTable, FindsWhatWasPutLastAndNothingElse) {
     for (unsigned seed = 1; seed <= 20; ++seed) {
         std::mt19937_64 random(seed);
         TenantTable table;
-        std::map<Bytes, ScopeId> expected;
-        EXPECT_TRUE(table.empty());
+        std::map<Bytes, std::uint32_t> expected;
         for (std::uint32_t i = 0; i < 2'000; ++i) {
             const auto key = some_key(random);
-            table.put(key, {ScopeId(i), Phase::shadow_sync});
-            expected[key] = ScopeId(i);
+            table.put(key, {i, i % 7});
+            expected[key] = i;
             const auto other = some_key(random);
-            const auto* found = table.find(other);
+            const auto* found = table.find(other, kAny);
             const auto known = expected.find(other);
             ASSERT_EQ(found != nullptr, known != expected.end());
             if (found) {
-                EXPECT_EQ(found->scope, known->second);
+                EXPECT_EQ(found->migration, known->second);
             }
         }
-        for (const auto& [key, scope] : expected) {
-            ASSERT_NE(table.find(key), nullptr);
-            EXPECT_EQ(table.find(key)->scope, scope);
-            EXPECT_EQ(table.find(key)->phase, Phase::shadow_sync);
+        for (const auto& [key, migration] : expected) {
+            ASSERT_NE(table.find(key, kAny), nullptr);
+            EXPECT_EQ(table.find(key, kAny)->migration, migration);
+            EXPECT_EQ(table.find(key, kAny)->selector, migration % 7);
         }
-        EXPECT_FALSE(table.empty());
     }
 }
 
 TEST(TenantTable, OfNobodyFindsNobody) {
     const TenantTable table;
-    EXPECT_EQ(table.find(Bytes(16, 1)), nullptr);
-    EXPECT_EQ(table.find({}), nullptr);
+    EXPECT_EQ(table.find(Bytes(16, 1), kAny), nullptr);
+    EXPECT_EQ(table.find({}, kAny), nullptr);
 }
 
 }  // namespace

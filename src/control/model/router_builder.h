@@ -1,0 +1,47 @@
+#pragma once
+
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "control/model/migration.h"
+#include "routing/router.h"
+
+namespace penumbra::control {
+
+/// Builds the successive routers of one process. It keeps the ScopeMap across a switch and extends it for a new
+/// migration. Only another schema, an edit or a deletion resolves all tenants again.
+class RouterBuilder {
+  public:
+    struct Input {
+        routing::Epoch epoch{0};
+        routing::Phase default_phase = routing::Phase::source_only;
+        std::string tenant_column;
+        std::vector<const Migration*> migrations = {};  ///< ordered by id
+        /// Gets the phases of the migrations. May be empty.
+        std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
+        std::function<cql::SchemaPtr(routing::Side)> schema = {};  ///< null while unknown
+    };
+
+    routing::RouterPtr build(const Input& input);
+
+  private:
+    /// A migration of `scopes_`. Its scope can differ only under another epoch.
+    struct Mapped {
+        routing::ScopeId id;
+        routing::Epoch epoch;
+        routing::Scope scope;
+    };
+
+    /// Whether the mapped migrations are the first of these, with unchanged scopes.
+    bool is_prefix_of(std::span<const Migration* const> migrations);
+    void map_scopes(const Input& input, cql::SchemaPtr schema);
+
+    routing::ScopeMapPtr scopes_;
+    std::vector<Mapped> mapped_;
+    Log log_{"control"};
+};
+
+}  // namespace penumbra::control
