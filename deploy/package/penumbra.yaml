@@ -413,8 +413,8 @@ state: /var/lib/penumbra
 # network.
 #admin-names: []
 
-# Start although --phase leaves rows behind on the source, or although the journal that belongs to a state in
-# etcd is lost; wants a reason.
+# Start although --phase leaves rows behind on the source, the journal of a state in etcd is lost, or all
+# recorded members of the fleet are down. Requires a reason.
 #force: off
 
 # Why, for the log and the audit trail.
