@@ -267,6 +267,10 @@ state: /var/lib/penumbra
 # Allowed: live
 #expected-clients: []
 
+# The gates before a switch try the users and statements that clients have used within this time.
+# Allowed: at least 1m, at most 30d; live
+#usage-window: 1d
+
 # TTL of copied collection elements where the primary hides it: KEYSPACE.TABLE=none, =row (as the row's other
 # cells) or =DURATION. The first match applies.
 # Allowed: live

@@ -48,6 +48,7 @@ void Workflow::apply_settings() {
     coordinator_->set_gate_choices(reads, settings_.expected_clients());
     coordinator_->set_failover_after(settings_.failover_after());
     coordinator_->set_hold_timeout(settings_.hold_timeout());
+    readiness_->set_window(settings_.usage_window());
 }
 
 Task<void> Workflow::on_schema() {
@@ -133,6 +134,10 @@ Task<Status> Workflow::start() {
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
     surroundings.availability = [this](const auto& phases) { return with_.roles.choose(phases); };
+    readiness_ = std::make_unique<control::Readiness>(*context_.usage,
+                                                      control::probe_of(context_.cluster(routing::Side::source)),
+                                                      control::probe_of(context_.cluster(routing::Side::target)));
+    surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();
     auto loaded = co_await coordinator_->start();
@@ -215,6 +220,12 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
                                                          std::array{context_.cluster(routing::Side::source).session(),
                                                                     context_.cluster(routing::Side::target).session()});
     api.undo = repair_undo_.get();
+    std::array<control::RoleCopy::Names, 2> mapped;
+    for (std::size_t side = 0; side < mapped.size(); ++side) {
+        for (const auto& [name, there] : context_.options.logins.names[side]) mapped[side][name] = there.username;
+    }
+    role_copy_ = std::make_unique<control::RoleCopy>(std::to_array(context_.clusters), std::move(mapped));
+    api.roles = role_copy_.get();
     api.journal_quota = settings_.journal_quota().bytes;
     api.journal_most_entries = context_.options.journal_most_entries;
     api.replay = [this](routing::Side owed) { return replay_counts(owed); };

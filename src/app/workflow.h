@@ -7,6 +7,7 @@
 #include "app/cluster_roles.h"
 #include "app/settings/settings.h"
 #include "control/coordinator.h"
+#include "control/readiness/readiness.h"
 #include "control/set_aside.h"
 #include "member/membership.h"
 #include "proxy/proxy.h"
@@ -89,11 +90,13 @@ class Workflow {
     std::optional<control::StateStore> store_;
     std::vector<Sessions> sessions_;  ///< by background shard
     std::unique_ptr<Background> work_;
+    std::unique_ptr<control::Readiness> readiness_;
     std::unique_ptr<control::Coordinator> coordinator_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
     std::unique_ptr<schema::SchemaCopy> schema_copy_;
     std::unique_ptr<control::SetAside> set_aside_;
     std::unique_ptr<control::RepairUndo> repair_undo_;
+    std::unique_ptr<control::RoleCopy> role_copy_;
     std::unique_ptr<admin::Api> api_;
     admin::AdminServer* admin_ = nullptr;
     bool is_running_ = false;

@@ -83,9 +83,9 @@ Task<Status> Cluster::start(Deadline by) {
     co_return loaded;
 }
 
-std::unique_ptr<Session> Cluster::session() {
+std::unique_ptr<Session> Cluster::session(LoginPtr login) {
     auto& mine = here();
-    return make_pool_session(*this, *mine.pool, mine.statements);
+    return make_pool_session(*this, *mine.pool, mine.statements, std::move(login));
 }
 
 namespace {

@@ -74,7 +74,8 @@ class Cluster final : Connection::Owner {
 
     /// Of the calling shard.
     Pool& pool();
-    std::unique_ptr<Session> session();
+    /// `login`: null for the configured user.
+    std::unique_ptr<Session> session(LoginPtr login = {});
 
     /// On the control shard: loads the schema anew and returns when every listener has it.
     Task<Status> refresh_schema();

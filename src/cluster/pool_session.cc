@@ -98,8 +98,8 @@ class BatchRequest final : public StatementRequest {
 /// Coroutine access through the pool of the shard that made it.
 class PoolSession final : public Session {
   public:
-    PoolSession(Cluster& cluster, Pool& pool, SessionStatements& statements)
-        : cluster_(cluster), pool_(pool), statements_(statements) {}
+    PoolSession(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login)
+        : cluster_(cluster), pool_(pool), statements_(statements), login_(std::move(login)) {}
 
     Task<Result<cql::Rows>> execute(std::string text, std::vector<cql::Cell> values, QueryOptions options) override {
         const auto by = bounded(options.by);
@@ -255,7 +255,7 @@ class PoolSession final : public Session {
     /// The answer, whatever it says but UNPREPARED. All arguments are of the caller's frame.
     Task<Result<Bytes>> ask(StatementRequest& request, Pool::Placement placement, cql::ProtocolVersion version,
                             const std::string& datacenter, const std::vector<Prepared>& statements, Deadline by) {
-        const auto group = pool_.group({.version = version, .datacenter = datacenter});
+        const auto group = pool_.group({.version = version, .login = login_, .datacenter = datacenter});
         placement.group = group.get();
         std::optional<Endpoint> node;
         for (int attempt = 1;; ++attempt) {
@@ -304,7 +304,7 @@ class PoolSession final : public Session {
                                  Endpoint* used) {
         auto viewed = cql::view_frame(frame, cql::Direction::request);
         CO_TRY(auto view, std::move(viewed));
-        const auto group = pool_.group({view.version(), std::move(keyspace), {}});
+        const auto group = pool_.group({view.version(), std::move(keyspace), login_});
         CallRequest request(std::move(frame));
         Pool::Placement placement;
         placement.group = group.get();
@@ -354,6 +354,7 @@ class PoolSession final : public Session {
     Cluster& cluster_;
     Pool& pool_;
     SessionStatements& statements_;
+    const LoginPtr login_;
 };
 
 }  // namespace
@@ -382,8 +383,8 @@ void SessionStatements::put(const std::string& key, Ptr statement) {
     by_key_.insert_or_assign(key, std::move(statement));
 }
 
-std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements) {
-    return std::make_unique<PoolSession>(cluster, pool, statements);
+std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login) {
+    return std::make_unique<PoolSession>(cluster, pool, statements, std::move(login));
 }
 
 }  // namespace penumbra::cluster

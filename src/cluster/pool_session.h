@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/identity.h"
 #include "cluster/session.h"
 #include "cluster/table_route.h"
 #include "runtime/endpoint.h"
@@ -42,6 +43,6 @@ class SessionStatements {
     std::unordered_map<std::string, Ptr> by_key_;
 };
 
-std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements);
+std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login);
 
 }  // namespace penumbra::cluster

@@ -205,6 +205,7 @@ class Coordinator {
   private:
     Task<Facts> gather(Migration migration, Move move);
     Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, bool source_is_up);
+    Task<std::vector<GateResult>> decide_readiness(routing::Side next_primary, Tables tables, bool both_answer);
     /// With `needs_verify`, a change that lacks only a fresh verify sets it and is not made.
     Task<ChangeReport> try_change(ChangeOrder order, bool* needs_verify);
     /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.

@@ -6,6 +6,7 @@
 
 #include "control/coordinator.h"
 #include "control/monitors/clock_watch.h"
+#include "control/readiness/readiness.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
@@ -29,10 +30,15 @@ struct Answer {
 };
 
 /// The schema too, since a change that was made past us a moment ago has not been told yet.
-Task<Answer> ask(ClusterView* cluster, Deadline by) {
+Task<Answer> ask(ClusterView* cluster, Deadline by, Nanos allowed_skew) {
     auto clock = co_await read_clock(cluster, by);
     if (!clock) co_return Answer{std::move(clock)};
     auto schema = co_await cluster->see_schema(by);
+    // A slow answer can show a skew that is not there, and can hide one.
+    if (clock.value().uncertainty > allowed_skew / 10) {
+        auto again = co_await read_sharply(cluster, by);
+        if (again && again.value().uncertainty < clock.value().uncertainty) clock = std::move(again);
+    }
     co_return Answer{std::move(clock), std::move(schema)};
 }
 
@@ -42,12 +48,13 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
     Facts facts;
     const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
     std::vector<Task<Answer>> asking;
-    asking.push_back(ask(&surroundings_.source, by));
-    asking.push_back(ask(&surroundings_.target, by));
+    asking.push_back(ask(&surroundings_.source, by, options_.allowed_skew));
+    asking.push_back(ask(&surroundings_.target, by, options_.allowed_skew));
     auto answers = co_await when_all(std::move(asking));
     const auto take = [&facts](const char* name, const Answer& answer, std::string& problem,
-                               std::optional<Nanos>& ahead) {
+                               std::optional<Nanos>& ahead, Nanos& uncertainty) {
         if (answer.clock) {
+            uncertainty = answer.clock.value().uncertainty;
             ahead = answer.clock.value().ahead;
         } else {
             problem = answer.clock.error().what;
@@ -56,8 +63,8 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
             facts.schema_differences.push_back(
                 fmt::format("the schema of the {} cannot be read: {}", name, answer.schema.error().what));
     };
-    take("source", answers[0], facts.source_problem, facts.source_ahead);
-    take("target", answers[1], facts.target_problem, facts.target_ahead);
+    take("source", answers[0], facts.source_problem, facts.source_ahead, facts.source_uncertainty);
+    take("target", answers[1], facts.target_problem, facts.target_ahead, facts.target_uncertainty);
     facts.allowed_skew = options_.allowed_skew;
 
     const bool forward = routing::primary_of(move.from) == Side::source;
@@ -87,6 +94,13 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
                                         std::make_move_iterator(owed.end()));
     }
     facts.decided = co_await decide_data_gates(migration, move, facts.source_problem.empty());
+    if (move.changes_primary()) {
+        const bool both_answer = facts.source_problem.empty() && facts.target_problem.empty();
+        Tables tables;
+        if (from) tables = sync::tables_in_scope(*from, migration.scope, options_.tenant_column);
+        const auto ready = co_await decide_readiness(routing::primary_of(move.to), std::move(tables), both_answer);
+        facts.decided.insert(facts.decided.end(), ready.begin(), ready.end());
+    }
     facts.copy = migration.copy;
     if (migration.copy.state == CopyState::failed) {
         auto left = co_await jobs_.left_by_copy(migration.id);
@@ -129,6 +143,17 @@ Task<std::vector<GateResult>> Coordinator::decide_data_gates(Migration migration
     gates.push_back(ttls_gate(tables, migration, routing::primary_of(move.to), evidence));
     gates.push_back(reads_gate(tables, migration, evidence.observations->all(), options_.unmergeable_reads,
                                Shard::here().clock().wall_micros()));
+    co_return gates;
+}
+
+Task<std::vector<GateResult>> Coordinator::decide_readiness(Side next_primary, Tables tables, bool both_answer) {
+    std::vector<GateResult> gates;
+    if (surroundings_.readiness && both_answer) {
+        gates = co_await surroundings_.readiness->judge(next_primary, used_names(tables), options_.look_timeout);
+        co_return gates;
+    }
+    // The gate clusters_reachable is closed then, and a forced change must not wait for more probes.
+    for (const auto gate : Readiness::kGates) gates.push_back({gate, true, "not checked without both clusters"});
     co_return gates;
 }
 

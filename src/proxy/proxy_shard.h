@@ -30,6 +30,7 @@
 #include "proxy/stats/condition_use.h"
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/served.h"
+#include "proxy/stats/usage.h"
 #include "proxy/topology/peer_watch.h"
 #include "proxy/topology/shown_names.h"
 #include "proxy/topology/virtual_tables.h"
@@ -107,6 +108,7 @@ struct ProxyContext {
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
     std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();
+    std::shared_ptr<Usage> usage = std::make_shared<Usage>();
     std::shared_ptr<sync::Observations> observations = std::make_shared<sync::Observations>();
     /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
     std::atomic<bool> allows_stale_reads{false};
@@ -245,6 +247,7 @@ class ProxyShard final : Deferred {
     Traffic& counters() { return counters_; }
     AnswerTimes::OfShard& answer_times() { return answer_times_; }
     Served::OfShard& served() { return served_; }
+    UsageFilter& usage_filter() { return usage_filter_; }
     /// Of a million reads, so many are asked of both clusters.
     std::uint32_t read_share() const { return read_share_.load(std::memory_order_relaxed); }
     ShadowReads& shadow_reads() { return shadow_reads_; }
@@ -285,6 +288,7 @@ class ProxyShard final : Deferred {
     Statements statements_;
     TextCache texts_;
     sync::Observations::Seen observed_;
+    UsageFilter usage_filter_;
     VirtualTables virtual_tables_;
     cql::FrameEdit edit_;
     Bytes scratch_;

@@ -9,11 +9,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from cassandra import Unauthorized
+from cassandra import InvalidRequest, Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
 
 import support
+import tenants
 from outage import Site, either_cluster, ledger_keyspace
 from support import CassandraCluster
 
@@ -175,6 +176,62 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
     for session in sessions.values():
         session.execute("DROP ROLE mover")
         session.cluster.shutdown()
+
+
+def test_roles_follow_their_tenants(penumbra, guarded, logins, connect) -> None:
+    source, target = (connect(cluster, auth_provider=SUPERUSER) for cluster in guarded)
+    tenants.create_tables(
+        (source, target),
+        "CREATE KEYSPACE moving WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+        "CREATE TABLE moving.t (tenant text PRIMARY KEY, v int)")
+    for statement in ("CREATE ROLE readers", "GRANT SELECT ON KEYSPACE moving TO readers",
+                      "CREATE ROLE \"App\" WITH PASSWORD = 'first-secret' AND LOGIN = true", 'GRANT readers TO "App"',
+                      'GRANT MODIFY ON moving.t TO "App"'):
+        source.execute(statement)
+    process = penumbra(*FLAGS, *tenants.FLAGS, "--login-map", str(logins), source=guarded[0], target=guarded[1])
+    app = connect(process, auth_provider=as_user("App", "first-secret"))
+    read = "SELECT v FROM moving.t WHERE tenant = 'acme'"
+    app.execute("INSERT INTO moving.t (tenant, v) VALUES ('acme', 1)")
+    app.execute(read)
+    checks = {one["check"]: one["detail"] for one in tenants.failure(process, "check")["checks"]}
+    assert "App cannot log in on the target" in checks["users"]
+    tenants.create(process, "moving", "acme")
+    assert list(tenants.closed_gates(process, "run", "acme")) == ["users_ready"]
+
+    missing = tenants.failure(process, "roles", "diff")
+    assert process.cli("roles", "copy", "--dry-run", "-o", "json") == missing
+    assert len(missing["steps"]) == 5, missing
+    copied = process.cli("roles", "copy")
+    assert process.cli("roles", "diff", "-o", "json")["steps"] == []
+    target.execute('REVOKE MODIFY ON moving.t FROM "App"')
+    process.restart()  # forgets the verdict on this user
+    app = connect(process, auth_provider=as_user("App", "first-secret"))
+    app.execute("UPDATE moving.t SET v = 1 WHERE tenant = 'acme'")
+    assert 'GRANT MODIFY ON TABLE moving.t TO "App"' in tenants.closed_gates(process, "run", "acme")["users_ready"]
+    process.cli("roles", "copy")
+    process.cli("run", "acme")
+    assert app.execute(read).one().v == 1
+
+    admin = connect(process, auth_provider=SUPERUSER)
+    admin.execute("ALTER ROLE \"App\" WITH PASSWORD = 'second-secret'")
+    admin.execute('REVOKE readers FROM "App"')
+
+    def is_revoked() -> bool:  # the servers cache passwords and permissions
+        try:
+            connect(process, auth_provider=as_user("App", "second-secret")).execute(read)
+        except (Unauthorized, NoHostAvailable) as error:
+            return "no SELECT permission" in str(error)
+        return False
+    support.eventually(is_revoked, "the new password and the REVOKE hold on the target", interval=0.5)
+
+    source.execute("CREATE TABLE moving.alone (k int PRIMARY KEY)", timeout=60)
+    with pytest.raises(InvalidRequest, match="the target cluster may not"):
+        admin.execute("GRANT SELECT ON moving.alone TO readers")
+    told = process.log.read_text() + copied + str(missing)
+    assert "$2a$" not in told and "-secret" not in told
+    for session in (source, target):
+        for statement in ("DROP KEYSPACE moving", 'DROP ROLE "App"', "DROP ROLE readers"):
+            session.execute(statement, timeout=60)
 
 
 @either_cluster

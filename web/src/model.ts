@@ -96,6 +96,9 @@ export function opener(gate: string): string {
     case "schemas_agree": return "`penumbra schema diff` names the differences, `penumbra schema copy` makes what is missing.";
     case "clocks_agree": return "Synchronise the clocks (chrony, NTP).";
     case "lifetimes_over": return "Wait until the last copied row with a lifetime has ended.";
+    case "users_ready": return "`penumbra roles diff` names the differences, `penumbra roles copy` adds what is missing.";
+    case "statements_ready": return "Change these statements in the application.";
+    case "indexes_built": return "Wait until every node has built them.";
     case "tombstones_kept": return "Raise gc_grace_seconds on the target.";
     case "ttls_known": return "Choose a rule for each table in the setting collection-ttl.";
     case "reads_mergeable": return "Restrict these reads to one tenant, or set unmergeable-reads.";

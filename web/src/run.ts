@@ -23,7 +23,7 @@ export interface Steps {
 
 /** How long a gate that opens by itself may stay closed. */
 const PATIENCE_SECONDS = 60;
-const OPEN_BY_THEMSELVES = new Set(["journal_drained", "no_job_running"]);
+const OPEN_BY_THEMSELVES = new Set(["journal_drained", "no_job_running", "indexes_built"]);
 const OPENED_BY: Record<string, JobKind> = { copied: "copy", verified: "verify" };
 
 function jobFor({ gate, detail }: Gate): JobKind | undefined {

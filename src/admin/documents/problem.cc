@@ -40,6 +40,12 @@ std::string opens(MoveGate gate, const std::string& migration) {
             return "restrict these reads to one tenant, or set unmergeable-reads";
         case MoveGate::source_compared:
             return fmt::format("penumbra verify {}", migration);
+        case MoveGate::users_ready:
+            return "`penumbra roles diff` shows what differs, `penumbra roles copy` adds what is missing";
+        case MoveGate::statements_ready:
+            return "change these statements in the application";
+        case MoveGate::indexes_built:
+            return "wait until every node has built them";
         case MoveGate::lifetimes_over:
             return "wait until the last copied row with a lifetime has ended";
     }

@@ -13,6 +13,7 @@
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
 #include "admin/handlers/failover.h"
+#include "admin/handlers/roles.h"
 #include "admin/handlers/undo.h"
 #include "admin/routes/routes.h"
 
@@ -159,6 +160,10 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
     }
     if (path.size() > 3 && path[3] == "undo" && options_.undo) {
         auto answer = co_await handle_undo(options_.undo, std::move(request));
+        co_return answer;
+    }
+    if (path[1] == "roles" && options_.roles) {
+        auto answer = co_await handle_roles(&coordinator_, options_.roles, std::move(request));
         co_return answer;
     }
     if (path[1] == "failover" || path[1] == "clusters" ||

@@ -58,6 +58,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/schema/changes"},
     {"GET", "/v1/schema/diff"},
     {"POST", "/v1/schema/copy"},
+    {"GET", "/v1/roles/diff"},
+    {"POST", "/v1/roles/copy"},
 };
 
 bool leads(std::string_view route, const std::vector<std::string>& path) {

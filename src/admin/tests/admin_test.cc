@@ -538,7 +538,7 @@ TEST_F(AdminTest, ListsThatWereReleasedWithoutParametersIgnoreUnknownOnes) {
 
 TEST_F(AdminTest, EveryRouteHasAHandler) {
     // What these ask is not part of this played world.
-    const std::set<std::string_view> absent{"/v1/schema/diff", "/v1/schema/copy"};
+    const std::set<std::string_view> absent{"/v1/schema/diff", "/v1/schema/copy", "/v1/roles/diff", "/v1/roles/copy"};
     for (const auto& route : routes()) {
         if (absent.contains(route.path) || route.path == "/v1/events") continue;
         if (route.path.find("/undo") != std::string_view::npos) continue;  // requires clusters: see test_bypass.py

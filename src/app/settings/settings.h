@@ -256,6 +256,12 @@ struct Settings {
         "driver's name, with * as a wildcard.",
         {},
         {.live = true}};
+    config::Setting<Nanos> usage_window{
+        registry,
+        "usage-window",
+        "The gates before a switch try the users and statements that clients have used within this time.",
+        24h,
+        {.min = 60s, .max = 720h, .live = true}};
     config::Setting<std::vector<std::string>> collection_ttl{
         registry,
         "collection-ttl",

@@ -37,9 +37,9 @@ std::string overview(const Surroundings& around) {
     };
     section("See", {Verb::status, Verb::top, Verb::fleet, Verb::check, Verb::rehearse, Verb::migration_list,
                     Verb::migration_show, Verb::tenant_list, Verb::tenant_show, Verb::audit, Verb::schema_report,
-                    Verb::schema_diff, Verb::journal_status});
+                    Verb::schema_diff, Verb::roles_diff, Verb::journal_status});
     section("Move, in this order",
-            {Verb::schema_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
+            {Verb::schema_copy, Verb::roles_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
     section("The same by one command", {Verb::run});
     section("Before a migration begins", {Verb::migration_edit, Verb::migration_delete});
     section("While a copy or verify runs",
@@ -257,7 +257,7 @@ class Parser {
                verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
                verb != Verb::journal_status && verb != Verb::finish && verb != Verb::fleet && !is_set_aside(verb) &&
                verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
-               !is_at_risk(verb) && !is_cluster_verb(verb);
+               !is_at_risk(verb) && !is_cluster_verb(verb) && !is_roles_verb(verb);
     }
     static bool is_schema(Verb verb) {
         return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
@@ -274,6 +274,7 @@ class Parser {
         if (group == "job") return "Watch, pause, resume and stop a copy or verify, or change its pace";
         if (group == "at-risk") return "Writes that a failover could not apply exactly";
         if (group == "cluster") return "Adopt a rebuilt cluster, or retire a lost one";
+        if (group == "roles") return "Compare and copy roles, memberships and grants";
         if (group == "undo") return "Values that a repair removed";
         if (group == "rejected") return "Writes that a cluster rejected";
         return "The schemas of both clusters, and what became of schema changes";
@@ -427,6 +428,16 @@ class Parser {
                 return;
             case Verb::schema_copy:
                 app.add_flag("--dry-run", command_.dry_run, "Show the statements and change nothing");
+                return;
+            case Verb::roles_copy:
+                app.add_flag("--dry-run", command_.dry_run, "Show the statements and change nothing");
+                app.add_flag("--overwrite-passwords", command_.overwrite_passwords,
+                             "Also copy the password hashes of roles that exist there");
+                [[fallthrough]];
+            case Verb::roles_diff:
+                app.add_option("--to", command_.cluster, "The cluster that should get the roles (default: target)")
+                    ->option_text("SIDE")
+                    ->check(CLI::IsMember({"source", "target"}));
                 return;
             case Verb::set_aside_drop:
                 app.add_flag("--all", command_.all, "All of them");

@@ -46,6 +46,8 @@ enum class Verb : std::uint8_t {
     schema_report,
     schema_diff,
     schema_copy,
+    roles_diff,
+    roles_copy,
     journal_status,
     set_aside_list,
     set_aside_export,
@@ -101,6 +103,7 @@ struct Command {
     std::string reason;
     bool repair = false;
     bool discard_newer = false;
+    bool overwrite_passwords = false;
     bool detach = false;
     std::optional<std::uint64_t> rate;  ///< rows per second, of a copy or verify; 0: no bound
     std::optional<std::uint64_t> parallelism;
@@ -116,6 +119,10 @@ struct Command {
 constexpr bool is_undo(Verb verb) {
     return verb == Verb::undo_list || verb == Verb::undo_export || verb == Verb::undo_restore ||
            verb == Verb::undo_drop;
+}
+
+constexpr bool is_roles_verb(Verb verb) {
+    return verb == Verb::roles_diff || verb == Verb::roles_copy;
 }
 
 constexpr bool is_at_risk(Verb verb) {

@@ -54,6 +54,16 @@ constexpr VerbHelp kVerbs[] = {
      "when\n"
      "something was refused or is left to do by hand.\n\n"
      "Examples:\n  penumbra schema copy --dry-run\n  penumbra schema copy"},
+    {Verb::roles_diff, "roles diff", "", "Roles, memberships and grants that the other cluster lacks",
+     "It also lists what a role may do only there. Passwords are not compared: the gate users_ready tries real "
+     "logins.\n"
+     "Exit status 1 when there is a difference.\n\n"
+     "Examples:\n  penumbra roles diff\n  penumbra roles diff --to source"},
+    {Verb::roles_copy, "roles copy", "", "Add them there, with password hashes where the servers allow",
+     "Run it after `penumbra schema copy`, because a grant requires its keyspace or table. It revokes and drops "
+     "nothing.\n"
+     "Exit status 1 when something was refused or is left to do by hand.\n\n"
+     "Examples:\n  penumbra roles copy --dry-run\n  penumbra roles copy"},
     {Verb::journal_status, "journal status", "",
      "Writes that each cluster has not got yet, and how fast they are replayed",
      "With --state DIR instead of --admin it reads the directory of a server that is not running, as `journal "

@@ -10,6 +10,7 @@
 #include "cli/commands/at_risk.h"
 #include "cli/commands/cluster.h"
 #include "cli/commands/failover.h"
+#include "cli/commands/roles.h"
 #include "cli/commands/undo.h"
 #include "cli/render/fleet.h"
 #include "cli/render/progress.h"
@@ -87,6 +88,8 @@ Request request_of(const Command& command) {
         case Verb::at_risk_drop:
         case Verb::cluster_adopt:
         case Verb::cluster_retire:
+        case Verb::roles_diff:
+        case Verb::roles_copy:
         case Verb::completion:
         case Verb::man:
             return {Method::get, "/v1/status"};
@@ -152,6 +155,10 @@ Request request_of(const Command& command) {
     return {};
 }
 
+bool runs_many_statements(Verb verb) {
+    return verb == Verb::schema_copy || is_cluster_verb(verb) || is_roles_verb(verb);
+}
+
 const char* origin(AdminFrom from) {
     switch (from) {
         case AdminFrom::flag:
@@ -170,9 +177,7 @@ Session::Session(Command command, AdminAddress address, const Surroundings& arou
                  std::ostream& err)
     : command_(std::move(command)),
       // One statement after another, each as long as a server takes for it.
-      client_(std::move(address),
-              around.answer_timeout * (command_.verb == Verb::schema_copy || is_cluster_verb(command_.verb) ? 20 : 1),
-              around.token),
+      client_(std::move(address), around.answer_timeout * (runs_many_statements(command_.verb) ? 20 : 1), around.token),
       around_(around),
       out_(out),
       err_(err) {}
@@ -190,6 +195,7 @@ Exit Session::run() {
     const Ask send = [this](const Request& request) { return ask(request); };
     if (is_undo(command_.verb)) return run_undo(command_, send, out_);
     if (command_.verb == Verb::failover) return run_failover(command_, send, around_.terminal, out_);
+    if (is_roles_verb(command_.verb)) return run_roles(command_, send, out_);
     if (is_at_risk(command_.verb)) return run_at_risk(command_, send, out_);
     if (is_cluster_verb(command_.verb)) return run_cluster(command_, send, around_, out_, err_);
     if (command_.verb == Verb::debug_bundle) return bundle();
@@ -261,6 +267,8 @@ std::string Session::rendered(const json::value& document) const {
         case Verb::at_risk_drop:
         case Verb::cluster_adopt:
         case Verb::cluster_retire:
+        case Verb::roles_diff:
+        case Verb::roles_copy:
         case Verb::completion:
         case Verb::man:
             return render_status(document, around_.terminal);

@@ -38,7 +38,7 @@ bool lacks_comparison(const json::value& change) {
 
 /// The server works on these by itself: it replays what is owed, and compares rows again whose write may still come.
 bool opens_by_itself(std::string_view gate) {
-    return gate == "journal_drained" || gate == "no_job_running";
+    return gate == "journal_drained" || gate == "no_job_running" || gate == "indexes_built";
 }
 
 }  // namespace

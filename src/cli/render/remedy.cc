@@ -50,6 +50,9 @@ std::string opens(std::string_view gate, std::string_view detail, std::string_vi
         return "penumbra status                shows which nodes are down";
     if (gate == "clocks_agree") return "synchronise the clocks (chrony, NTP), then try again";
     if (gate == "lifetimes_over") return "wait until the last copied row with a lifetime has ended";
+    if (gate == "users_ready") return "penumbra roles diff            then `penumbra roles copy`";
+    if (gate == "statements_ready") return "change these statements in the application";
+    if (gate == "indexes_built") return "wait until every node has built them; `penumbra run --wait` does";
     if (gate == "tombstones_kept") return "ALTER TABLE ... WITH gc_grace_seconds = ... on the target";
     if (gate == "ttls_known") return "choose a rule for each table in the setting collection-ttl";
     if (gate == "reads_mergeable") return "restrict these reads to one tenant, or set unmergeable-reads";

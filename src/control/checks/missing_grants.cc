@@ -52,6 +52,16 @@ std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql
         }
         if (!creates_everywhere && !own.given.cover("CREATE", keyspace)) grant("CREATE", whole);
     }
+    // The gate indexes_built reads these.
+    const auto has_view = [&](const cql::Table* view) {
+        return view->is_view && std::ranges::any_of(tables, [&](const cql::Table* table) {
+                   return table->keyspace == view->keyspace && table->name == view->base;
+               });
+    };
+    const bool has_indexes = std::ranges::any_of(tables, [](const auto* table) { return !table->indexes.empty(); });
+    if (has_indexes && !own.given.cover("SELECT", "system", "IndexInfo")) grant("SELECT", "TABLE system.\"IndexInfo\"");
+    if (std::ranges::any_of(there.tables(), has_view) && !own.given.cover("SELECT", "system", "built_views"))
+        grant("SELECT", "TABLE system.built_views");
     return grants;
 }
 

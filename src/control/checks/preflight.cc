@@ -235,6 +235,14 @@ Task<Result<std::vector<Finding>>> Coordinator::preflight() {
         std::ranges::move(its, std::back_inserter(refused));
     }
     findings.push_back(about_statements(refused));
+    const auto next_primary = routing::other(routing::primary_of(options_.default_phase));
+    const auto ready = co_await decide_readiness(next_primary, moving.now,
+                                                 facts.source_problem.empty() && facts.target_problem.empty());
+    for (const auto& gate : ready) {
+        if (gate.gate == MoveGate::statements_ready && !gate.passed && refused.empty())
+            findings.back() = about_gate("statements", gate);
+    }
+    findings.push_back(about_gate("users", *std::ranges::find(ready, MoveGate::users_ready, &GateResult::gate)));
     if (const auto target = surroundings_.target.schema()) {
         findings.push_back(about_gate("tombstones", tombstones_gate(moving.now, *target)));
         if (findings.back().verdict == Verdict::good && !short_gc_grace(moving.now, *target).empty())

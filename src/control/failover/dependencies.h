@@ -10,6 +10,8 @@
 
 namespace penumbra::control {
 
+class Readiness;
+
 /// The rest of the process; outlives the coordinator.
 struct Surroundings {
     StateStore& store;
@@ -33,6 +35,7 @@ struct Surroundings {
     std::function<Task<Result<std::vector<std::string>>>(routing::Side to)> copy_schema = {};
     /// For each router. May be empty.
     std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
+    Readiness* readiness = nullptr;
 
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
 };

@@ -58,6 +58,12 @@ std::string_view to_string(MoveGate gate) {
             return "source_compared";
         case MoveGate::in_step:
             return "in_step";
+        case MoveGate::users_ready:
+            return "users_ready";
+        case MoveGate::statements_ready:
+            return "statements_ready";
+        case MoveGate::indexes_built:
+            return "indexes_built";
     }
     return "unknown";
 }
@@ -130,7 +136,10 @@ std::vector<MoveGate> gates_of(const Move& move) {
                 MoveGate::nothing_set_aside,
                 MoveGate::journal_drained,
                 MoveGate::ttls_known,
-                MoveGate::in_step};
+                MoveGate::in_step,
+                MoveGate::users_ready,
+                MoveGate::statements_ready,
+                MoveGate::indexes_built};
     // From one phase to one phase, so that a new one has to be thought about here.
     switch (move.to) {
         case Phase::source_only:
@@ -151,7 +160,9 @@ std::vector<MoveGate> gates_of(const Move& move) {
                     MoveGate::verified,           MoveGate::no_job_running,
                     MoveGate::nothing_set_aside,  MoveGate::journal_drained,
                     MoveGate::tombstones_kept,    MoveGate::ttls_known,
-                    MoveGate::other_clients,      MoveGate::in_step};
+                    MoveGate::other_clients,      MoveGate::in_step,
+                    MoveGate::users_ready,        MoveGate::statements_ready,
+                    MoveGate::indexes_built};
         case Phase::target_only:
             return {MoveGate::target_reachable,  MoveGate::verified,        MoveGate::no_job_running,
                     MoveGate::nothing_set_aside, MoveGate::journal_drained, MoveGate::lifetimes_over,
@@ -171,17 +182,18 @@ std::string millis(Nanos duration) {
 }
 
 GateResult check_clocks(const Facts& facts) {
-    const auto apart = [&](std::string_view name, const std::optional<Nanos>& ahead) -> std::string {
+    const auto apart = [&](std::string_view name, const std::optional<Nanos>& ahead, Nanos uncertainty) -> std::string {
         if (!ahead) return fmt::format("the clock of the {} is not known", name);
         const auto size = *ahead < Nanos(0) ? -*ahead : *ahead;
-        if (size <= facts.allowed_skew) return {};
+        if (size <= facts.allowed_skew + uncertainty) return {};
         return fmt::format(
             "the clock of the {} is {} {} ours, allowed are {}: synchronise its nodes and this host "
             "(chrony, NTP), or raise --allowed-skew knowing that timestamps of ours may then lie behind "
             "those that the cluster gave out",
             name, millis(size), *ahead < Nanos(0) ? "behind" : "ahead of", millis(facts.allowed_skew));
     };
-    for (const auto& problem : {apart("source", facts.source_ahead), apart("target", facts.target_ahead)}) {
+    for (const auto& problem : {apart("source", facts.source_ahead, facts.source_uncertainty),
+                                apart("target", facts.target_ahead, facts.target_uncertainty)}) {
         if (!problem.empty()) return result(MoveGate::clocks_agree, false, problem);
     }
     return result(MoveGate::clocks_agree, true,
@@ -322,6 +334,9 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::ttls_known:
         case MoveGate::other_clients:
         case MoveGate::reads_mergeable:
+        case MoveGate::users_ready:
+        case MoveGate::statements_ready:
+        case MoveGate::indexes_built:
         case MoveGate::source_compared: {
             const auto found = std::ranges::find(facts.decided, gate, &GateResult::gate);
             return found != facts.decided.end() ? *found : result(gate, false, "not checked");

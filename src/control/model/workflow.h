@@ -58,6 +58,9 @@ enum class MoveGate : std::uint8_t {
     reads_mergeable,     ///< no read that applications send will be refused
     source_compared,     ///< a verify after the switch shows that the source has no rows of its own
     in_step,             ///< nothing suggests that the new primary lacks more than the pending writes
+    users_ready,         ///< the users that were seen can log in on the new primary, and have their permissions there
+    statements_ready,    ///< the new primary prepares the statement shapes that were seen
+    indexes_built,       ///< every node of the new primary has built the indexes and views
 };
 std::string_view to_string(MoveGate gate);
 
@@ -80,6 +83,9 @@ struct Facts {
     /// How far each cluster's clock is ahead of ours (negative: behind); nothing where it did not answer.
     std::optional<Nanos> source_ahead;
     std::optional<Nanos> target_ahead;
+    /// How far these readings may be off, because an answer takes time.
+    Nanos source_uncertainty{0};
+    Nanos target_uncertainty{0};
     Nanos allowed_skew{0};
     CopyRecord copy;
     std::string left_by_copy;  ///< of one that failed: see Jobs::left_by_copy()
@@ -91,7 +97,7 @@ struct Facts {
     Health health;
     bool has_failed_over = false;
     bool is_in_doubt = false;
-    std::vector<GateResult> decided;  ///< the gates of data_gates.h
+    std::vector<GateResult> decided;  ///< the gates of data_gates.h and of Readiness
 };
 
 /// One sentence per gate that says what was found.

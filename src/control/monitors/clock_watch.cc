@@ -39,8 +39,6 @@ Task<Result<ClockReading>> read_clock(ClusterView* cluster, Deadline by) {
     co_return ClockReading{Micros(told) - (wall - half), half + kResolution, answered};
 }
 
-namespace {
-
 Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by) {
     auto best = co_await read_clock(cluster, by);
     for (int probe = 1; probe < kProbes && best && best.value().uncertainty > kSharp; ++probe) {
@@ -49,6 +47,8 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by) {
     }
     co_return best;
 }
+
+namespace {
 
 Nanos wall_over_steady() {
     const auto& clock = Shard::here().clock();

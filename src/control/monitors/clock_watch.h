@@ -22,6 +22,8 @@ struct ClockReading {
 
 /// Asks once. One node's word: the others are its peers, and a cluster whose nodes disagree has troubles of its own.
 Task<Result<ClockReading>> read_clock(ClusterView* cluster, Deadline by);
+/// Asks again after a slow answer, and returns the reading with the least uncertainty.
+Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 
 /// Keeps the timestamps that we put into writes from lying behind those that a cluster gave out by itself: measures
 /// both clocks for as long as the process runs, lets the data plane run ahead as far as a cluster surely does, and

@@ -75,7 +75,10 @@ constexpr std::array kGates{MoveGate::clusters_reachable,
                             MoveGate::other_clients,
                             MoveGate::reads_mergeable,
                             MoveGate::source_compared,
-                            MoveGate::in_step};
+                            MoveGate::in_step,
+                            MoveGate::users_ready,
+                            MoveGate::statements_ready,
+                            MoveGate::indexes_built};
 
 json::string_view view(std::string_view text) {
     return {text.data(), text.size()};

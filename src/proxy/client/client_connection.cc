@@ -12,6 +12,7 @@
 #include "proxy/client/client_version.h"
 #include "proxy/client/login_verifiers.h"
 #include "proxy/client/paging.h"
+#include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
 #include "proxy/forward/fleet_message.h"
@@ -496,7 +497,8 @@ void ClientConnection::run(std::int16_t stream, Plan::Kind kind, BytesView frame
     const auto traced =
         request && request.value().header.has(cql::header_flag::kTracing) ? cluster::Traced::yes : cluster::Traced::no;
     const auto spawn = [&](Task<void> work) { shard_.tasks().spawn(charged(this, frame.size(), std::move(work))); };
-    const bool is_change = kind == Plan::Kind::schema_change || kind == Plan::Kind::truncate;
+    const bool is_change =
+        kind == Plan::Kind::schema_change || kind == Plan::Kind::truncate || kind == Plan::Kind::role_change;
     const auto& fleet = shard_.fleet();
     if (is_change && fleet && !(fleet->leads && fleet->standing->leads())) {
         if (is_forwarding_) {
@@ -523,6 +525,9 @@ void ClientConnection::run(std::int16_t stream, Plan::Kind kind, BytesView frame
             return;
         case Plan::Kind::schema_change:
             spawn(change_schema(&shard_, this, stream, std::string(text), keyspace, traced));
+            return;
+        case Plan::Kind::role_change:
+            spawn(change_role(&shard_, this, stream, std::string(text), keyspace, traced));
             return;
         case Plan::Kind::truncate:
             spawn(truncate(&shard_, this, stream, std::string(text), keyspace, traced));

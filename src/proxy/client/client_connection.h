@@ -40,6 +40,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     cql::ProtocolVersion version() const { return version_; }
     /// Of its last USE. A request has its own from the moment it came (Exchange), and may outlive this.
     const std::string& keyspace() const { return keyspace_; }
+    const ClientIdentity& identity() const { return identity_; }
     /// Another proxy, which takes us for the leader of the fleet.
     bool is_forwarding() const { return is_forwarding_; }
     void note_forwarding() { is_forwarding_ = true; }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -33,6 +34,8 @@ class ClientIdentity {
     void accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks);
     /// Null: the configured user.
     const cluster::LoginPtr& login(routing::Side side, Role role) const { return logins_[index(side)][index(role)]; }
+    /// Equal for clients with the same user and password; 0 without a login.
+    std::uint64_t id() const { return id_; }
     /// The client is a follower in another data centre, whose nodes coordinate its requests. Call it before group().
     void set_datacenter(routing::Side side, std::string_view name) { datacenters_[index(side)] = name; }
     /// Empty: the local one.
@@ -52,6 +55,7 @@ class ClientIdentity {
     static std::size_t index(Enum value) {
         return static_cast<std::size_t>(value);
     }
+    std::uint64_t id_ = 0;
     cluster::LoginPtr logins_[2][2];
     cluster::GroupPtr groups_[2][2][2];   ///< by side, role, and whether it has a keyspace: then the last one used
     cluster::GroupPtr leader_groups_[2];  ///< the same

@@ -13,6 +13,7 @@
 #include "proxy/plan/mergeable.h"
 #include "proxy/plan/read_back_plan.h"
 #include "proxy/plan/server_times.h"
+#include "proxy/plan/shape_hash.h"
 #include "proxy/topology/virtual_tables.h"
 
 namespace penumbra::proxy {
@@ -96,6 +97,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     part.table = statement.table.name;
     plan.has_json_condition |= statement.json && statement.condition != cql::Condition::none;
     if (part.keyspace.empty() || part.table.empty()) return;  // the server will say what is missing
+    part.shape = shape_hash(statement, part.keyspace);
     part.routes = &plan.router->table(part.keyspace, part.table);
     const auto* table = plan.router->schema() ? plan.router->schema()->table(part.keyspace, part.table) : nullptr;
     plan.mirroring = std::max(plan.mirroring, mirroring_of(statement, table));
@@ -161,6 +163,7 @@ Plan::Kind kind_of(const Statement& statement, std::string_view session_keyspace
         case StatementKind::schema_change:
             return Plan::Kind::schema_change;
         case StatementKind::access_control:
+            return Plan::Kind::role_change;
         case StatementKind::service_level:
         case StatementKind::prune:
             return Plan::Kind::primary_only;

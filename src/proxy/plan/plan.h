@@ -72,6 +72,7 @@ struct PlanPart {
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
     CollectionEffectPtr collection_effect;
     std::vector<ValueSource> counter_clustering;  ///< in place of `clustering`
+    std::uint64_t shape = 0;                      ///< see shape_hash()
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).
@@ -90,7 +91,8 @@ struct Plan {
         use,
         virtual_table,    ///< system.local, peers, peers_v2: answered here
         protected_table,  ///< a write to one of those, or to system_schema: refused
-        primary_only,     ///< roles, service levels, writes to system tables: never shadowed
+        role_change,      ///< roles and grants: primary, then the other cluster
+        primary_only,     ///< service levels, writes to system tables: never shadowed
     };
     Kind kind = Kind::read;
     Mirroring mirroring = Mirroring::exact;

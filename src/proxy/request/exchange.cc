@@ -12,6 +12,7 @@
 #include "proxy/client/paging.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/conditional_write.h"
+#include "proxy/request/usage_report.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/split_write.h"
 
@@ -477,6 +478,19 @@ void Exchange::report_strange_pieces() {
     }
 }
 
+void Exchange::note_usage() {
+    const auto& client = client_->identity();
+    const auto now = Shard::here().now();
+    for (const auto& piece : pieces_) {
+        for (const auto& part : piece.plan->parts) {
+            if (!shard_.usage_filter().is_due(part.shape ^ client.id(), now)) [[likely]]
+                continue;
+            const auto text = piece.prepared ? std::string_view(piece.prepared->text->text()) : piece.text;
+            report_usage(*shard_.context().usage, client, cql::parse(text), part, shard_.router()->schema().get(), now);
+        }
+    }
+}
+
 bool Exchange::looks_for_trace(const cql::FrameView* frame) {
     const bool is_trace = pieces_.size() == 1 && pieces_.front().plan->reads_traces && opcode_ != cql::Opcode::prepare;
     const bool late = !request_hook_.is_linked();
@@ -519,6 +533,7 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
         return trace_ended(frame, error);
     }
     if (has_strange_piece_ && primary_.outcome == Outcome::ok) report_strange_pieces();
+    if (primary_.outcome == Outcome::ok && opcode_ != cql::Opcode::prepare) note_usage();
     if (has_observations_ && primary_.outcome == Outcome::ok) [[unlikely]] {
         for (const auto& piece : pieces_) shard_.observe(piece.plan->observations);
     }

@@ -157,6 +157,7 @@ class Exchange {
     bool add_prepared(BytesView id, const cql::ValuesView& values);
     void add_text(std::string_view text, const cql::ValuesView& values);
     void plan_pieces();
+    void note_usage();
     /// Whether the rows of the request go to different clusters: see proxy/split.
     bool needs_split(const Phases& phases) const;
     static Task<void> run_split(Exchange* self);

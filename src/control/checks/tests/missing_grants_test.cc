@@ -40,6 +40,13 @@ TEST_F(MissingGrants, OnTheTableWhereRightsAreGivenByTable) {
         ElementsAre("GRANT MODIFY ON TABLE shop.settings TO svc"));
 }
 
+TEST_F(MissingGrants, AnIndexRequiresTheListOfBuilds) {
+    auto indexed = *tables.front();
+    indexed.indexes.push_back({"by_total", "total", "", {}});
+    tables = {&indexed};
+    EXPECT_THAT(of(with({}), schema), ::testing::Contains("GRANT SELECT ON TABLE system.\"IndexInfo\" TO svc"));
+}
+
 TEST_F(MissingGrants, AUserWhoMustBeQuotedIs) {
     EXPECT_EQ(of(with({}, "Penumbra-1"), schema).front(), "GRANT SELECT ON KEYSPACE shop TO \"Penumbra-1\"");
 }

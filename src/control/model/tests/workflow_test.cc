@@ -95,14 +95,17 @@ TEST(Gates, OfEveryMove) {
                                                 nothing_set_aside, journal_drained));
     EXPECT_THAT(gates_of({ss, tp}),
                 ElementsAre(clusters_reachable, schemas_agree, clocks_agree, copied, verified, no_job_running,
-                            nothing_set_aside, journal_drained, tombstones_kept, ttls_known, other_clients, in_step));
+                            nothing_set_aside, journal_drained, tombstones_kept, ttls_known, other_clients, in_step,
+                            users_ready, statements_ready, indexes_built));
     EXPECT_THAT(gates_of({tp, to}),
                 ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside, journal_drained,
                             lifetimes_over, reads_mergeable, other_clients, source_compared));
     EXPECT_THAT(gates_of({tp, ss}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known, in_step));
+                                                journal_drained, ttls_known, in_step, users_ready, statements_ready,
+                                                indexes_built));
     EXPECT_THAT(gates_of({tp, so}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known, in_step));
+                                                journal_drained, ttls_known, in_step, users_ready, statements_ready,
+                                                indexes_built));
     for (const auto& move : {Move{sa, so}, Move{ss, so}})
         EXPECT_THAT(gates_of(move), ElementsAre(nothing_set_aside, journal_drained));
     EXPECT_THAT(gates_of({ss, sa}), IsEmpty());
@@ -118,7 +121,8 @@ Facts good() {
     facts.verify = {VerifyState::clean, 1200, 0, 1'763'830'930'000'000, 1'763'830'940'000'000};
     facts.owed_allowed = 10;
     using enum MoveGate;
-    for (const auto gate : {tombstones_kept, ttls_known, other_clients, reads_mergeable, source_compared})
+    for (const auto gate : {tombstones_kept, ttls_known, other_clients, reads_mergeable, source_compared, users_ready,
+                            statements_ready, indexes_built})
         facts.decided.push_back({gate, true, "checked"});
     return facts;
 }
@@ -164,6 +168,8 @@ TEST(Gates, EachClosesForItsReason) {
                 HasSubstr("target is 2000 ms ahead of ours"));
     EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source_ahead = -2s; }),
                 HasSubstr("source is 2000 ms behind ours"));
+    EXPECT_TRUE(with(clocks_agree, forward, [](Facts& f) { f.target_ahead = f.target_uncertainty = 750ms; }).passed)
+        << "a slow answer";
     EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source_ahead.reset(); }), HasSubstr("not known"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy = {}; }), HasSubstr("not copied since shadowing began"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy.state = CopyState::running; }), HasSubstr("under way"));

@@ -66,7 +66,7 @@ TEST_F(PlanTest, WhatEachStatementIs) {
     EXPECT_EQ(plan("SELECT * FROM peers", "system")->kind, Plan::Kind::virtual_table);
     EXPECT_EQ(plan("SELECT * FROM system_schema.tables")->kind, Plan::Kind::read);
     EXPECT_EQ(plan("INSERT INTO system_auth.roles (role) VALUES ('x')")->kind, Plan::Kind::primary_only);
-    EXPECT_EQ(plan("CREATE ROLE x")->kind, Plan::Kind::primary_only);
+    EXPECT_EQ(plan("CREATE ROLE x")->kind, Plan::Kind::role_change);
     EXPECT_EQ(plan("FROBNICATE app.rows")->kind, Plan::Kind::write) << "not understood: it may write";
 }
 

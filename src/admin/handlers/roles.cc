@@ -1,0 +1,76 @@
+#include "admin/handlers/roles.h"
+
+#include <algorithm>
+
+#include <boost/json.hpp>
+#include <fmt/format.h>
+
+#include "admin/documents/json.h"
+
+namespace penumbra::admin {
+
+namespace {
+
+Result<control::RoleCopy::Request> parse_role_request(const http::Request& request, routing::Side usual) {
+    control::RoleCopy::Request parsed;
+    std::optional<std::string> to;
+    if (request.method == "GET") {
+        for (const auto& [name, value] : request.query) {
+            if (name != "to") return fail(Errc::invalid_argument, "the only parameter is `to`");
+            to = value;
+        }
+    } else {
+        TRY(auto body, Body::parse(request.body));
+        TRY(to, body.text("to"));
+        TRY(parsed.dry_run, body.boolean("dry_run"));
+        TRY(parsed.overwrites_passwords, body.boolean("overwrite_passwords"));
+        TRY(body.finish());
+    }
+    if (to && to != "source" && to != "target") return fail(Errc::invalid_argument, "`to` is source or target");
+    parsed.to = !to ? usual : to == "source" ? routing::Side::source : routing::Side::target;
+    return parsed;
+}
+
+boost::json::object roles_json(const control::RoleCopy::Request& request, const control::RoleReport& report) {
+    boost::json::array steps;
+    for (const auto& step : report.steps) {
+        steps.push_back(
+            boost::json::object{{"statement", step.statement},
+                                {"error", step.error.empty() ? boost::json::value() : boost::json::value(step.error)}});
+    }
+    return {{"from", as_json(routing::to_string(routing::other(request.to)))},
+            {"to", as_json(routing::to_string(request.to))},
+            {"dry_run", request.dry_run},
+            {"steps", std::move(steps)},
+            {"manual", boost::json::array(report.manual.begin(), report.manual.end())},
+            {"notes", boost::json::array(report.notes.begin(), report.notes.end())}};
+}
+
+}  // namespace
+
+Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, const control::RoleCopy* roles,
+                                          http::Request request) {
+    auto parsed =
+        parse_role_request(request, routing::other(routing::primary_of(coordinator->options().default_phase)));
+    CO_TRY(const auto asked, std::move(parsed));
+    auto done = co_await roles->run(asked);
+    if (!asked.dry_run) {
+        control::AuditEntry entry;
+        entry.at = Shard::here().clock().wall_micros();
+        entry.command = "roles copy";
+        entry.by = request.by;
+        entry.reason = fmt::format("to the {}", routing::to_string(asked.to));
+        if (!done) {
+            entry.error = done.error().what;
+        } else if (!std::ranges::all_of(done.value().steps, [](const auto& step) { return step.error.empty(); })) {
+            entry.error = "some statements were refused";
+        }
+        entry.outcome = entry.error.empty() ? "done" : "failed";
+        auto noted = co_await coordinator->note_in_audit(std::move(entry));
+        CO_TRY(std::move(noted));
+    }
+    CO_TRY(const auto report, std::move(done));
+    co_return http::json_response(roles_json(asked, report));
+}
+
+}  // namespace penumbra::admin

@@ -1,0 +1,64 @@
+#include "cli/commands/roles.h"
+
+#include <algorithm>
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+Request roles_request(const Command& command) {
+    if (command.verb == Verb::roles_diff)
+        return {Method::get, command.cluster.empty() ? "/v1/roles/diff" : "/v1/roles/diff?to=" + command.cluster};
+    Request request{Method::post,
+                    "/v1/roles/copy",
+                    {{"dry_run", command.dry_run}, {"overwrite_passwords", command.overwrite_passwords}}};
+    if (!command.cluster.empty()) request.body["to"] = command.cluster;
+    return request;
+}
+
+bool is_refused_step(const boost::json::value& step) {
+    return text(step, "error") != "-";
+}
+
+std::string roles_text(const boost::json::value& report) {
+    const auto& steps = list(report, "steps");
+    const auto to = text(report, "to");
+    std::string out;
+    for (const auto& step : steps) {
+        out += text(step, "statement") + ";\n";
+        if (is_refused_step(step)) out += fmt::format("  refused: {}\n", text(step, "error"));
+    }
+    for (const auto& one : list(report, "manual")) out += fmt::format("By hand on the {}: {}\n", to, text(one, ""));
+    for (const auto& one : list(report, "notes")) out += fmt::format("Note: {}\n", text(one, ""));
+    if (steps.empty()) return out + fmt::format("There is nothing to copy to the {}.\n", to);
+    if (truth(report, "dry_run"))
+        return out +
+               fmt::format("`penumbra roles copy` would run {} on the {}.\n", counted(steps.size(), "statement"), to);
+    const auto refused = static_cast<std::size_t>(std::ranges::count_if(steps, is_refused_step));
+    return out + fmt::format("The {} took {} of {}.\n", to, grouped(steps.size() - refused),
+                             counted(steps.size(), "statement"));
+}
+
+}  // namespace
+
+Exit run_roles(const Command& command, const Ask& ask, std::ostream& out) {
+    const auto reply = ask(roles_request(command));
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    const auto& report = std::get<Reply>(reply).document;
+    if (command.format == Format::json) {
+        out << std::get<Reply>(reply).trimmed() << '\n';
+    } else {
+        out << roles_text(report);
+    }
+    const auto& steps = list(report, "steps");
+    const bool differ = command.verb == Verb::roles_diff ? !steps.empty() : std::ranges::any_of(steps, is_refused_step);
+    return differ || !list(report, "manual").empty() ? Exit::refused : Exit::done;
+}
+
+}  // namespace penumbra::cli

@@ -1,0 +1,113 @@
+#include "control/readiness/cluster_probe.h"
+
+#include <fmt/format.h>
+
+#include "cluster/clients.h"
+#include "cluster/cluster.h"
+#include "cql/protocol/error_message.h"
+#include "cql/protocol/requests.h"
+#include "cql/types/type.h"
+
+namespace penumbra::control {
+
+namespace {
+
+/// The error of an ERROR frame.
+Status status_of_frame(const Bytes& reply) {
+    TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
+    if (frame.header.opcode != cql::Opcode::error) return ok();
+    TRY(const auto error, cql::decode_error(frame));
+    return fail(cql::to_error(error));
+}
+
+bool has_code(const Error& error, cql::ErrorCode code) {
+    return error.code == Errc::server && error.detail == static_cast<int>(code);
+}
+
+Result<std::set<std::pair<std::string, std::string>>> built_names(const Result<cql::Rows>& rows) {
+    if (!rows) return fail(rows.error());
+    std::set<std::pair<std::string, std::string>> names;
+    for (const auto row : rows.value()) names.emplace(text_of(row[0].bytes()), text_of(row[1].bytes()));
+    return names;
+}
+
+class LiveProbe final : public ClusterProbe {
+  public:
+    explicit LiveProbe(cluster::Cluster& cluster) : cluster_(cluster), session_(cluster.session()) {}
+
+    cql::SchemaPtr schema() const override { return cluster_.schema(); }
+    std::string own_user() const override { return cluster_.options().pool.credentials.username; }
+
+    Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override {
+        auto answered = co_await cluster_.pool().log_in(login, cluster_.newest_version(), by);
+        CO_TRY(const auto verdict, std::move(answered));
+        LoginProbe probe;
+        probe.is_accepted = verdict.accepted;
+        if (!verdict.accepted) {
+            const auto refusal = status_of_frame(verdict.frame);
+            if (!refusal && !has_code(refusal.error(), cql::ErrorCode::bad_credentials))
+                co_return fail(refusal.error());
+        }
+        if (!verdict.accepted || login->user.empty()) co_return probe;
+        // Every user may list its own permissions, so the configured user needs no grant for this.
+        const auto session = cluster_.session(login);
+        auto rights = co_await cluster::read_own_rights(session.get(), login->user, by);
+        if (rights) {
+            probe.rights = std::move(rights).value();
+        } else if (!has_code(rights.error(), cql::ErrorCode::invalid) &&
+                   !has_code(rights.error(), cql::ErrorCode::unauthorized) &&
+                   !has_code(rights.error(), cql::ErrorCode::server_error)) {
+            co_return fail(rights.error());
+        }
+        co_return probe;
+    }
+
+    Task<Result<std::string>> prepare(std::string text, Deadline by) override {
+        Bytes request;
+        cql::encode_prepare(request, {}, text);
+        const std::string no_keyspace;
+        auto sent = co_await session_->send(std::move(request), no_keyspace, by);
+        CO_TRY(const auto reply, std::move(sent));
+        const auto prepared = status_of_frame(reply);
+        // A server checks permissions only after it has accepted the text.
+        if (prepared || has_code(prepared.error(), cql::ErrorCode::unauthorized)) co_return std::string();
+        const auto& error = prepared.error();
+        if (has_code(error, cql::ErrorCode::syntax_error) || has_code(error, cql::ErrorCode::invalid) ||
+            has_code(error, cql::ErrorCode::server_error))
+            co_return error.what;
+        co_return fail(error);
+    }
+
+    Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) override {
+        std::vector<NodeBuilds> nodes;
+        const auto topology = cluster_.topology();
+        if (!topology) co_return nodes;
+        // The column table_name of IndexInfo holds the keyspace.
+        const auto select = fmt::format("SELECT {} FROM system.{}",
+                                        kind == Derived::index ? "table_name, index_name" : "keyspace_name, view_name",
+                                        cql::quote_identifier(build_table(kind)));
+        std::vector<Task<Result<cql::Rows>>> reads;
+        reads.reserve(topology->nodes.size());
+        for (const auto& node : topology->nodes)
+            reads.push_back(cluster::read_on_node(session_.get(), node.endpoint, select, by));
+        const auto answers = co_await when_all(std::move(reads));
+        for (std::size_t i = 0; i < answers.size(); ++i) {
+            const auto& node = topology->nodes[i];
+            nodes.push_back(
+                {to_string(node.endpoint), node.datacenter == topology->local_datacenter, built_names(answers[i])});
+        }
+        co_return nodes;
+    }
+
+  private:
+    cluster::Cluster& cluster_;
+    std::unique_ptr<cluster::Session> session_;
+};
+
+}  // namespace
+
+std::unique_ptr<ClusterProbe> probe_of(cluster::Cluster& cluster) {
+    return std::make_unique<LiveProbe>(cluster);
+}
+
+}  // namespace penumbra::control

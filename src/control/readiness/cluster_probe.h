@@ -1,0 +1,53 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster/identity.h"
+#include "cluster/rights.h"
+#include "cql/schema/schema.h"
+#include "runtime/task.h"
+
+namespace penumbra::cluster {
+class Cluster;
+}
+
+namespace penumbra::control {
+
+struct LoginProbe {
+    bool is_accepted = false;
+    std::optional<cluster::OwnRights> rights;  ///< empty if the cluster does not list them
+};
+
+enum class Derived : std::uint8_t { index, view };
+/// The table of each node that lists the finished builds.
+constexpr std::string_view build_table(Derived kind) {
+    return kind == Derived::index ? "IndexInfo" : "built_views";
+}
+
+struct NodeBuilds {
+    std::string node;
+    bool is_local = true;
+    Result<std::set<std::pair<std::string, std::string>>> built;  ///< keyspace and name
+};
+
+/// Tries on one cluster what applications would do there, and writes nothing. An Error means that the cluster gave no
+/// verdict. Control shard.
+class ClusterProbe {
+  public:
+    virtual ~ClusterProbe() = default;
+    virtual cql::SchemaPtr schema() const = 0;
+    virtual std::string own_user() const = 0;
+    virtual Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) = 0;
+    /// The cluster's refusal; empty if it prepares the text.
+    virtual Task<Result<std::string>> prepare(std::string text, Deadline by) = 0;
+    virtual Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) = 0;
+};
+
+std::unique_ptr<ClusterProbe> probe_of(cluster::Cluster& cluster);
+
+}  // namespace penumbra::control

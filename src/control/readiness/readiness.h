@@ -1,0 +1,47 @@
+#pragma once
+
+#include <array>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "control/readiness/index_gate.h"
+#include "control/readiness/statement_gate.h"
+#include "control/readiness/user_gate.h"
+
+namespace penumbra::control {
+
+/// Decides whether a cluster can serve the applications of some tables: the gates users_ready, statements_ready and
+/// indexes_built. Control shard.
+class Readiness {
+  public:
+    static constexpr std::array kGates{MoveGate::users_ready, MoveGate::statements_ready, MoveGate::indexes_built};
+
+    Readiness(const proxy::Usage& usage, std::unique_ptr<ClusterProbe> source, std::unique_ptr<ClusterProbe> target)
+        : usage_(usage), source_(std::move(source)), target_(std::move(target)) {}
+
+    /// The setting usage-window.
+    void set_window(Nanos window) { window_ = window; }
+    /// In the order of kGates. Verdicts are kept, so a call that runs out of time leaves less for the next one.
+    Task<std::vector<GateResult>> judge(routing::Side next_primary, std::set<proxy::UsedTable> tables, Nanos timeout);
+
+  private:
+    struct Gates {
+        Gates(routing::Side side, ClusterProbe& next, ClusterProbe& current)
+            : users(side, next, current), statements(side, next, current), indexes(side, next) {}
+        UserGate users;
+        StatementGate statements;
+        IndexGate indexes;
+    };
+
+    const proxy::Usage& usage_;
+    std::unique_ptr<ClusterProbe> source_;
+    std::unique_ptr<ClusterProbe> target_;
+    Gates to_source_{routing::Side::source, *source_, *target_};
+    Gates to_target_{routing::Side::target, *target_, *source_};
+    Nanos window_ = Seconds(86400);
+};
+
+std::set<proxy::UsedTable> used_names(const std::vector<const cql::Table*>& tables);
+
+}  // namespace penumbra::control

@@ -1,0 +1,58 @@
+#include "control/readiness/statement_gate.h"
+
+#include "base/redact.h"
+#include "control/readiness/verdict.h"
+#include "cql/language/rewrite.h"
+#include "runtime/async.h"
+
+namespace penumbra::control {
+
+Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, Deadline by) {
+    const auto cluster = routing::to_string(side_);
+    const auto schema = schema_;
+    const auto current_schema = current_.schema();
+    // ScyllaDB prepares this and ignores the condition, so the proxy refuses it.
+    if (statement->has_json_condition && side_ == routing::Side::target && schema->is_scylla() && current_schema &&
+        !current_schema->is_scylla())
+        co_return fmt::format("the {} ignores the condition of `{}`", cluster, cql::shape(statement->text));
+    const auto there = co_await next_.prepare(statement->text, by);
+    if (!there) co_return fmt::format("the {} did not prepare all statements: {}", cluster, there.error().what);
+    if (there.value().empty()) {
+        if (schema == schema_) accepted_.insert(statement);
+        co_return std::string();
+    }
+    // What the current primary refuses as well, such as a dropped column, is no loss of the switch.
+    const auto here = co_await current_.prepare(statement->text, by);
+    if (here && !here.value().empty()) co_return std::string();
+    // A syntax error ends with an excerpt of the text.
+    const auto reason = without_values(there.value().substr(0, there.value().find(" (...")));
+    co_return fmt::format("the {} refuses `{}` ({})", cluster, cql::shape(statement->text), reason);
+}
+
+Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by) {
+    const auto schema = next_.schema();
+    if (schema != schema_ || accepted_.size() > 2 * proxy::Usage::kMaxStatements) accepted_.clear();
+    schema_ = schema;
+    // A missing table is the business of schemas_agree.
+    std::erase_if(statements,
+                  [&](const auto& one) { return !schema || !schema->table(one->table.first, one->table.second); });
+    const auto total = statements.size();
+    std::erase_if(statements, [this](const auto& one) { return accepted_.contains(one); });
+    std::vector<std::string> problems;
+    for (std::size_t first = 0; first < statements.size(); first += kAtOnce) {
+        std::vector<Task<std::string>> tries;
+        for (std::size_t i = first; i < std::min(first + kAtOnce, statements.size()); ++i)
+            tries.push_back(problem_of(statements[i], by));
+        const auto found = co_await when_all(std::move(tries));
+        for (const auto& problem : found) {
+            if (!problem.empty()) problems.push_back(problem);
+        }
+        if (!problems.empty() && by.passed(Shard::here().clock().now())) break;
+    }
+    co_return gate_with(
+        MoveGate::statements_ready, std::move(problems),
+        "Change the application. A statement counts until the setting usage-window has passed since its last use",
+        fmt::format("the {} prepares the statement shapes that were seen ({})", routing::to_string(side_), total));
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "control/model/workflow.h"
+#include "control/readiness/cluster_probe.h"
+#include "proxy/stats/usage.h"
+
+namespace penumbra::control {
+
+/// The gate statements_ready for switches to one cluster. It prepares each statement shape there, once for each version
+/// of that cluster's schema. Control shard.
+class StatementGate {
+  public:
+    static constexpr std::size_t kAtOnce = 32;
+
+    StatementGate(routing::Side side, ClusterProbe& next, ClusterProbe& current)
+        : side_(side), next_(next), current_(current) {}
+
+    Task<GateResult> judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by);
+
+  private:
+    /// Empty: the switch changes nothing for it.
+    Task<std::string> problem_of(proxy::UsedStatementPtr statement, Deadline by);
+
+    const routing::Side side_;
+    ClusterProbe& next_;
+    ClusterProbe& current_;
+    cql::SchemaPtr schema_;  ///< under which accepted_ holds
+    std::set<proxy::UsedStatementPtr> accepted_;
+};
+
+}  // namespace penumbra::control

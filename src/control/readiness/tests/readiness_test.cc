@@ -1,0 +1,157 @@
+#include "control/readiness/readiness.h"
+
+#include <map>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "control/tests/fakes.h"
+#include "cql/protocol/error_message.h"
+
+namespace penumbra::control {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+struct PlayedProbe final : ClusterProbe {
+    cql::SchemaPtr schema() const override { return tables; }
+    std::string own_user() const override { return "mover"; }
+    Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline) override {
+        ++requests;
+        if (is_silent) co_return fail(Errc::timeout, "no answer");
+        LoginProbe probe;
+        probe.is_accepted = users.contains(login->user);
+        if (probe.is_accepted) probe.rights = users[login->user];
+        co_return probe;
+    }
+    Task<Result<std::string>> prepare(std::string text, Deadline) override {
+        ++requests;
+        if (is_silent) co_return fail(Errc::timeout, "no answer");
+        co_return refusals[text];
+    }
+    Task<std::vector<NodeBuilds>> builds(Derived, Deadline) override {
+        ++requests;
+        co_return nodes;
+    }
+
+    cql::SchemaPtr tables = testing::shop_schema();
+    std::map<std::string, cluster::OwnRights> users;
+    std::map<std::string, std::string> refusals;
+    std::vector<NodeBuilds> nodes;
+    bool is_silent = false;
+    int requests = 0;
+};
+
+Task<void> judge_into(Readiness* readiness, routing::Side side, std::vector<GateResult>* gates) {
+    std::set<proxy::UsedTable> tables;
+    tables.emplace("shop", "orders");
+    *gates = co_await readiness->judge(side, std::move(tables), Seconds(10));
+}
+
+struct ReadinessGates : ::testing::Test {
+    GateResult judged(MoveGate gate, routing::Side side = routing::Side::target) {
+        std::vector<GateResult> gates;
+        testing::run_here(shard, judge_into(&readiness, side, &gates));
+        return *std::ranges::find(gates, gate, &GateResult::gate);
+    }
+    void writes(const std::string& user, const std::string& table, Nanos ago = Nanos(0)) {
+        const auto login = cluster::plain_login({user, "secret"});
+        usage.add_user(std::hash<std::string>()(user), {login, login}, {{"shop", table}, proxy::Permission::modify},
+                       shard.clock().now() - ago);
+    }
+    void sends(const std::string& text, Nanos ago = Nanos(0)) {
+        usage.add_statement(std::hash<std::string>()(text), {{"shop", "orders"}, text}, shard.clock().now() - ago);
+    }
+    void add_index() {
+        auto orders = *target->tables->table("shop", "orders");
+        orders.indexes.push_back({"by_total", "total", "", {}});
+        auto schema = std::make_shared<cql::Schema>();
+        schema->add_table(orders);
+        source->tables = target->tables = schema;
+    }
+
+    Shard shard{"control"};
+    proxy::Usage usage;
+    PlayedProbe* source = new PlayedProbe;
+    PlayedProbe* target = new PlayedProbe;
+    Readiness readiness{usage, std::unique_ptr<ClusterProbe>(source), std::unique_ptr<ClusterProbe>(target)};
+};
+
+TEST_F(ReadinessGates, AUserNeedsItsLoginAndItsPermissions) {
+    writes("app", "orders");
+    writes("elsewhere", "settings");
+    source->users["app"].unlimited = source->users["elsewhere"].unlimited = true;
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("app cannot log in on the target. "));
+    EXPECT_TRUE(judged(MoveGate::users_ready, routing::Side::source).passed);
+    target->users["app"].given.add("SELECT", "<keyspace shop>");
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("needs GRANT MODIFY ON TABLE shop.orders TO app"));
+    target->users["app"].given.add("MODIFY", "<table shop.orders>");
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+}
+
+TEST_F(ReadinessGates, WhatBothClustersRefuseDoesNotCount) {
+    writes("dropped", "orders", Seconds(120));
+    writes("revoked", "orders");
+    source->users["revoked"] = target->users["revoked"] = {};
+    sends("SELECT gone FROM shop.orders");
+    source->refusals["SELECT gone FROM shop.orders"] = target->refusals["SELECT gone FROM shop.orders"] = "no column";
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    writes("dropped", "orders");
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("must reconnect"));
+}
+
+TEST_F(ReadinessGates, ARefusedStatementIsShownWithoutValuesUntilTheWindowHasPassed) {
+    const std::string text = "SELECT dateOf(id) FROM shop.orders WHERE k = 'private'";
+    sends(text, Seconds(120));
+    target->refusals[text] = "Unknown function near 'private'";
+    const auto gate = judged(MoveGate::statements_ready);
+    EXPECT_FALSE(gate.passed);
+    EXPECT_THAT(gate.detail, HasSubstr("refuses `select dateof (id) from shop.orders where k = ?` (Unknown function"));
+    EXPECT_THAT(gate.detail, Not(HasSubstr("private")));
+    readiness.set_window(Seconds(60));
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST_F(ReadinessGates, NoAnswerIsNoApproval) {
+    writes("app", "orders");
+    sends("SELECT * FROM shop.orders");
+    target->is_silent = true;
+    EXPECT_FALSE(judged(MoveGate::users_ready).passed);
+    EXPECT_FALSE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST_F(ReadinessGates, EveryLocalNodeMustHaveBuiltTheIndex) {
+    add_index();
+    using Names = std::set<std::pair<std::string, std::string>>;
+    const Names built{{"shop", "by_total"}};
+    target->nodes = {{"n1", true, built}, {"n2", true, Names()}, {"far", false, fail(Errc::timeout, "no route")}};
+    EXPECT_THAT(judged(MoveGate::indexes_built).detail, HasSubstr("index shop.by_total is not built on n2. "));
+    target->nodes[1].built = fail(Errc::server, "no", static_cast<int>(cql::ErrorCode::unauthorized));
+    EXPECT_FALSE(judged(MoveGate::indexes_built).passed);
+    EXPECT_THAT(judged(MoveGate::indexes_built).detail, HasSubstr("ON TABLE system.\"IndexInfo\" TO mover"));
+    source->nodes = target->nodes;
+    EXPECT_TRUE(judged(MoveGate::indexes_built, routing::Side::source).passed) << "the way back stays open";
+    target->nodes[1].built = built;
+    EXPECT_TRUE(judged(MoveGate::indexes_built).passed);
+    add_index();
+    target->nodes[1].built = Names();
+    EXPECT_FALSE(judged(MoveGate::indexes_built).passed) << "it was created again";
+}
+
+TEST_F(ReadinessGates, FurtherSwitchesAskAlmostNothing) {
+    for (int i = 0; i < 100; ++i) {
+        writes(fmt::format("user{}", i), "orders");
+        target->users[fmt::format("user{}", i)].unlimited = true;
+        sends(fmt::format("SELECT c{} FROM shop.orders", i));
+    }
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    EXPECT_EQ(target->requests, 200);
+    for (int i = 0; i < 50; ++i) EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    EXPECT_LE(target->requests, 200 + static_cast<int>(UserGate::kAtOnce));
+    EXPECT_EQ(source->requests, 0);
+}
+
+}  // namespace
+}  // namespace penumbra::control

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "control/model/workflow.h"
+#include "control/readiness/cluster_probe.h"
+#include "proxy/stats/usage.h"
+
+namespace penumbra::control {
+
+/// The gate users_ready for switches to one cluster. It logs in there as each user, with that user's password.
+///
+/// A login costs the server a password hash, so a good answer is kept. Each judgement after kRefreshInterval repeats
+/// the oldest ones. A refusal is never kept. Control shard.
+class UserGate {
+  public:
+    static constexpr std::size_t kAtOnce = 8;
+    static constexpr Nanos kRefreshInterval = Seconds(5);
+    static constexpr Nanos kTrusted = Seconds(600);
+    /// A password that was used so recently belongs to a client that still runs.
+    static constexpr Nanos kActive = 3 * proxy::UsageFilter::kInterval;
+
+    UserGate(routing::Side side, ClusterProbe& next, ClusterProbe& current)
+        : side_(side), next_(next), current_(current) {}
+
+    Task<GateResult> judge(std::vector<proxy::Usage::User> users, Deadline by);
+
+  private:
+    struct Accepted {
+        LoginProbe probe;
+        SteadyTime at;
+    };
+
+    const cluster::LoginPtr& login_of(const proxy::Usage::User& user, routing::Side side) const {
+        return user.logins[static_cast<std::size_t>(side)];
+    }
+    std::vector<proxy::UsedPermission> missing(const proxy::Usage::User& user, const LoginProbe& probe) const;
+    /// The users that have to be tried now.
+    std::vector<const proxy::Usage::User*> due(const std::vector<proxy::Usage::User>& users);
+    Task<std::vector<std::string>> problems_of(const proxy::Usage::User* user, Deadline by);
+
+    const routing::Side side_;
+    ClusterProbe& next_;
+    ClusterProbe& current_;
+    std::unordered_map<std::uint64_t, Accepted> accepted_;  ///< by Usage::User::id
+    SteadyTime refresh_at_;
+};
+
+}  // namespace penumbra::control

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "control/model/workflow.h"
+
+namespace penumbra::control {
+
+/// A gate that names its first problems and `remedy`, or that is open with the text `otherwise`.
+inline GateResult gate_with(MoveGate gate, std::vector<std::string> problems, std::string_view remedy,
+                            std::string otherwise) {
+    constexpr std::size_t kShown = 5;
+    if (problems.empty()) return {gate, true, std::move(otherwise)};
+    std::ranges::sort(problems);
+    const auto repeated = std::ranges::unique(problems);
+    problems.erase(repeated.begin(), repeated.end());
+    const auto shown = std::span(problems).first(std::min(problems.size(), kShown));
+    const auto more = problems.size() > kShown ? fmt::format(" (and {} more)", problems.size() - kShown) : "";
+    return {gate, false, fmt::format("{}{}. {}", fmt::join(shown, "; "), more, remedy)};
+}
+
+}  // namespace penumbra::control

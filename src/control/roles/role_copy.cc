@@ -1,0 +1,72 @@
+#include "control/roles/role_copy.h"
+
+#include <fmt/format.h>
+
+#include "cluster/cluster.h"
+#include "cql/protocol/error_message.h"
+
+namespace penumbra::control {
+
+namespace {
+
+Task<Result<cql::Rows>> write_auth(cluster::Session* session, std::string text) {
+    cluster::QueryOptions options;
+    options.consistency = cql::Consistency::quorum;
+    return session->execute(std::move(text), {}, options);
+}
+
+Task<Status> run_role_step(cluster::Session* session, const RoleStep* step) {
+    auto done = co_await write_auth(session, step->cql);
+    const bool is_unknown_syntax = !done && done.error().code == Errc::server &&
+                                   done.error().detail == static_cast<int>(cql::ErrorCode::syntax_error);
+    for (std::size_t i = 0; is_unknown_syntax && i < step->fallback.size() && (i == 0 || done); ++i)
+        done = co_await write_auth(session, step->fallback[i]);
+    if (done) co_return ok();
+    auto error = done.error();
+    const auto code = static_cast<cql::ErrorCode>(error.detail);
+    // A server may quote the statement, and with it the hash.
+    if (step->cql != step->shown && error.code == Errc::server && code != cql::ErrorCode::unauthorized)
+        error.what = fmt::format("the server refuses the hash ({}); set the password by hand", cql::to_string(code));
+    co_return fail(std::move(error));
+}
+
+}  // namespace
+
+Task<Result<RoleCatalog>> RoleCopy::read(routing::Side side) const {
+    auto& cluster = *clusters_[static_cast<std::size_t>(side)];
+    const auto session = cluster.session();
+    auto catalog = co_await read_roles(session.get(), cluster.options().pool.credentials.username);
+    if (!catalog) co_return fail(catalog.error().in(fmt::format("the roles of the {}", routing::to_string(side))));
+    co_return catalog;
+}
+
+Task<Result<RoleReport>> RoleCopy::run(Request request) const {
+    RoleReport report;
+    for (const auto* cluster : clusters_) {
+        if (!cluster->is_connected())
+            co_return fail(Errc::unavailable, fmt::format("the {} cluster is not reachable", cluster->name()));
+        if (!cluster->authenticator())
+            report.notes.push_back(fmt::format("the {} asks for no login, so no role is compared", cluster->name()));
+    }
+    if (!report.notes.empty()) co_return report;
+    auto read_from = co_await read(routing::other(request.to));
+    CO_TRY(const auto from, std::move(read_from));
+    auto read_to = co_await read(request.to);
+    CO_TRY(const auto to, std::move(read_to));
+
+    const auto side = static_cast<std::size_t>(request.to);
+    auto plan = plan_roles(
+        from, to, {clusters_[side]->options().pool.credentials.username, names_[side], request.overwrites_passwords});
+    const auto session = clusters_[side]->session();
+    for (const auto& step : plan.steps) {
+        Status done = ok();
+        if (!request.dry_run) done = co_await run_role_step(session.get(), &step);
+        if (!done && done.error().code != Errc::server) co_return fail(done.error().in(step.shown));
+        report.steps.push_back({step.shown, done ? std::string() : done.error().what});
+    }
+    report.manual = std::move(plan.manual);
+    report.notes = std::move(plan.notes);
+    co_return report;
+}
+
+}  // namespace penumbra::control

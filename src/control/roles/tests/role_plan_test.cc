@@ -1,0 +1,81 @@
+#include "control/roles/role_plan.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace penumbra::control {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+struct RolePlans : ::testing::Test {
+    RolePlans() {
+        from.hash_table = to.hash_table = "system_auth.roles";
+        from.roles["App"] = {true, false, "$2a$10$abc", "", {"readers"}, {}};
+        from.roles["readers"].grants = {{"SELECT", "<all tables in shop>"}};
+        from.roles["mover"].is_superuser = from.roles["cassandra"].is_superuser = true;
+        options.own_user = "mover";
+    }
+    std::vector<std::string> shown() const {
+        std::vector<std::string> texts;
+        for (const auto& step : plan().steps) texts.push_back(step.shown);
+        return texts;
+    }
+    RolePlan plan() const { return plan_roles(from, to, options); }
+
+    RoleCatalog from, to;
+    RolePlanOptions options;
+};
+
+TEST_F(RolePlans, RolesComeBeforeGrantsAndHashesAreHidden) {
+    to.is_scylla = true;
+    EXPECT_THAT(shown(),
+                ElementsAre("CREATE ROLE \"App\" WITH LOGIN = true AND SUPERUSER = false AND HASHED PASSWORD = '***'",
+                            "CREATE ROLE readers WITH LOGIN = false AND SUPERUSER = false", "GRANT readers TO \"App\"",
+                            "GRANT SELECT ON KEYSPACE shop TO readers"));
+    EXPECT_THAT(plan().steps[0].cql, HasSubstr("'$2a$10$abc'"));
+    EXPECT_THAT(plan().steps[0].fallback,
+                ElementsAre(HasSubstr("CREATE ROLE"), HasSubstr("salted_hash = '$2a$10$abc' WHERE role = 'App'")));
+    EXPECT_THAT(plan().manual, IsEmpty());
+}
+
+TEST_F(RolePlans, ExistingRolesAreOnlyAddedTo) {
+    to = from;
+    to.roles["App"].hash = "$2a$10$other";
+    EXPECT_THAT(shown(), IsEmpty());
+    options.overwrites_passwords = true;
+    EXPECT_THAT(shown(), ElementsAre("ALTER ROLE \"App\" WITH HASHED PASSWORD = '***'"));
+    to.roles["App"].can_login = false;
+    to.roles["readers"].grants.emplace("MODIFY", "<table shop.Orders>");
+    EXPECT_THAT(plan().manual, ElementsAre(HasSubstr("ALTER ROLE \"App\" WITH LOGIN = true"),
+                                           HasSubstr("REVOKE MODIFY ON TABLE shop.\"Orders\" FROM readers")));
+}
+
+TEST_F(RolePlans, WhatCannotBeCarriedIsLeftToTheOperator) {
+    from.roles["App"].hash = "$6$sha512";
+    EXPECT_EQ(plan().steps[0].cql, "CREATE ROLE \"App\" WITH LOGIN = true AND SUPERUSER = false");
+    EXPECT_THAT(plan().manual, ElementsAre(HasSubstr("only bcrypt")));
+    from.roles["App"].restriction = "the data centres dc1";
+    EXPECT_THAT(shown(), ElementsAre(HasSubstr("CREATE ROLE readers"), HasSubstr("TO readers")));
+    EXPECT_THAT(plan().manual, ElementsAre(HasSubstr("restricted to the data centres dc1")));
+}
+
+TEST_F(RolePlans, AMappedUserGetsItsGrantsUnderTheOtherName) {
+    options.names["App"] = "scribe";
+    to.roles["readers"] = from.roles["readers"];
+    EXPECT_THAT(plan().manual, ElementsAre(HasSubstr("role scribe is missing")));
+    to.roles["scribe"].can_login = true;
+    EXPECT_THAT(shown(), ElementsAre("GRANT readers TO scribe"));
+}
+
+TEST(RoleResources, BecomeCql) {
+    EXPECT_EQ(resource_cql("<all functions in Shop>"), "ALL FUNCTIONS IN KEYSPACE \"Shop\"");
+    EXPECT_EQ(resource_cql("<function shop.f(int, map<text, int>)>"), "FUNCTION shop.f(int, map<text, int>)");
+    EXPECT_EQ(resource_cql("<role a\"; DROP>"), "ROLE \"a\"\"; DROP\"");
+    EXPECT_EQ(resource_cql("<service_level gold>"), "");
+}
+
+}  // namespace
+}  // namespace penumbra::control

@@ -1,0 +1,136 @@
+#include "proxy/ddl/role_change.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cql/language/parser.h"
+#include "cql/language/rewrite.h"
+#include "cql/protocol/response_peeks.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/plan/role_statement.h"
+#include "proxy/proxy_shard.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+using RoleVerb = RoleStatement::Verb;
+
+/// Why the other cluster does not have the change.
+struct Unmirrored {
+    std::string why;
+    bool is_harmless = false;  ///< no user gains or loses access there because of it
+};
+
+std::optional<cql::ErrorCode> refusal_code(const Result<Bytes>& reply) {
+    if (!reply || cluster::is_result(reply)) return std::nullopt;
+    const auto frame = cql::view_frame(reply.value(), cql::Direction::response);
+    if (!frame) return std::nullopt;
+    const auto code = cql::peek_error_code(frame.value());
+    return code ? std::optional(code.value()) : std::nullopt;
+}
+
+/// The statement for the other cluster. Empty: the login map fixes this user's name and password there.
+std::string mirrored_text(const std::string& text, const std::string& keyspace, const LoginPolicy& logins,
+                          routing::Side other) {
+    auto qualified = keyspace.empty() ? text : cql::qualify(cql::parse(text), keyspace);
+    const auto statement = RoleStatement::parse(qualified);
+    const auto& names = logins.names[static_cast<std::size_t>(other)];
+    const auto mapped = names.find(statement.role);
+    if (mapped == names.end()) return qualified;
+    if (statement.verb != RoleVerb::grant && statement.verb != RoleVerb::revoke) return {};
+    const auto name = cql::string_literal(mapped->second.username);
+    return cql::replace(qualified, std::array{cql::Replacement{statement.role_range, name}});
+}
+
+Task<std::optional<Unmirrored>> mirror_role_change(ProxyShard* shard, ClientPtr client, routing::Side other,
+                                                   std::string text) {
+    const auto& cluster = shard->context().cluster(other);
+    const auto statement = RoleStatement::parse(text);
+    if (!statement.role.empty() && statement.role == cluster.options().pool.credentials.username)
+        co_return Unmirrored{"Penumbra itself logs in there as this role, and never changes it", true};
+    if (!cluster.is_connected()) co_return Unmirrored{"it is not reachable"};
+    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+    const auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
+    const std::string no_keyspace;
+    auto reply = co_await shard->session(other).send(frame, no_keyspace, by);
+    if (refusal_code(reply) == cql::ErrorCode::unauthorized) {
+        // The configured user may lack a right that the client has there.
+        auto own_frame = cluster::text_request(client->version(), text);
+        auto as_client = co_await ask_primary(client, other, no_keyspace, std::move(own_frame), by);
+        if (as_client) reply = std::move(as_client);
+    }
+    if (cluster::is_result(reply)) co_return std::nullopt;
+    const auto code = refusal_code(reply);
+    const auto message = cluster::error_text(reply);
+    const bool removes = statement.verb == RoleVerb::drop || statement.verb == RoleVerb::revoke;
+    const auto says = [&](std::string_view words) { return message.find(words) != std::string::npos; };
+    const bool is_absent = says("doesn't exist") || says("does not exist") || says("not a member") ||
+                           says("not granted") || says("isn't granted");
+    if (removes && code == cql::ErrorCode::invalid && is_absent) co_return std::nullopt;
+    // A server may quote the statement, and with it the password.
+    const bool may_quote = code && (statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter);
+    Unmirrored failure{message};
+    if (may_quote)
+        failure.why = is_absent ? "it has no such role" : fmt::format("it answers {}", cql::to_string(*code));
+    co_return failure;
+}
+
+/// A missing login or grant closes a gate before the next switch. A missing restriction would go unnoticed.
+bool matters_to_tenants(const routing::Router& router, routing::Side other, const RoleStatement& statement) {
+    const auto matters = [&](routing::Phase phase) {
+        return routing::primary_of(phase) == other || (routing::is_shadowed(phase) && statement.restricts());
+    };
+    return matters(router.default_phase()) || std::ranges::any_of(router.migration_phases(), matters);
+}
+
+}  // namespace
+
+Task<void> change_role(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
+                       cluster::Traced traced) {
+    const auto primary = shard->default_primary();
+    const auto other = routing::other(primary);
+    const auto& clock = Shard::here().clock();
+    // A GRANT and a REVOKE must reach both clusters in the same order.
+    const auto turn =
+        co_await shard->context().schema_turns->take(Deadline::in(clock, shard->options().request_timeout));
+    if (!turn) {
+        client->reply_error(stream, cql::ErrorCode::overloaded,
+                            "another change of schema or roles is under way; this one was not executed");
+        co_return;
+    }
+    auto frame = cluster::text_request(client->version(), text, traced);
+    const auto by = Deadline::in(clock, shard->options().request_timeout);
+    const auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), by);
+    const bool has_roles = !shard->router()->is_retired(other) && shard->context().cluster(other).authenticator();
+    std::string mirrored;
+    if (has_roles && cluster::is_result(reply))
+        mirrored = mirrored_text(text, keyspace, shard->options().logins, other);
+    std::optional<Unmirrored> failure;
+    if (!mirrored.empty()) failure = co_await mirror_role_change(shard, client, other, std::move(mirrored));
+    if (!failure) {
+        reply_outcome(*client, stream, reply, primary);
+        co_return;
+    }
+    const auto statement = RoleStatement::parse(text);
+    shard->log().warn(
+        "a change of a role has not reached the other cluster; `penumbra roles diff` compares them",
+        {kv("cluster", routing::to_string(other)), kv("role", statement.role), kv("error", failure->why)});
+    const auto message =
+        fmt::format("the {} cluster has this change, but the {} cluster may not: {}. Make it there too",
+                    routing::to_string(primary), routing::to_string(other), failure->why);
+    if (!failure->is_harmless && matters_to_tenants(*shard->router(), other, statement)) {
+        client->reply_error(stream, cql::ErrorCode::invalid, message);
+        co_return;
+    }
+    client->respond(stream, [&](Bytes& out, cql::ResponseHead head) {
+        if (head.version != cql::ProtocolVersion::v3) head.warnings.emplace_back(message);
+        cql::encode_void(out, head);
+    });
+}
+
+}  // namespace penumbra::proxy

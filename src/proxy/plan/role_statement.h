@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "cql/language/term.h"
+
+namespace penumbra::proxy {
+
+/// What a statement about roles, users or grants does, and to which role.
+struct RoleStatement {
+    enum class Verb : std::uint8_t { create, alter, drop, grant, revoke, other };
+    Verb verb = Verb::other;
+    std::string role;  ///< that is created, changed or dropped, or that gets or loses something; empty: none is named
+    cql::TextRange role_range;
+
+    static RoleStatement parse(std::string_view text);
+    /// Whether it can take access away.
+    bool restricts() const { return verb == Verb::alter || verb == Verb::drop || verb == Verb::revoke; }
+};
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,38 @@
+#include "proxy/request/usage_report.h"
+
+#include <algorithm>
+
+#include "cql/language/parser.h"
+#include "cql/language/rewrite.h"
+#include "proxy/plan/shape_hash.h"
+
+namespace penumbra::proxy {
+
+void report_usage(Usage& usage, const ClientIdentity& client, const cql::Statement& statement, const PlanPart& part,
+                  const cql::Schema* schema, SteadyTime now) {
+    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    if (!table || routing::is_system_keyspace(part.keyspace)) return;
+    const auto children = statement.parts();
+    const auto child = std::ranges::find_if(
+        children, [&](const cql::Statement& one) { return shape_hash(one, part.keyspace) == part.shape; });
+    if (child == children.end()) return;
+
+    const UsedTable used(part.keyspace, table->is_view ? table->base : table->name);
+    const Logins logins{client.login(routing::Side::source, Role::primary),
+                        client.login(routing::Side::target, Role::primary)};
+    const bool is_select = child->kind == cql::StatementKind::select;
+    if (logins[0] || logins[1]) {
+        // A condition reads the row.
+        if (is_select || child->conditional()) usage.add_user(client.id(), logins, {used, Permission::select}, now);
+        if (!is_select) usage.add_user(client.id(), logins, {used, Permission::modify}, now);
+    }
+    // The range of a statement that was not understood may end early.
+    const auto own_text =
+        statement.kind == cql::StatementKind::batch ? child->range.in(statement.text) : statement.text;
+    if (own_text.size() > Usage::kMaxText) return;
+    const auto text = cql::with_positional_markers(own_text);
+    usage.add_statement(
+        part.shape, {used, cql::qualify(cql::parse(text), part.keyspace), child->json && child->conditional()}, now);
+}
+
+}  // namespace penumbra::proxy

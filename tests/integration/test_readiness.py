@@ -1,0 +1,65 @@
+"""Gates that foresee an outage: what applications send must work on the next primary."""
+
+from __future__ import annotations
+
+import pytest
+from support import eventually
+from tenants import FLAGS, advance, closed_gates, create_tables, move, rows
+
+FORWARD = ("switch", "acme", "--to", "target_primary")
+
+
+@pytest.mark.cassandra_only("it requires a function that only Cassandra 5.0 has removed")
+def test_a_statement_that_the_next_primary_refuses_closes_the_gate(penumbra, connect, both, keyspace) -> None:
+    create_tables(both, "CREATE TABLE events (tenant text, id timeuuid, v int, PRIMARY KEY (tenant, id))")
+    process = penumbra(*FLAGS)
+    session = connect(process)
+    session.set_keyspace(keyspace)
+    move(process, keyspace, "acme", "shadow_sync")
+    session.execute(
+        "BEGIN BATCH INSERT INTO events (tenant, id) VALUES ('acme', now());"
+        " UPDATE events SET v = 1 WHERE tenant = 'acme' AND id = now() APPLY BATCH"
+    )
+    advance(process, "acme", "target_primary")
+
+    session.execute("SELECT maxwritetime(v) FROM events WHERE tenant = 'acme'")
+    closed = closed_gates(process, "reverse", "acme")
+    assert list(closed) == ["statements_ready"]
+    assert f"the source refuses `select maxwritetime (v) from {keyspace}.events where tenant = ?`" in str(closed)
+
+    process.cli("reverse", "acme", "--force", "--reason", "the application was changed")
+    session.execute(session.prepare("SELECT dateOf(id) FROM events WHERE tenant = ?"), ("acme",))
+    assert "the target refuses `select dateof (id)" in closed_gates(process, *FORWARD)["statements_ready"]
+
+
+@pytest.mark.cassandra_only("it edits a system table of the node")
+def test_an_unfinished_index_or_view_closes_the_gate(penumbra, both, keyspace) -> None:
+    create_tables(
+        both,
+        "CREATE TABLE people (tenant text, id int, town int, PRIMARY KEY (tenant, id))",
+        "CREATE INDEX by_town ON people (town)",
+        "CREATE MATERIALIZED VIEW towns AS SELECT * FROM people WHERE tenant IS NOT NULL AND id IS NOT NULL"
+        " AND town IS NOT NULL PRIMARY KEY (town, tenant, id)",
+    )
+    # A real build is too short to catch, so the test removes the node's record of it.
+    marks = {
+        'system."IndexInfo"': {"table_name": keyspace, "index_name": "by_town"},
+        "system.built_views": {"keyspace_name": keyspace, "view_name": "towns"},
+    }
+    target = both[1]
+    for table, key in marks.items():
+        where = f"{table} WHERE " + " AND ".join(f"{column} = '{value}'" for column, value in key.items())
+        # A view's row is written twice, and its last column is true only after the second write.
+        eventually(
+            lambda where=where: [row for row in rows(target, f"SELECT * FROM {where}") if row[-1] is not False],
+            "the target has built it",
+        )
+        target.execute(f"DELETE FROM {where}")
+    process = penumbra(*FLAGS)
+    move(process, keyspace, "acme", "shadow_sync")
+    detail = closed_gates(process, *FORWARD)["indexes_built"]
+    assert f"index {keyspace}.by_town is not built on " in detail
+    assert f"view {keyspace}.towns is not built on " in detail
+    for table, key in marks.items():
+        target.execute(f"INSERT INTO {table} ({', '.join(key)}) VALUES (%s, %s)", list(key.values()))
+    advance(process, "acme", "target_primary")
