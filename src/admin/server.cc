@@ -17,7 +17,7 @@ struct AdminServer::State {
     State(Shard& shard, AdminOptions given) : control(shard), options(std::move(given)) {}
 
     Shard& control;
-    const AdminOptions options;
+    AdminOptions options;
     Dispatcher dispatcher{control, options};
     Gate gate;
     std::unique_ptr<http::Server> server;
@@ -99,6 +99,10 @@ void AdminServer::attach(Api& api) {
 
 Task<void> AdminServer::detach() {
     return state_->dispatcher.detach();
+}
+
+void AdminServer::set_access(Access access) {
+    state_->options.guard.access = std::move(access);
 }
 
 void AdminServer::leader_changed() {

@@ -53,6 +53,8 @@ class AdminServer {
     void attach(Api& api);
     /// Returns when no request uses the Api any more. Does nothing if none is attached.
     Task<void> detach();
+    /// Holds from the next request on. An event stream repeats its request each second.
+    void set_access(Access access);
     /// Call this when the value of Fleet::leader has changed, also to or from empty. Extra calls are harmless.
     void leader_changed();
     /// Requests in the Api get their answers, and waiting or later ones get 503. Then the listener closes.

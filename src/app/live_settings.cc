@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "app/server.h"
+#include "app/settings/admin_tokens.h"
 #include "base/log_format.h"
 
 namespace penumbra::app {
@@ -46,6 +47,17 @@ Result<std::unique_ptr<Settings>> read_again(const Settings& settings) {
 }
 
 void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& next) {
+    // A mistake in the settings must not keep a removed token alive.
+    if (admin_ && !current.admin_tokens().empty()) {
+        auto access = admin_access(current);
+        if (access) {
+            admin_->set_access(std::move(access).value());
+            log_.info("admin-tokens read again");
+        } else {
+            log_.error("admin-tokens cannot be read again; the former tokens stay valid",
+                       {kv("error", access.error().what)});
+        }
+    }
     if (!next) {
         log_.error("the settings cannot be read again; all stay as they are", {kv("error", next.error().what)});
         return;

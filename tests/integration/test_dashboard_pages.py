@@ -37,10 +37,12 @@ def orders(both: tuple[Session, Session], keyspace: str) -> Callable[[Penumbra],
 
 
 def test_every_button_of_a_move(penumbra: Callable[..., Penumbra], orders: Callable[[Penumbra], None],
-                                keyspace: str) -> None:
+                                both: tuple[Session, Session], keyspace: str) -> None:
+    for session in both:  # its tenants may be any text
+        session.execute("CREATE TABLE notes (system_domain_id text PRIMARY KEY, v text)", timeout=60)
     process = penumbra()
     orders(process)
-    run_pages(process, "move", PENUMBRA_TABLES=f"{keyspace}.*")
+    run_pages(process, "move", PENUMBRA_TABLES=f"{keyspace}.notes")
     assert [one["name"] for one in process.http("GET", "/v1/migrations")[1]["migrations"]] == ["acme"]
 
 

@@ -42,6 +42,13 @@ def test_tenants_from_a_file_go_in_waves(shop, tmp_path) -> None:
     assert set(phases(shop).values()) == {"target_primary"}
     # Again there is nothing to do.
     assert shop.cli("run", "--tenants-file", str(file), "--wave", "2", "-o", "json")["waves"] == []
+    assert shop.cli("reverse", "00000000-*", "-o", "json")["not_done"] == []
+    assert set(phases(shop).values()) == {"shadow_sync"}
+
+    file.write_text(f"\ufeffname,system_domain_id\r\nnew,{TENANTS[3]}\r\ntypo,0000-ace4\r\n")
+    with pytest.raises(CommandFailed, match=r"tenants.txt:3: tenant '0000-ace4' is no value"):
+        shop.cli("run", "--tenants-file", str(file), "--create")
+    assert len(phases(shop)) == 3
 
 
 def test_a_rejected_write_stops_the_run(shop, connect, keyspace, target) -> None:

@@ -3,7 +3,7 @@ import test from "node:test";
 
 import { pathOf } from "../src/components/chart.ts";
 import { eventsOf } from "../src/api/stream.ts";
-import { split } from "../src/components/scope.ts";
+import { scopeOf, split } from "../src/components/scope.ts";
 import { duration, shorten } from "../src/lib/text.ts";
 
 test("events arrive in pieces", () => {
@@ -19,6 +19,7 @@ test("a line has gaps where nothing was measured", () => {
 
 test("lists are taken as people paste them", () => {
   assert.deepEqual(split(" a\r\nb, c,\n\n"), ["a", "b", "c"]);
+  assert.deepEqual(scopeOf({ tenants: "Acme, Inc.\r\n globex\n" }).tenants, ["Acme, Inc.", "globex"]);
 });
 
 test("times and names fit their columns", () => {

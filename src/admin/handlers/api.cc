@@ -10,6 +10,7 @@
 #include "admin/documents/fleet_report.h"
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
+#include "admin/documents/masking.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
 #include "admin/handlers/failover.h"
@@ -99,6 +100,7 @@ Task<http::Response> Api::handle(http::Request request, Identity caller) {
     request.by = std::move(caller.name);
     const auto path = request.path;
     auto answer = co_await route(std::move(request), caller.role);
+    if (answer && caller.role == Role::viewer) mask_values(path, answer.value());
     if (answer) co_return std::move(answer).value();
     co_return http::error_response(answer.error(), remedy_of(answer.error().code, path));
 }

@@ -10,7 +10,7 @@
 
 namespace penumbra::admin {
 
-/// A viewer may ask for everything and change nothing.
+/// A viewer may ask for everything and change nothing. Values of rows are masked for it.
 enum class Role : std::uint8_t { viewer, operator_ };
 std::string_view to_string(Role role);
 

@@ -1,6 +1,7 @@
 #include "cli/args/command_line.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <fstream>
 #include <map>
@@ -11,7 +12,6 @@
 
 #include "cli/args/completion.h"
 #include "cli/args/man_page.h"
-#include "cli/args/tenants_file.h"
 #include "cli/args/verbs.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -140,11 +140,17 @@ class Parser {
         }
         if (command_.to.empty() && command_.verb == Verb::switch_) return complain("--to PHASE is missing");
         if (!tenants_file_.empty()) {
-            auto tenants = read_tenants(tenants_file_);
-            if (!tenants) return complain("--tenants-file: " + tenants.error().what);
-            auto& into =
-                command_.verb == Verb::run || command_.verb == Verb::failover ? command_.names : command_.tenants;
-            into.insert(into.end(), tenants.value().begin(), tenants.value().end());
+            auto file = TenantsFile::read(tenants_file_);
+            if (!file) return complain("--tenants-file: " + file.error().what);
+            command_.tenants_file = std::move(file).value();
+        }
+        if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
+        const bool names_none = command_.names.empty() && !command_.tenants_file;
+        const bool names_one =
+            command_.names.size() == 1 && command_.names[0].find('*') == std::string::npos && !command_.tenants_file;
+        if (changes_many(command_.verb)) {
+            if (names_none) return complain("NAME is required");
+            if (names_one) command_.name = command_.names[0];
         }
         if (dwell_) command_.dwell = *dwell_;
         if (!password_file_.empty()) {
@@ -154,18 +160,15 @@ class Parser {
         }
         if (command_.verb == Verb::run) {
             if (command_.to.empty()) command_.to = "target_primary";
-            if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
-            if (command_.names.empty() && command_.wave == 0)
+            if (names_none && command_.wave == 0)
                 return complain("which: NAME, --tenants-file FILE, or --wave N for all migrations, N at a time");
-            const bool one = command_.names.size() == 1 && command_.names[0].find('*') == std::string::npos;
-            if (one && tenants_file_.empty() && command_.wave == 0 && !command_.soak && !command_.create)
+            if (names_one && command_.wave == 0 && !command_.soak && !command_.create && !command_.dry_run)
                 command_.name = command_.names[0];
         }
         if (command_.verb == Verb::failover) {
             if (command_.cluster.empty()) return complain("name the surviving cluster: --to target or --to source");
-            if (command_.all != command_.names.empty())
+            if (command_.all != names_none)
                 return complain("give either names, patterns and --tenants-file, or --all");
-            if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
         }
         if (command_.verb == Verb::at_risk_drop && command_.all != command_.name.empty())
             return complain("give either NAME or --all");
@@ -180,11 +183,12 @@ class Parser {
         command_.repair |= command_.discard_newer;
         if (command_.verb == Verb::set_aside_drop && command_.entries.empty() && !command_.all)
             return complain("which: --entry ID names one, --all means all of them");
-        if (command_.verb == Verb::set_aside_drop && command_.confirm.empty())
+        if (command_.verb == Verb::set_aside_drop && command_.confirm.empty() && !command_.dry_run)
             return complain("writes that are dropped never reach the cluster: --confirm NAME is missing");
         if (command_.verb == Verb::job_pace && !command_.rate && !command_.parallelism)
             return complain("which pace: --rate ROWS, --parallelism N, or both");
-        if (command_.name.empty() && wants_name(command_.verb) && command_.verb != Verb::run)
+        if (command_.name.empty() && wants_name(command_.verb) && command_.verb != Verb::run &&
+            !changes_many(command_.verb))
             return complain("the name is empty");
         if (command_.verb == Verb::completion) return Say{Exit::done, completion_script(shell_).value_or("")};
         if (command_.verb == Verb::man) return Say{Exit::done, man_page(declared(), around_.version)};
@@ -250,7 +254,7 @@ class Parser {
 
     static bool changes_nothing(const Command& edit) {
         return edit.tenants.empty() && edit.add_tenants.empty() && edit.remove_tenants.empty() && edit.tables.empty() &&
-               edit.excluded_tables.empty();
+               edit.excluded_tables.empty() && !edit.tenants_file;
     }
     static bool wants_name(Verb verb) {
         return verb != Verb::status && verb != Verb::top && verb != Verb::check && verb != Verb::rehearse &&
@@ -258,6 +262,14 @@ class Parser {
                verb != Verb::journal_status && verb != Verb::finish && verb != Verb::fleet && !is_set_aside(verb) &&
                verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
                !is_at_risk(verb) && !is_cluster_verb(verb) && !is_roles_verb(verb);
+    }
+    /// The other verbs that change something declare --dry-run with a help text of their own.
+    static bool has_plain_dry_run(Verb verb) {
+        constexpr std::array kVerbs{Verb::migration_delete, Verb::run,           Verb::rehearse,        Verb::copy,
+                                    Verb::verify,           Verb::job_pause,     Verb::job_resume,      Verb::job_stop,
+                                    Verb::job_pace,         Verb::undo_restore,  Verb::undo_drop,       Verb::at_risk_drop,
+                                    Verb::set_aside_retry,  Verb::set_aside_drop, Verb::set_aside_resync};
+        return std::ranges::find(kVerbs, verb) != kVerbs.end();
     }
     static bool is_schema(Verb verb) {
         return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
@@ -339,6 +351,12 @@ class Parser {
                              "A migration, a tenant that one moves, or a pattern such as 'shop-*'; with --wave and "
                              "without any NAME, all of them")
                 ->option_text(" ");
+        } else if (changes_many(help.verb)) {
+            verb->add_option("NAME", command_.names,
+                             "A migration, a tenant that one moves, or a pattern such as 'shop-*'; repeatable")
+                ->option_text(" ");
+            verb->add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
+                ->option_text("FILE");
         } else if (wants_name(help.verb)) {
             const bool tenant = help.verb == Verb::tenant_show;
             const bool fresh = help.verb == Verb::migration_create;
@@ -354,6 +372,8 @@ class Parser {
                 ->option_text(" ");
         }
         declare_own(*verb, help.verb);
+        if (has_plain_dry_run(help.verb))
+            verb->add_flag("--dry-run", command_.dry_run, "Say what would happen and change nothing");
         std::vector<std::string> formats{"table", "json"};
         if (help.verb == Verb::check) formats.emplace_back("html");
         declare_common(*verb, formats);
@@ -459,7 +479,7 @@ class Parser {
                 add_texts(app, "--tenant", command_.tenants, "T",
                           fresh ? "A tenant that moves; repeatable (default: all)"
                                 : "Move these tenants instead; repeatable");
-                app.add_option("--tenants-file", tenants_file_, "The same as --tenant for each line of a file")
+                app.add_option("--tenants-file", tenants_file_, "The same as --tenant for each tenant of a file")
                     ->option_text("FILE");
                 add_texts(app, "--table", command_.tables, "PATTERN",
                           fresh ? "Tables that move, as keyspace.table with * for any; repeatable (default: *.*)"
@@ -483,7 +503,7 @@ class Parser {
                 app.add_option("--until", command_.to, "The phase to end in (default: target_primary)")
                     ->option_text("PHASE")
                     ->check(CLI::IsMember({"shadow_async", "shadow_sync", "target_primary"}));
-                app.add_option("--tenants-file", tenants_file_, "The same as NAME for each line of a file")
+                app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
                     ->option_text("FILE");
                 app.add_flag("--create", command_.create, "Make a migration for each tenant that none moves yet");
                 app.add_option("--wave", command_.wave, "So many at a time, the next ones after these (default: 5)")
@@ -554,7 +574,7 @@ class Parser {
     void add_failover(CLI::App& app) {
         app.add_option("NAME", command_.names, "A migration, a tenant, or a pattern such as 'shop-*'")
             ->option_text(" ");
-        app.add_option("--tenants-file", tenants_file_, "The same as NAME for each line of a file")
+        app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
             ->option_text("FILE");
         app.add_flag("--all", command_.all, "All migrations");
         app.add_option("--to", command_.cluster, "The surviving cluster")

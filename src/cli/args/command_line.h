@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "cli/args/tenants_file.h"
 #include "cli/environment/surroundings.h"
 
 namespace penumbra::cli {
@@ -77,15 +78,15 @@ struct Command {
     std::string name;  ///< a migration, or for tenant_show a tenant; of set-aside verbs empty: all migrations
     std::string file;  ///< of debug_bundle
     std::string log;   ///< of debug_bundle: a file
-    std::vector<std::string> tenants;  ///< with those of --tenants-file
+    std::vector<std::string> tenants;
+    std::optional<TenantsFile> tenants_file;  ///< the Session adds its tenants to `tenants` or `names`
     std::vector<std::string> add_tenants;
     std::vector<std::string> remove_tenants;
     std::vector<std::string> tables;
     std::vector<std::string> excluded_tables;
     std::string to;       ///< the phase of switch_ and run
     std::string cluster;  ///< "source" or "target": the survivor of a failover, or the cluster to adopt or retire
-    /// Of run and failover, where there may be many: names, tenants and patterns, with those of --tenants-file. `name`
-    /// is set where it is about one alone.
+    /// Of verbs that take many: names, tenants and patterns. `name` is set where it is about one alone.
     std::vector<std::string> names;
     std::size_t wave = 0;  ///< 0: not said
     std::optional<Nanos> soak;
@@ -119,6 +120,10 @@ struct Command {
 constexpr bool is_undo(Verb verb) {
     return verb == Verb::undo_list || verb == Verb::undo_export || verb == Verb::undo_restore ||
            verb == Verb::undo_drop;
+}
+
+constexpr bool changes_many(Verb verb) {
+    return verb == Verb::reverse || verb == Verb::complete || verb == Verb::cancel;
 }
 
 constexpr bool is_roles_verb(Verb verb) {

@@ -1,31 +1,255 @@
 #include "cli/args/tenants_file.h"
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
+#include <cstdint>
 #include <fstream>
+#include <optional>
+#include <set>
 #include <system_error>
 
+#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
+
+#include "cli/text/json_view.h"
 
 namespace penumbra::cli {
 
-Result<std::vector<std::string>> read_tenants(const std::string& path) {
+namespace {
+
+std::string_view without_blanks(std::string_view text) {
     constexpr std::string_view kBlanks = " \t\r";
-    const auto unreadable = [&path] {
+    const auto begin = text.find_first_not_of(kBlanks);
+    if (begin == std::string_view::npos) return {};
+    return text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin);
+}
+
+void append_utf8(std::uint32_t point, std::string& out) {
+    constexpr std::array<std::uint32_t, 4> kLeads{0x00, 0xC0, 0xE0, 0xF0};
+    const std::size_t tail = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+    out += static_cast<char>(kLeads[tail] | (point >> (6 * tail)));
+    for (auto i = tail; i > 0; --i) out += static_cast<char>(0x80 | ((point >> (6 * (i - 1))) & 0x3F));
+}
+
+/// A lone surrogate or half a unit becomes a NUL, so that its line is refused.
+std::string from_utf16(std::string_view bytes, bool is_big_endian) {
+    const auto unit = [&](std::size_t at) -> std::uint32_t {
+        const std::uint32_t first = static_cast<unsigned char>(bytes[at]);
+        const std::uint32_t second = static_cast<unsigned char>(bytes[at + 1]);
+        return is_big_endian ? first << 8 | second : second << 8 | first;
+    };
+    std::string out;
+    for (std::size_t at = 0; at + 1 < bytes.size(); at += 2) {
+        auto point = unit(at);
+        if (point >> 10 == 0x36 && at + 3 < bytes.size() && unit(at + 2) >> 10 == 0x37) {
+            at += 2;
+            point = 0x10000 + ((point & 0x3FF) << 10 | (unit(at) & 0x3FF));
+        }
+        append_utf8(point >> 11 == 0x1B ? 0 : point, out);
+    }
+    return bytes.size() % 2 == 0 ? out : out + '\0';
+}
+
+std::string as_utf8(std::string_view bytes) {
+    if (bytes.starts_with("\xFF\xFE")) return from_utf16(bytes.substr(2), false);
+    if (bytes.starts_with("\xFE\xFF")) return from_utf16(bytes.substr(2), true);
+    return std::string(bytes.substr(bytes.starts_with("\xEF\xBB\xBF") ? 3 : 0));
+}
+
+/// Where " # " begins a comment. "Shop #1" is a name.
+std::size_t comment_at(std::string_view text) {
+    for (auto at = text.find('#'); at != std::string_view::npos; at = text.find('#', at + 1)) {
+        const auto is_blank = [&](std::size_t i) { return i >= text.size() || text[i] == ' ' || text[i] == '\t'; };
+        if ((at == 0 || is_blank(at - 1)) && is_blank(at + 1)) return at;
+    }
+    return text.size();
+}
+
+bool is_rule(std::string_view line) {
+    return line.size() >= 3 && line.find_first_not_of("-+") == std::string_view::npos;
+}
+
+std::optional<std::size_t> index_of(const std::vector<std::string>& header, std::string_view column) {
+    const auto found = std::ranges::find_if(header, [&](const auto& name) { return boost::iequals(name, column); });
+    if (column.empty() || found == header.end()) return std::nullopt;
+    return static_cast<std::size_t>(found - header.begin());
+}
+
+std::vector<std::string> cqlsh_cells(std::string_view line) {
+    std::vector<std::string> cells;
+    for (std::size_t at = 0; at <= line.size();) {
+        const auto end = std::min(line.find('|', at), line.size());
+        cells.emplace_back(without_blanks(line.substr(at, end - at)));
+        at = end + 1;
+    }
+    return cells;
+}
+
+}  // namespace
+
+Result<TenantsFile> TenantsFile::read(const std::string& path) {
+    errno = 0;
+    std::ifstream file(path, std::ios::binary);
+    std::string bytes;
+    std::array<char, 4096> piece{};
+    while (file.read(piece.data(), piece.size()) || file.gcount() > 0)
+        bytes.append(piece.data(), static_cast<std::size_t>(file.gcount()));
+    if (!file.is_open() || file.bad()) {
         return fail(Errc::invalid_argument,
                     fmt::format("cannot read {}: {}", path, std::generic_category().message(errno)));
-    };
-    errno = 0;
-    std::ifstream file(path);
-    if (!file) return unreadable();
-    std::vector<std::string> tenants;
-    for (std::string line; std::getline(file, line);) {
-        const auto begin = line.find_first_not_of(kBlanks);
-        if (begin == std::string::npos) continue;
-        tenants.push_back(line.substr(begin, line.find_last_not_of(kBlanks) + 1 - begin));
     }
-    if (file.bad()) return unreadable();
-    if (tenants.empty()) return fail(Errc::invalid_argument, fmt::format("{} names no tenant", path));
+    return of(path, bytes);
+}
+
+Result<TenantsFile> TenantsFile::of(std::string path, std::string_view bytes) {
+    TenantsFile file;
+    file.path_ = std::move(path);
+    const auto text = as_utf8(bytes);
+    const char line_end = text.find('\n') == std::string::npos ? '\r' : '\n';
+    std::size_t number = 0;
+    for (std::size_t at = 0; at < text.size();) {
+        const auto end = std::min(text.find(line_end, at), text.size());
+        const auto line = without_blanks(std::string_view(text).substr(at, end - at));
+        at = end + 1;
+        ++number;
+        if (!line.empty() && !line.starts_with('#')) file.lines_.push_back({std::string(line), number});
+    }
+    if (file.lines_.empty()) return fail(Errc::invalid_argument, fmt::format("{} names no tenant", file.path_));
+    return file;
+}
+
+Error TenantsFile::error_at(std::size_t line, std::string_view cause) const {
+    return {Errc::invalid_argument, fmt::format("{}:{}: {}", path_, line, cause)};
+}
+
+Result<TenantsFile::Fields> TenantsFile::fields_of(const Line& line, char separator) const {
+    const auto field_end = [separator](std::string_view text) {
+        return separator == '\0' ? text.size() : std::min(text.find(separator), text.size());
+    };
+    Fields fields;
+    for (std::string_view rest = line.text;;) {
+        rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
+        auto& field = fields.emplace_back();
+        // An apostrophe that is never closed belongs to the name.
+        const bool is_quoted = rest.starts_with('"') || (rest.starts_with('\'') && rest.find('\'', 1) != rest.npos);
+        if (is_quoted) {
+            const char quote = rest.front();
+            do {
+                const auto close = rest.find(quote, 1);
+                if (close == std::string_view::npos) return fail(error_at(line.number, "a quote is not closed"));
+                field += rest.substr(1, close - 1);
+                rest.remove_prefix(close + 1);
+                if (rest.starts_with(quote)) field += quote;
+            } while (rest.starts_with(quote));
+        }
+        const auto end = field_end(rest);
+        const auto bare = without_blanks(rest.substr(0, separator == '\0' ? comment_at(rest) : end));
+        if (is_quoted && !bare.empty()) return fail(error_at(line.number, "text follows the closing quote"));
+        field += bare;
+        if (end == rest.size()) return fields;
+        rest.remove_prefix(end + 1);
+    }
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::from_cqlsh(std::string_view column) const {
+    const auto& header = lines_.front();
+    const auto names = cqlsh_cells(header.text);
+    const auto chosen = names.size() == 1 ? std::optional<std::size_t>(0) : index_of(names, column);
+    if (!chosen) return fail(error_at(header.number, fmt::format("no column is called {}", column)));
+    std::vector<ListedTenant> tenants;
+    for (const auto& line : lines_) {
+        // cqlsh repeats the header on each page.
+        if (cqlsh_cells(line.text) == names || is_rule(line.text) || line.text == "---MORE---") continue;
+        if (line.text.starts_with('(') && line.text.ends_with(" rows)")) {
+            if (line.text == fmt::format("({} rows)", tenants.size())) break;
+            return fail(error_at(line.number, fmt::format("the table above has {} rows", tenants.size())));
+        }
+        const auto cells = names.size() == 1 ? Fields{line.text} : cqlsh_cells(line.text);
+        if (cells.size() != names.size()) return fail(error_at(line.number, "the row does not fit the header"));
+        tenants.push_back({cells[*chosen], line.number});
+    }
     return tenants;
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::from_columns(char separator, std::size_t columns,
+                                                            std::size_t chosen) const {
+    std::vector<ListedTenant> tenants;
+    for (std::size_t i = 1; i < lines_.size(); ++i) {
+        TRY(const auto fields, fields_of(lines_[i], separator));
+        if (fields.size() != columns) {
+            return fail(error_at(lines_[i].number, fmt::format("the line has {} columns and the header has {}; put a "
+                                                               "value with a separator in double quotes",
+                                                               fields.size(), columns)));
+        }
+        tenants.push_back({fields[chosen], lines_[i].number});
+    }
+    return tenants;
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::from_lines() const {
+    std::vector<ListedTenant> tenants;
+    std::vector<std::size_t> separated;
+    for (const auto& line : lines_) {
+        const auto split = fields_of({line.text.substr(0, comment_at(line.text)), line.number}, ',');
+        const bool has_semicolon = !line.text.starts_with('"') && line.text.find(';') < comment_at(line.text);
+        if ((split && split.value().size() > 1) || has_semicolon) separated.push_back(line.number);
+        const auto whole = fields_of(line, '\0');
+        if (!whole && separated.empty()) return fail(whole.error());
+        if (!whole) break;
+        tenants.push_back({whole.value().front(), line.number});
+    }
+    // A comma in some lines of a plain list is part of a name.
+    const bool has_columns =
+        separated.size() == lines_.size() || tenants.size() < lines_.size() || boost::iends_with(path_, ".csv");
+    if (separated.empty() || !has_columns) return tenants;
+    return fail(error_at(separated.front(),
+                         "the line has several columns. Add a header that names the tenant column, or put a name with "
+                         "a comma in double quotes"));
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::listed(std::string_view column) const {
+    if (lines_.size() > 1 && is_rule(lines_[1].text)) return from_cqlsh(column);
+    for (const char separator : {',', ';', '\t'}) {
+        const auto header = fields_of(lines_.front(), separator);
+        const auto chosen = header ? index_of(header.value(), column) : std::nullopt;
+        if (chosen) return from_columns(separator, header.value().size(), *chosen);
+    }
+    return from_lines();
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::tenants(std::string_view column) const {
+    TRY(auto tenants, listed(column));
+    if (tenants.empty()) return fail(Errc::invalid_argument, fmt::format("{} names no tenant", path_));
+    for (const auto& [name, line] : tenants) {
+        if (name.empty()) return fail(error_at(line, "the tenant is empty"));
+        if (const auto shown = printable(name); shown != name) {
+            return fail(error_at(line, fmt::format("'{}' has a control character or is not UTF-8. Save the file as "
+                                                   "UTF-8, with one tenant a line",
+                                                   shown)));
+        }
+    }
+    std::set<std::string> seen;
+    std::erase_if(tenants, [&](const ListedTenant& one) { return !seen.insert(one.name).second; });
+    return tenants;
+}
+
+std::string migration_name_for(std::string_view tenant) {
+    constexpr std::size_t kLongest = 64;
+    constexpr std::size_t kLongestStem = 40;
+    const auto is_alnum = [](char c) { return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z'); };
+    const auto is_allowed = [&](char c) { return is_alnum(c) || c == '-' || c == '_' || c == '.'; };
+    if (!tenant.empty() && tenant.size() <= kLongest && is_alnum(tenant[0]) && std::ranges::all_of(tenant, is_allowed))
+        return std::string(tenant);
+    std::string stem;
+    std::uint64_t hash = 0xCBF29CE484222325;  // FNV-1a, which is the same in every release
+    for (const char c : tenant) {
+        hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001B3;
+        if (stem.size() < kLongestStem && (is_alnum(c) || (!stem.empty() && stem.back() != '-')))
+            stem += is_alnum(c) ? c : '-';
+    }
+    if (!stem.empty() && stem.back() != '-') stem += '-';
+    return fmt::format("{}{:010x}", stem, (hash ^ (hash >> 40)) & 0xFFFFFFFFFF);
 }
 
 }  // namespace penumbra::cli

@@ -159,18 +159,19 @@ constexpr VerbHelp kVerbs[] = {
      "  penumbra switch acme --to target_primary --force --reason 'INC-42: source is failing'"},
     {Verb::reverse, "reverse", "NAME", "Back to the source: target_primary -> shadow_sync",
      "The target stays in step as the shadow, so the migration can go forward again.\n\n"
-     "Examples:\n  penumbra reverse acme --dry-run\n  penumbra reverse acme"},
+     "Examples:\n  penumbra reverse acme --dry-run\n  penumbra reverse acme\n  penumbra reverse 'shop-*'"},
     {Verb::complete, "complete", "NAME", "Let go of the source: target_primary -> target_only",
      "The last step. From here on the source no longer gets writes, and there is no way back. On a terminal you type "
      "the\n"
      "migration's name to confirm it. Rows of its tenants in tables that the migration does not cover are listed.\n\n"
-     "Examples:\n  penumbra complete acme --dry-run\n  penumbra complete acme"},
+     "Examples:\n  penumbra complete acme --dry-run\n  penumbra complete acme\n  penumbra complete --tenants-file "
+     "wave-1.txt"},
     {Verb::finish, "finish", "", "Whether the source can be switched off, and what is left there",
      "Looks for tables and tenants that no migration moved. Exit status 0: nothing is left; 1: something is.\n\n"
      "Examples:\n  penumbra finish\n  penumbra finish -o json | jq '.left[]'"},
     {Verb::cancel, "cancel", "NAME", "Give up: back to source_only, the target is let go",
      "Clients notice nothing. Rows already on the target stay there; copy and verify start over next time.\n\n"
-     "Examples:\n  penumbra cancel acme --dry-run\n  penumbra cancel acme"},
+     "Examples:\n  penumbra cancel acme --dry-run\n  penumbra cancel acme 'shop-*'"},
     {Verb::failover, "failover", "[NAME]...", "Make the surviving cluster the primary, in one step",
      "It works from any shadowed phase, never waits for the lost cluster, and asks no question.\n"
      "--to target ends in target_primary, --to source in shadow_sync. Each migration gets a verdict:\n"

@@ -7,11 +7,13 @@
 #include <sstream>
 #include <thread>
 
+#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 
 #include "base/redact.h"
+#include "cli/args/tenants_file.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -67,18 +69,39 @@ Redactor::Redactor(std::vector<std::string> secrets) : secrets_(std::move(secret
 void Redactor::learn_tenants(const json::value& migrations) {
     for (const auto& migration : list(migrations, "migrations")) {
         for (const auto& tenant : list(migration, "tenants")) {
-            if (!tenant.is_string()) continue;
-            const std::string name(tenant.get_string());
-            const bool fresh = tenants_.emplace(name, fmt::format("tenant-{}", tenants_.size() + 1)).second;
-            if (fresh && !std::ranges::all_of(name, is_of_word)) odd_tenants_.push_back(name);
+            if (tenant.is_string()) learn(text(migration, "name"), std::string(tenant.get_string()));
         }
     }
 }
 
-std::string Redactor::without_tenants(std::string_view text) const {
+void Redactor::learn_former_tenants(const json::value& audit) {
+    constexpr std::string_view kScope = "tenants ";
+    for (const auto& entry : list(audit, "audit")) {
+        const auto reason = text(entry, "reason");
+        if (text(entry, "command") != "delete" && text(entry, "command") != "create") continue;
+        if (!reason.starts_with(kScope)) continue;
+        auto names = reason.substr(kScope.size(), reason.find("; ") - kScope.size());
+        if (names.ends_with(" more")) names.resize(std::min(names.size(), names.rfind(" and ")));
+        learn(text(entry, "migration"), names);  // a single tenant may contain a comma
+        for (std::size_t at = 0; at < names.size();) {
+            const auto end = std::min(names.find(", ", at), names.size());
+            learn(text(entry, "migration"), names.substr(at, end - at));
+            at = end + 2;
+        }
+    }
+}
+
+void Redactor::learn(const std::string& migration, const std::string& tenant) {
+    const auto [known, fresh] = tenants_.emplace(tenant, fmt::format("tenant-{}", tenants_.size() + 1));
+    if (fresh && !std::ranges::all_of(tenant, is_of_word)) odd_tenants_.push_back(tenant);
+    const bool contains_it = tenant.size() >= kShortestSecret && boost::icontains(migration, tenant);
+    if (contains_it || migration == migration_name_for(tenant)) tenants_.emplace(migration, "of-" + known->second);
+}
+
+std::string Redactor::without_tenants(std::string_view text, std::size_t shortest) const {
     std::string whole(text);
     for (const auto& odd : odd_tenants_) {
-        if (odd.size() >= kShortestSecret) replace_all(whole, odd, tenants_.at(odd));
+        if (odd.size() >= shortest) replace_all(whole, odd, tenants_.at(odd));
     }
     std::string out;
     for (std::size_t at = 0; at < whole.size();) {
@@ -91,7 +114,9 @@ std::string Redactor::without_tenants(std::string_view text) const {
         const auto next = end;
         while (end > at + 1 && whole[end - 1] == '.') --end;  // of the sentence
         const auto word = std::string_view(whole).substr(at, end - at);
-        const auto known = word.size() < kShortestSecret ? tenants_.end() : tenants_.find(word);
+        const bool is_marked =
+            out.ends_with("migration=") || out.ends_with("migration=\"") || out.ends_with("\"migration\":\"");
+        const auto known = word.size() < shortest && !is_marked ? tenants_.end() : tenants_.find(word);
         out += known == tenants_.end() ? word : std::string_view(known->second);
         out.append(whole, end, next - end);
         at = next;
@@ -100,7 +125,7 @@ std::string Redactor::without_tenants(std::string_view text) const {
 }
 
 std::string Redactor::sentence(std::string_view text) const {
-    return without_tenants(without_values(without_secrets(text)));
+    return without_tenants(without_values(without_secrets(text)), text.starts_with("tenants ") ? 1 : kShortestSecret);
 }
 
 std::string Redactor::lines(std::string_view text) const {
@@ -131,6 +156,8 @@ void Redactor::redact(json::value& value, std::string_view name) const {
         if (name == "tenants" || name == "tenant") {
             const auto known = tenants_.find(text);
             text = known == tenants_.end() ? "***" : known->second;
+        } else if (name == "name" || name == "migration" || name == "next_command") {
+            text = without_tenants(text, 1);
         } else if (is_free_text(name)) {
             text = sentence(text);
         }

@@ -8,7 +8,9 @@
 #include <fmt/format.h>
 
 #include "cli/commands/at_risk.h"
+#include "cli/commands/change_many.h"
 #include "cli/commands/cluster.h"
+#include "cli/commands/dry_run.h"
 #include "cli/commands/failover.h"
 #include "cli/commands/roles.h"
 #include "cli/commands/undo.h"
@@ -182,7 +184,33 @@ Session::Session(Command command, AdminAddress address, const Surroundings& arou
       out_(out),
       err_(err) {}
 
+std::optional<Exit> Session::take_tenants_file() {
+    if (!command_.tenants_file) return std::nullopt;
+    const auto status = ask({Method::get, "/v1/status"});
+    if (const auto* end = std::get_if<Exit>(&status)) return *end;
+    auto tenants = command_.tenants_file->tenants(text(std::get<Reply>(status).document, "tenant_column"));
+    if (!tenants) {
+        err_ << fmt::format("penumbra: --tenants-file: {}\n", tenants.error().what);
+        return Exit::usage;
+    }
+    listed_ = std::move(tenants).value();
+    const bool is_scope = command_.verb == Verb::migration_create || command_.verb == Verb::migration_edit;
+    for (const auto& tenant : listed_) (is_scope ? command_.tenants : command_.names).push_back(tenant.name);
+    return std::nullopt;
+}
+
 Exit Session::run() {
+    if (const auto end = take_tenants_file()) return *end;
+    const Ask send = [this](const Request& request) { return ask(request); };
+    if (command_.dry_run && needs_preview(command_.verb)) return preview(command_, send, out_);
+    if (changes_many(command_.verb) && command_.name.empty()) {
+        auto unattended = around_;
+        unattended.input = nullptr;
+        const auto change_one = [&](Command one, std::ostream& out) {
+            return Session(std::move(one), client_.address(), unattended, out, err_).run();
+        };
+        return change_many(command_, send, change_one, around_, out_, err_);
+    }
     if (is_job_order(command_.verb)) return order_job();
     if (command_.verb == Verb::run) return command_.name.empty() ? run_waves() : run_one();
     if (command_.verb == Verb::rehearse) return rehearse();
@@ -192,7 +220,6 @@ Exit Session::run() {
         if (const auto* end = std::get_if<Exit>(&job)) return *end;
         return follow(std::get<Reply>(std::move(job)));
     }
-    const Ask send = [this](const Request& request) { return ask(request); };
     if (is_undo(command_.verb)) return run_undo(command_, send, out_);
     if (command_.verb == Verb::failover) return run_failover(command_, send, around_.terminal, out_);
     if (is_roles_verb(command_.verb)) return run_roles(command_, send, out_);
@@ -413,6 +440,10 @@ Exit Session::refused(const Reply& reply) {
     const auto* fleet =
         command_.verb == Verb::status || command_.verb == Verb::top ? find(reply.document, "fleet") : nullptr;
     print(reply, fleet ? render_fleet(*fleet, around_.terminal) : "");
+    const auto blamed = std::ranges::find_if(
+        listed_, [&](const auto& tenant) { return message.starts_with(fmt::format("tenant '{}' ", tenant.name)); });
+    if (blamed != listed_.end())
+        message = fmt::format("{}:{}: {}", command_.tenants_file->path(), blamed->line, message);
     err_ << fmt::format("penumbra: {}\n", message);
     err_ << render_gates(reply.document, glyphs_) << remedy_of(reply.document, command_);
     return Exit::refused;

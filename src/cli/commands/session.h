@@ -41,6 +41,8 @@ class Session {
     /// An answer that can be gone on with, or the exit status: what was wrong is told.
     std::variant<Reply, Exit> ask(const Request& request);
 
+    /// Adds the tenants of --tenants-file to the command. An exit: it ends here.
+    std::optional<Exit> take_tenants_file();
     /// There is no way back: the gates and what stays behind are shown, and the name is asked for. An exit: it ends
     /// here.
     std::optional<Exit> confirm();
@@ -114,11 +116,13 @@ class Session {
     std::variant<Reply, Exit> watch_to_the_end(Reply reply);
 
     Command command_;
+    std::vector<ListedTenant> listed_;  ///< of --tenants-file
     AdminClient client_;
     const Surroundings& around_;
     std::optional<SteadyTime> give_up_at_;  ///< by --timeout
     bool has_answered_ = false;
     bool too_late_ = false;
+    std::string warning_;        ///< of a run that has arrived
     bool part_of_more_ = false;  ///< what comes next is not for the operator to type
     std::function<bool()> interrupted_;
     std::vector<PhaseChange> changes_;  ///< that were made

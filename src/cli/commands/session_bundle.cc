@@ -43,6 +43,11 @@ Exit Session::bundle() {
     if (has_leader && asked.value().refused()) return refused(asked.value());
     Redactor redactor({around_.token});
     redactor.learn_tenants(migrations);
+    if (has_leader) {
+        const auto audit = client_.send({Method::get, "/v1/audit"});
+        if (!audit) return unreachable(audit.error(), Method::get);
+        redactor.learn_former_tenants(audit.value().document);
+    }
 
     const auto now = std::time(nullptr);
     const auto when = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(now));

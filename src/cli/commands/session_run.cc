@@ -30,6 +30,15 @@ std::optional<ClosedGate> first_closed(const json::value& change) {
     return std::nullopt;
 }
 
+/// A misspelt tenant passes every gate, because both clusters agree that it has no rows.
+std::string no_rows_warning(const json::value& migration) {
+    const bool is_empty = text(migration, "copy/state") == "done" && text(migration, "copy/rows") == "0" &&
+                          count(migration, "verify/rows") == 0;
+    if (!is_empty || list(migration, "tenants").empty()) return {};
+    return fmt::format("penumbra: warning: the copy found no row of {}. Check the spelling of the tenant '{}'\n",
+                       text(migration, "name"), text(list(migration, "tenants").front(), ""));
+}
+
 bool lacks_comparison(const json::value& change) {
     return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
         return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
@@ -137,6 +146,8 @@ Exit Session::run_until() {
         const auto name = text(migration, "name");
         const auto phase = text(migration, "phase");
         if (phase == command_.to) {
+            warning_ = no_rows_warning(migration);
+            if (!part_of_more_) err_ << warning_;
             const auto step = next_command(migration);
             if (!part_of_more_)
                 print(now, fmt::format("{} is in {}{}\n", name, phase, step.empty() ? "" : "; next: " + step));

@@ -70,6 +70,7 @@ struct Ended {
     std::string name;
     Exit exit = Exit::done;
     std::string said;  ///< on standard error
+    std::string warning;
 };
 
 }  // namespace
@@ -100,6 +101,7 @@ class Session::Run {
                                command_.to, counted(plan.waves.size(), "wave"),
                                soak > 0 ? fmt::format(", each watched for {}", duration(soak)) : "",
                                plan.there ? fmt::format("; {} there already", plan.there) : ""));
+        if (command_.dry_run) return show(plan);
         errors_ = ErrorWatch(errors());
         Exit end = Exit::done;
         for (std::size_t i = 0; i < plan.waves.size(); ++i) {
@@ -126,14 +128,46 @@ class Session::Run {
             return self_.refuse("not_found", fmt::format("no migration is called, or moves, {}", some_of(shown)),
                                 "`penumbra migration list` shows what there is; --create makes one for each tenant.");
         }
-        for (const auto& tenant : chosen.unknown) {
-            auto made =
-                self_.ask({Method::post, "/v1/migrations", {{"name", tenant}, {"tenants", json::array{tenant}}}});
-            if (const auto* end = std::get_if<Exit>(&made)) return *end;
-            chosen.migrations.push_back(std::get<Reply>(std::move(made)).document);
+        // The server checks every tenant before the first migration is created.
+        json::array made;
+        if (const auto end = create_each(chosen.unknown, true, made)) return end;
+        if (!command_.dry_run) {
+            if (const auto end = create_each(chosen.unknown, false, made)) return end;
         }
-        self_.tell(fmt::format("{} made\n", counted(chosen.unknown.size(), "migration")));
+        chosen.migrations.insert(chosen.migrations.end(), made.begin(), made.end());
+        self_.tell(fmt::format("{} {}made\n", counted(made.size(), "migration"), command_.dry_run ? "would be " : ""));
         return std::nullopt;
+    }
+
+    std::optional<Exit> create_each(const std::vector<std::string>& tenants, bool dry_run, json::array& made) {
+        made.clear();
+        for (const auto& tenant : tenants) {
+            json::object body{{"name", migration_name_for(tenant)}, {"tenants", json::array{tenant}}};
+            if (dry_run) body["dry_run"] = true;
+            auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
+            if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+            const auto& migration = std::get<Reply>(reply).document;
+            // A draft lists every table, which is too much to keep for thousands of tenants.
+            made.push_back(json::object{{"name", text(migration, "name")}, {"phase", text(migration, "phase")}});
+        }
+        return std::nullopt;
+    }
+
+    Exit show(const Waves& plan) {
+        json::array waves;
+        for (const auto& names : plan.waves) {
+            waves.push_back(json::array(names.begin(), names.end()));
+            self_.tell(fmt::format("Wave {} of {}: {}\n", waves.size(), plan.waves.size(), fmt::join(names, ", ")));
+        }
+        self_.tell("Nothing was changed.\n");
+        if (command_.format == Format::json) {
+            self_.out_ << json::object{{"until", command_.to},
+                                       {"dry_run", true},
+                                       {"there_before", plan.there},
+                                       {"planned_waves", std::move(waves)}}
+                       << '\n';
+        }
+        return Exit::done;
     }
 
     /// Each on a thread of its own, as `penumbra run NAME`.
@@ -147,6 +181,7 @@ class Session::Run {
             under_way.push_back(std::async(std::launch::async, [this, &around, name] {
                 auto command = command_;
                 command.name = name;
+                command.tenants_file.reset();
                 command.format = Format::table;
                 std::ostringstream nowhere, said;
                 Lines lines(self_.out_, printing_);
@@ -155,7 +190,7 @@ class Session::Run {
                 Session one(std::move(command), self_.client_.address(), around, shown ? out : nowhere, said);
                 one.part_of_more_ = true;
                 const auto exit = one.run();
-                return Ended{name, exit, said.str()};
+                return Ended{name, exit, said.str(), one.warning_};
             }));
         }
         auto end = Exit::done;
@@ -164,6 +199,7 @@ class Session::Run {
             while (one.wait_for(around_.line_interval * 6) != std::future_status::ready) tell_progress(names);
             auto ended = one.get();
             const bool arrived = ended.exit == Exit::done;
+            if (arrived) self_.err_ << ended.warning;
             if (!arrived) {
                 self_.err_ << ended.said;
                 end = std::max(end, ended.exit);

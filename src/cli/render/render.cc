@@ -318,7 +318,7 @@ std::string render_audit(const json::value& document, const Glyphs& glyphs) {
         }
     }
     if (!entries || entries->empty()) return "Nothing happened yet.\n";
-    Table table({{"AT"}, {"COMMAND"}, {"CHANGE"}, {"OUTCOME"}, {"HELD", Align::right}, {"REASON"}});
+    Table table({{"AT"}, {"BY"}, {"COMMAND"}, {"CHANGE"}, {"OUTCOME"}, {"HELD", Align::right}, {"REASON"}});
     for (const auto& one : *entries) {
         const auto from = said(one, "from");
         const auto to = said(one, "to");
@@ -328,7 +328,7 @@ std::string render_audit(const json::value& document, const Glyphs& glyphs) {
         const auto* wait = find(one, "wait_ms");
         const auto error = said(one, "error");
         const auto reason = said(one, "reason");
-        table.add({text(one, "at"), text(one, "command"), change,
+        table.add({text(one, "at"), text(one, "by"), text(one, "command"), change,
                    text(one, "outcome") + (truth(one, "forced") ? ", forced" : ""),
                    wait && wait->is_number() ? milliseconds(one, "wait_ms") : "-",
                    error.empty() ? (reason.empty() ? "-" : reason) : error});

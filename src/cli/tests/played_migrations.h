@@ -128,7 +128,7 @@ struct ManyMigrations {
             const auto body = boost::json::parse(asked.body);
             OneMigration made;
             made.name = boost::json::value_to<std::string>(body.at("name"));
-            all.push_back(made);
+            if (!body.as_object().contains("dry_run")) all.push_back(made);
             return {201, made.document()};
         }
         for (auto& one : all) {

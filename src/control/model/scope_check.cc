@@ -7,6 +7,7 @@
 
 #include "config/registry.h"
 #include "control/model/scope_tables.h"
+#include "cql/types/value.h"
 
 namespace penumbra::control {
 
@@ -60,6 +61,22 @@ Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, con
                                                                          : ": the source has no tables"));
 }
 
+/// Tables may differ in the type of the tenant column. A tenant that fits none of them is a mistake.
+Status check_tenants(const cql::Schema& schema, const Scope& scope, std::string_view tenant_column) {
+    std::vector<cql::TypePtr> types;
+    for (const auto* table : schema.tables()) {
+        if (!scope.all_tenants() && scope.moves(*table, tenant_column))
+            types.push_back(table->column(tenant_column)->type);
+    }
+    for (const auto& tenant : scope.tenants) {
+        const auto fits = [&](const cql::TypePtr& type) { return cql::from_text(*type, tenant).has_value(); };
+        if (types.empty() || std::ranges::any_of(types, fits)) continue;
+        return fail(Errc::invalid_argument, fmt::format("tenant '{}' is no value of the column {} ({})", tenant,
+                                                        tenant_column, cql::to_cql(*types.front())));
+    }
+    return ok();
+}
+
 }  // namespace
 
 Status check_patterns(const cql::Schema& schema, const Scope& scope, std::string_view tenant_column) {
@@ -73,7 +90,7 @@ Status check_patterns(const cql::Schema& schema, const Scope& scope, std::string
         auto checked = check_pattern(schema, pattern, Scope(), tenant_column);
         if (!checked) return checked;
     }
-    return ok();
+    return check_tenants(schema, scope, tenant_column);
 }
 
 namespace {

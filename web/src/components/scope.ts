@@ -5,12 +5,14 @@ import { ask, type Fields, input } from "./dialog.js";
 import { type Child, h } from "../lib/dom.js";
 import { count, plural } from "../lib/text.js";
 
-/** One a line, or separated by commas: as people paste them. */
+/** Table patterns: one a line, or separated by commas. */
 export const split = (text: string): string[] => text.split(/[\n,]/).map((one) => one.trim()).filter(Boolean);
+/** One a line. A comma is part of the name. */
+const tenantsOf = (text: string): string[] => text.split("\n").map((one) => one.trim()).filter(Boolean);
 
 export function scopeOf(fields: Fields): Scope {
   return {
-    tenants: split(fields["tenants"] ?? ""),
+    tenants: tenantsOf(fields["tenants"] ?? ""),
     tables: { allow: split(fields["allow"] ?? ""), deny: split(fields["deny"] ?? "") },
   };
 }

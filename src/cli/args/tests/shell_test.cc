@@ -125,6 +125,20 @@ TEST(Bundle, HasTheFleetAndNoLogWithoutALeader) {
     fs::remove_all(folder);
 }
 
+TEST(Bundle, HasNoMigrationThatIsNamedAfterItsTenant) {
+    const auto migrations = boost::json::parse(R"({"migrations": [{"name": "move-Globex", "tenants": ["globex"]},
+        {"name": "q7", "tenants": ["q7"], "health": {"next_command": "penumbra copy q7"}}]})");
+    const auto audit = boost::json::parse(
+        R"({"audit": [{"command": "delete", "migration": "initech", "reason": "tenants initech"}]})");
+    Redactor redactor({});
+    redactor.learn_tenants(migrations);
+    redactor.learn_former_tenants(audit);
+    const auto all = boost::json::serialize(redactor.document(migrations)) +
+                     boost::json::serialize(redactor.document(audit)) +
+                     redactor.lines("owed{migration=\"q7\"} 1\nowed{migration=\"move-Globex\"} 1\n");
+    EXPECT_THAT(all, AllOf(Not(HasSubstr("lobex")), Not(HasSubstr("q7")), Not(HasSubstr("initech"))));
+}
+
 TEST(Bundle, HasNoSecretWhereverOneStood) {
     const std::string secret = "Geheim4711";
     const auto folder = fs::path(::testing::TempDir()) / fmt::format("bundle-{}", ::getpid());

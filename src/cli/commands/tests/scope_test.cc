@@ -62,7 +62,7 @@ TEST(Scope, TenantsComeFromAFileToo) {
     FakeServer server(always(kDraft));
     const File file("b\r\n\n  c \n");
     run_at(server, {"migration", "create", "acme", "--tenant", "a", "--tenants-file", file.path()});
-    EXPECT_EQ(server.asked()[0].body, R"({"name":"acme","tenants":["a","b","c"]})");
+    EXPECT_EQ(server.asked().back().body, R"({"name":"acme","tenants":["a","b","c"]})");
 }
 
 TEST(Scope, AFileWithoutTenantsDoesNotMeanAll) {
