@@ -267,6 +267,10 @@ state: /var/lib/penumbra
 # Allowed: live
 #expected-clients: []
 
+# An http:// or https:// URL that gets a POST with JSON when a rollout is done, stops or is cancelled.
+# Allowed: live
+#rollout-webhook-file: /etc/penumbra/rollout-webhook
+
 # The gates before a switch try the users and statements that clients have used within this time.
 # Allowed: at least 1m, at most 30d; live
 #usage-window: 1d

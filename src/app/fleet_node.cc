@@ -296,6 +296,7 @@ Task<Status> FleetNode::start_workflow() {
     receiver_ = std::make_unique<member::JournalReceiver>(*membership_, *backlog_, workflow_->coordinator());
     done = co_await receiver_->start();
     if (done) done = co_await workflow_->start_upkeep();
+    if (done) done = co_await workflow_->start_rollouts();
     CO_TRY(done);
     takes_journals_ = true;
     workflow_->attach(*admin_, api_);

@@ -10,6 +10,7 @@
 
 #include "app/server.h"
 #include "app/settings/admin_tokens.h"
+#include "app/webhook.h"
 #include "base/log_format.h"
 
 namespace penumbra::app {
@@ -19,6 +20,12 @@ namespace {
 Status check_failover_after(const Settings& settings) {
     if (settings.failover_after() == Nanos(0) || settings.failover_after() >= Seconds(5)) return ok();
     return fail(Errc::invalid_argument, "--failover.after must be 0s or at least 5s: a shorter outage may be a pause");
+}
+
+Status check_webhook(const Settings& settings) {
+    if (settings.rollout_webhook().empty()) return ok();
+    TRY(WebhookUrl::parse(settings.rollout_webhook()));
+    return ok();
 }
 
 }  // namespace
@@ -70,6 +77,10 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
         log_.error("a setting is invalid; all settings stay as they are", {kv("error", valid.error().what)});
         return;
     }
+    if (const auto valid = check_webhook(*next.value()); !valid) {
+        log_.error("a setting is invalid; all settings stay as they are", {kv("error", valid.error().what)});
+        return;
+    }
     const auto changes = current.registry.adopt(next.value()->registry);
     if (!changes.need_restart.empty())
         log_.warn("some settings have changed and hold after a restart only",
@@ -90,6 +101,7 @@ Status Server::apply_choices() {
     if (!rules) return fail(rules.error().in("--collection-ttl"));
     evidence_.ttl_rules->set(std::move(rules).value());
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
+    TRY(check_webhook(settings_));
     return check_failover_after(settings_);
 }
 

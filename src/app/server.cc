@@ -406,6 +406,10 @@ Task<Status> Server::start_serving() {
     collectors_.add([this](metrics::MetricWriter& out) { collect_clients(out); });
     recent_answers_ = std::make_unique<proxy::RecentAnswers>(context_->answer_times);
     listening_ = endpoint;
+    if (workflow_) {
+        auto continued = co_await workflow_->start_rollouts();
+        CO_TRY(std::move(continued));
+    }
     auto admin = start_admin();
     CO_TRY(const auto admin_endpoint, std::move(admin));
     log_.info("serving", {kv("listen", endpoint), kv("admin", admin_endpoint), kv("shards", shards_.size())});
@@ -474,6 +478,7 @@ Task<Status> Server::start_replaying() {
 
 Task<void> Server::stop() {
     const auto by = Deadline::in(control_.clock(), settings_.stop_timeout());
+    if (workflow_) co_await workflow_->stop_rollouts();
     if (roles_) co_await roles_->stop();
     // The rest of the time is for the requests in flight.
     if (fleet_) co_await fleet_->leave(Deadline::in(control_.clock(), settings_.stop_timeout() * 4 / 5));

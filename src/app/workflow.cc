@@ -167,6 +167,18 @@ Task<Status> Workflow::start_upkeep() {
     co_return ok();
 }
 
+Task<Status> Workflow::start_rollouts() {
+    rollouts_ = std::make_unique<control::Rollouts>(*coordinator_, [this](std::string body) {
+        return webhook_.post(settings_.rollout_webhook(), std::move(body));
+    });
+    return rollouts_->start();
+}
+
+Task<void> Workflow::stop_rollouts() {
+    webhook_.stop();
+    if (rollouts_) co_await rollouts_->stop();
+}
+
 void Workflow::start_replay() {
     sync::ReplayOptions replay;
     replay.schema_patience = 2 * context_.options.schema_timeout + Seconds(30);
@@ -226,6 +238,7 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     }
     role_copy_ = std::make_unique<control::RoleCopy>(std::to_array(context_.clusters), std::move(mapped));
     api.roles = role_copy_.get();
+    api.rollouts = rollouts_.get();
     api.journal_quota = settings_.journal_quota().bytes;
     api.journal_most_entries = context_.options.journal_most_entries;
     api.replay = [this](routing::Side owed) { return replay_counts(owed); };
@@ -263,6 +276,7 @@ Task<void> Workflow::stop_commands() {
     if (!store_) co_return;
     // A command may be waiting for a job, so both end together.
     Gate detaching;
+    detaching.spawn(stop_rollouts());
     if (admin_) detaching.spawn(admin_->detach());
     if (schema_keeper_) co_await schema_keeper_->stop();
     if (coordinator_) co_await coordinator_->stop();

@@ -6,6 +6,7 @@
 #include "admin/server.h"
 #include "app/cluster_roles.h"
 #include "app/settings/settings.h"
+#include "app/webhook.h"
 #include "control/coordinator.h"
 #include "control/readiness/readiness.h"
 #include "control/set_aside.h"
@@ -46,6 +47,10 @@ class Workflow {
     Task<Status> start_upkeep();
     /// `api` has the members that describe the process.
     void attach(admin::AdminServer& admin, admin::ApiOptions api);
+    /// Continues the stored rollouts. Call it before attach().
+    Task<Status> start_rollouts();
+    /// A rollout must not take the errors of a stopping proxy for those of its wave.
+    Task<void> stop_rollouts();
     /// Ends commands and jobs, and closes the store. The replay goes on.
     Task<void> stop_commands();
     Task<void> stop();
@@ -97,6 +102,8 @@ class Workflow {
     std::unique_ptr<control::SetAside> set_aside_;
     std::unique_ptr<control::RepairUndo> repair_undo_;
     std::unique_ptr<control::RoleCopy> role_copy_;
+    Webhook webhook_;
+    std::unique_ptr<control::Rollouts> rollouts_;
     std::unique_ptr<admin::Api> api_;
     admin::AdminServer* admin_ = nullptr;
     bool is_running_ = false;

@@ -172,6 +172,7 @@ class Coordinator {
     routing::Epoch epoch() const { return book_.epoch; }
     /// What the migration's shadow (or, after a forced switch, its primary) is owed.
     journal::Owed owed(const Migration& migration) const;
+    Book& book() { return book_; }
     const HealthMonitor& health() const { return health_; }
     Failover& failover() { return failover_; }
     ClusterLifecycle& lifecycle() { return lifecycle_; }

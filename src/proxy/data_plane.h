@@ -41,6 +41,14 @@ struct HoldReport {
     Nanos waited{0};  ///< from the first shard's hold to the last shard's release
 };
 
+/// What the clients of one scope have got since the process began.
+struct ScopeOutcomes {
+    std::uint64_t answers = 0;
+    std::uint64_t slow = 0;
+    std::uint64_t failures = 0;  ///< timeouts and other errors that are not the client's fault
+    std::uint64_t refusals = 0;  ///< invalid, unauthorized, or a syntax error
+};
+
 /// All proxy shards as one, for the control plane. Calls may come from any shard and return there.
 class DataPlane : public sync::LiveTraffic {
   public:
@@ -61,6 +69,8 @@ class DataPlane : public sync::LiveTraffic {
     virtual Task<void> resume(routing::ScopeId scope) = 0;
     /// See ScopeGate::count_failure(). Scopes without any are left out.
     virtual Task<std::map<routing::ScopeId, std::uint64_t>> failures() = 0;
+    /// In the order of `scopes`. From now on an answer of theirs is slow if it takes longer than `slow_after`.
+    virtual Task<std::vector<ScopeOutcomes>> outcomes(std::vector<routing::ScopeId> scopes, Nanos slow_after) = 0;
     /// Of the last hold of the scope that was released.
     virtual Task<HoldReport> last_hold(routing::ScopeId scope) = 0;
     /// What a switch would turn into errors: statements of the scope that its shadow refuses for what they say.

@@ -258,6 +258,19 @@ Task<std::map<routing::ScopeId, std::uint64_t>> Proxy::failures() {
     co_return sum;
 }
 
+Task<std::vector<ScopeOutcomes>> Proxy::outcomes(std::vector<routing::ScopeId> scopes, Nanos slow_after) {
+    std::vector<ScopeOutcomes> sums(scopes.size());
+    for (auto& one : shards_) {
+        auto add = [slot = &one, &scopes, &sums, slow_after] {
+            for (std::size_t i = 0; slot->proxy && i < scopes.size(); ++i)
+                slot->proxy->gate(scopes[i]).add_outcomes(sums[i], slow_after);
+            return Unit{};
+        };
+        co_await call_on(*one.shard, std::move(add));
+    }
+    co_return sums;
+}
+
 Proxy::Taken Proxy::take_hold(routing::ScopeId scope) {
     const std::lock_guard lock(mutex_);
     const auto [hold, fresh] = holds_.try_emplace(scope, Hold{Clock::system().now()});

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "proxy/data_plane.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
 #include "sync/locks/place.h"
@@ -45,6 +46,20 @@ class ScopeGate {
     /// A client got a timeout or another error that is not its own fault.
     void count_failure() { ++failures_; }
     std::uint64_t failures() const { return failures_; }
+    /// A cluster refused a client's statement as invalid or unauthorized.
+    void count_refusal() { ++outcomes_.refusals; }
+    void count_answer(Nanos took) {
+        ++outcomes_.answers;
+        if (took > slow_after_) ++outcomes_.slow;
+    }
+    /// See DataPlane::outcomes().
+    void add_outcomes(ScopeOutcomes& sum, Nanos slow_after) {
+        slow_after_ = slow_after;
+        sum.answers += outcomes_.answers;
+        sum.slow += outcomes_.slow;
+        sum.refusals += outcomes_.refusals;
+        sum.failures += failures_;
+    }
     Turn enter() {
         ++in_flight_[turn_];
         return turn_;
@@ -92,6 +107,8 @@ class ScopeGate {
     std::vector<sync::PlacePtr> places_;
     TimerId expiry_timer_ = 0;
     std::uint64_t failures_ = 0;
+    ScopeOutcomes outcomes_;
+    Nanos slow_after_{0};
     bool settling_ = false;
     std::uint64_t settles_asked_ = 0;
     std::uint64_t settles_done_ = 0;      ///< of those asked: all up to this one

@@ -4,23 +4,13 @@ import { api, type Migration, type RejectedReport, type Side } from "./api/api.j
 import { asking } from "./components/dialog.js";
 import { failOver } from "./components/failover.js";
 import { confirm, planRun, sure } from "./components/order.js";
-import { drive, type Run, type Steps } from "./run.js";
 import { shape } from "./components/scope.js";
 import { plural } from "./lib/text.js";
 
 export interface Around {
   dialog: HTMLDialogElement;
   migration: Migration | undefined;
-  runs: Map<string, Run>;
-  /** Something to draw has changed outside of a snapshot. */
-  changed: () => void;
 }
-
-const SECOND = 1000;
-const server: Steps = {
-  ...api,
-  moment: () => new Promise((resolve) => { setTimeout(() => resolve(1), SECOND); }),
-};
 
 function settled(verb: string, { done, failed }: RejectedReport): string {
   const first = failed[0];
@@ -33,9 +23,13 @@ const CLEAR = "Penumbra deletes these entries for good. The clusters do not chan
 const DELETE = "Penumbra forgets this migration. No row is touched.";
 
 /** Resolves with what was done, in words, or null where there is nothing to say. */
-export async function act(verb: string, data: DOMStringMap, { dialog, migration, runs, changed }: Around): Promise<string | null> {
+export async function act(verb: string, data: DOMStringMap, { dialog, migration }: Around): Promise<string | null> {
   if (verb === "create") return asking(dialog, () => shape(dialog, null));
   if (verb === "failover") return asking(dialog, () => failOver(dialog, migration?.name ?? null, data["to"] as Side));
+  if (verb.startsWith("rollout-")) {
+    const { id, state } = await api.orderRollout(Number(data["rollout"]), verb.slice("rollout-".length));
+    return `rollout ${id} is ${state}`;
+  }
   if (!migration) return null;
   const { name, phase } = migration;
   switch (verb) {
@@ -73,17 +67,8 @@ export async function act(verb: string, data: DOMStringMap, { dialog, migration,
       location.hash = "#/";
       return `${name} was deleted`;
     case "run": {
-      const run = await asking(dialog, () => planRun(dialog, name, phase));
-      if (run) {
-        runs.set(name, run);
-        void drive(run, server, changed);
-      }
-      return null;
-    }
-    case "halt": {
-      const run = runs.get(name);
-      if (run) run.isHalted = true;
-      return null;
+      const order = await asking(dialog, () => planRun(dialog, name, phase));
+      return order && `rollout ${(await api.startRollout(order)).id} began`;
     }
     default:
       return asking(dialog, () => confirm(dialog, { name, verb, to: data["to"] ?? "" }));

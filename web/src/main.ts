@@ -8,7 +8,6 @@ import { h, show } from "./lib/dom.js";
 import { History } from "./lib/history.js";
 import { type Details, migrationPage } from "./pages/migration.js";
 import { overview } from "./pages/overview.js";
-import type { Run } from "./run.js";
 import { watch } from "./api/stream.js";
 import { duration } from "./lib/text.js";
 
@@ -28,7 +27,6 @@ const troubles = new Map<"order" | "page" | "stream", { message: string; remedy:
 /** Orders that have no answer yet. */
 const underWay = new Set<string>();
 const history = new History();
-const runs = new Map<string, Run>();
 
 function chosen(): string | null {
   const found = /^#\/migrations\/(.+)$/.exec(location.hash);
@@ -80,7 +78,7 @@ function draw(): void {
     Array.from(troubles, ([what, { message, remedy }]) => h("div.trouble", { role: "alert", "data-key": what },
       h("p.error", {}, message), remedy ? h("p", {}, `What to do: ${remedy}`) : null)),
     isCheck ? checkPage(check) :
-    name ? migrationPage(snapshot, name, details?.name === name ? details : null, runs.get(name), history, now) :
+    name ? migrationPage(snapshot, name, details?.name === name ? details : null, history, now) :
     overview(snapshot, history, filter, now, connection === "live"));
   for (const button of Array.from(main.querySelectorAll<HTMLElement>("[data-act]"))) {
     if (underWay.has(keyOf(button))) button.setAttribute("aria-disabled", "true");
@@ -141,7 +139,7 @@ function tell(text: string): void {
   clearing = setTimeout(() => { news.textContent = ""; }, NEWS_MS);
 }
 
-const keyOf = ({ dataset }: HTMLElement): string => [dataset["act"], dataset["job"], location.hash].join(" ");
+const keyOf = ({ dataset }: HTMLElement): string => [dataset["act"], dataset["job"], dataset["rollout"], location.hash].join(" ");
 
 /** Shows what an order says, or what went wrong. A second click on the same button is not a second order. */
 async function order(key: string, doing: () => Promise<string | null>): Promise<void> {
@@ -166,7 +164,7 @@ document.addEventListener("click", (event) => {
   const verb = button?.dataset["act"];
   if (!button || !verb) return;
   if (verb === "check") reload();
-  else void order(keyOf(button), () => act(verb, button.dataset, { dialog, migration: migrationChosen(), runs, changed: draw }));
+  else void order(keyOf(button), () => act(verb, button.dataset, { dialog, migration: migrationChosen() }));
 });
 document.addEventListener("input", (event) => {
   const input = event.target as HTMLInputElement;

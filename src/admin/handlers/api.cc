@@ -15,6 +15,7 @@
 #include "admin/documents/reads_json.h"
 #include "admin/handlers/failover.h"
 #include "admin/handlers/roles.h"
+#include "admin/handlers/rollouts.h"
 #include "admin/handlers/undo.h"
 #include "admin/routes/routes.h"
 
@@ -59,6 +60,7 @@ std::optional<SetAsidePath> set_aside_order(const http::Request& request) {
 }
 
 constexpr std::size_t kJobsShown = 200;
+constexpr std::size_t kEndedRolloutsShown = 5;
 constexpr Nanos kEventPause = Seconds(1);
 
 Result<control::ChangeOrder> parse_change(std::string name, Command command, std::string_view text) {
@@ -162,6 +164,10 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
     }
     if (path.size() > 3 && path[3] == "undo" && options_.undo) {
         auto answer = co_await handle_undo(options_.undo, std::move(request));
+        co_return answer;
+    }
+    if (path[1] == "rollouts" && options_.rollouts) {
+        auto answer = co_await handle_rollouts(options_.rollouts, std::move(request));
         co_return answer;
     }
     if (path[1] == "roles" && options_.roles) {
@@ -344,6 +350,7 @@ Task<Result<http::Response>> Api::events(Role role) {
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
     auto jobs = co_await jobs_json();
     CO_TRY(out["jobs"], std::move(jobs));
+    if (options_.rollouts) out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
     out["role"] = as_json(to_string(role));
     auto response = http::json_response(out);
     response.body.pop_back();  // its line end: an event is one line

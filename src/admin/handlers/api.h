@@ -13,6 +13,7 @@
 #include "control/model/fleet_status.h"
 #include "control/repair_undo.h"
 #include "control/roles/role_copy.h"
+#include "control/rollout/rollouts.h"
 #include "control/set_aside.h"
 #include "http/message.h"
 #include "metrics/exposition.h"
@@ -35,6 +36,7 @@ struct ApiOptions {
     control::SetAside* set_aside = nullptr;
     control::RepairUndo* undo = nullptr;
     const control::RoleCopy* roles = nullptr;
+    control::Rollouts* rollouts = nullptr;
     std::uint64_t journal_quota = 0;         ///< 0: not told
     std::uint64_t journal_most_entries = 0;  ///< 0: not told
     std::function<sync::ReplayCounts(routing::Side owed)> replay = {};

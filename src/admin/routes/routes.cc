@@ -60,6 +60,12 @@ constexpr Route kRoutes[] = {
     {"POST", "/v1/schema/copy"},
     {"GET", "/v1/roles/diff"},
     {"POST", "/v1/roles/copy"},
+    {"GET", "/v1/rollouts"},
+    {"POST", "/v1/rollouts"},
+    {"GET", "/v1/rollouts/{rollout}"},
+    {"POST", "/v1/rollouts/{rollout}/pause"},
+    {"POST", "/v1/rollouts/{rollout}/resume"},
+    {"POST", "/v1/rollouts/{rollout}/cancel"},
 };
 
 bool leads(std::string_view route, const std::vector<std::string>& path) {

@@ -61,6 +61,9 @@ class AdminTest : public ::testing::Test {
         self->journal_ = std::move(journal::Journal::open(journal, Clock::system())).value();
         self->set_aside_ =
             std::make_unique<control::SetAside>(*self->journal_, *self->world_->coordinator, self->world_->background);
+        self->rollouts_ = std::make_unique<control::Rollouts>(*self->world_->coordinator,
+                                                              [](std::string) -> Task<Status> { co_return ok(); });
+        options.rollouts = self->rollouts_.get();
         options.set_aside = self->set_aside_.get();
         options.reads = [](routing::ScopeId) { return std::optional<proxy::ReadReport>(std::in_place); };
         options.answers = [](routing::Side side) {
@@ -91,6 +94,8 @@ class AdminTest : public ::testing::Test {
         co_await self->server_->stop();
         self->server_.reset();
         self->api_.reset();
+        co_await self->rollouts_->stop();
+        self->rollouts_.reset();
         self->set_aside_.reset();
         self->journal_.reset();
         co_await self->world_->stop();
@@ -169,6 +174,7 @@ class AdminTest : public ::testing::Test {
     std::unique_ptr<World> world_;
     schema::SchemaChanges schema_changes_;
     std::unique_ptr<journal::Journal> journal_;
+    std::unique_ptr<control::Rollouts> rollouts_;
     std::unique_ptr<control::SetAside> set_aside_;
     std::unique_ptr<Api> api_;
     std::unique_ptr<AdminServer> server_;
@@ -534,6 +540,24 @@ TEST_F(AdminTest, ListsThatWereReleasedWithoutParametersIgnoreUnknownOnes) {
             EXPECT_EQ(answer.json.at(member).as_array().size(), 1u) << target << query;
         }
     }
+}
+
+TEST_F(AdminTest, ARolloutIsCreatedFollowedAndOrdered) {
+    ASSERT_EQ(ask("POST", "/v1/migrations", R"({"name": "a", "tenants": ["a"]})").status, 201u);
+    for (const auto* wrong : {R"({})", R"({"migrations": ["a"], "until": "target_only"})",
+                              R"({"migrations": ["a"], "wave": 0})", R"({"migrations": ["a"], "windows": ["night"]})"})
+        EXPECT_EQ(ask("POST", "/v1/rollouts", wrong).status, 400u) << wrong;
+    EXPECT_EQ(ask("POST", "/v1/rollouts", R"({"migrations": ["a"], "dry_run": true})").json.at("waves_total"), 1);
+    EXPECT_EQ(ask("GET", "/v1/rollouts/1").status, 404u);
+    EXPECT_EQ(ask("POST", "/v1/rollouts", R"({"migrations": ["a"], "soak_ms": 3600000})").json.at("id"), 1);
+    auto followed = ask("GET", "/v1/rollouts/1?after=0").json;
+    while (followed.at("state") == "running" && followed.at("stage") == "moving")
+        followed = ask("GET", "/v1/rollouts/1?after=0").json;
+    EXPECT_EQ(followed.at("events").as_array().size(), 7u) << "the wave, three switches, two jobs and the soak";
+    EXPECT_EQ(ask("POST", "/v1/rollouts/1/pause").json.at("state"), "paused");
+    EXPECT_EQ(ask("POST", "/v1/rollouts/1/cancel").json.at("state"), "cancelled");
+    EXPECT_EQ(ask("POST", "/v1/rollouts/1/resume").status, 409u);
+    EXPECT_EQ(ask("GET", "/v1/rollouts").json.at("rollouts").as_array().size(), 1u);
 }
 
 TEST_F(AdminTest, EveryRouteHasAHandler) {

@@ -256,6 +256,12 @@ struct Settings {
         "driver's name, with * as a wildcard.",
         {},
         {.live = true}};
+    config::Setting<std::string> rollout_webhook{
+        registry,
+        "rollout-webhook",
+        "An http:// or https:// URL that gets a POST with JSON when a rollout is done, stops or is cancelled.",
+        "",
+        {.secret = true, .live = true}};
     config::Setting<Nanos> usage_window{
         registry,
         "usage-window",

@@ -40,7 +40,9 @@ std::string overview(const Surroundings& around) {
                     Verb::schema_diff, Verb::roles_diff, Verb::journal_status});
     section("Move, in this order",
             {Verb::schema_copy, Verb::roles_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
-    section("The same by one command", {Verb::run});
+    section("The same as a rollout, which the server drives", {Verb::run, Verb::rollout_list, Verb::rollout_show,
+                                                               Verb::rollout_pause, Verb::rollout_resume,
+                                                               Verb::rollout_cancel});
     section("Before a migration begins", {Verb::migration_edit, Verb::migration_delete});
     section("While a copy or verify runs",
             {Verb::jobs, Verb::job_watch, Verb::job_pause, Verb::job_resume, Verb::job_stop, Verb::job_pace});
@@ -160,6 +162,7 @@ class Parser {
         }
         if (command_.verb == Verb::run) {
             if (command_.to.empty()) command_.to = "target_primary";
+            if (command_.max_p99 && !command_.soak) return complain("--max-p99 requires --soak");
             if (names_none && command_.wave == 0)
                 return complain("which: NAME, --tenants-file FILE, or --wave N for all migrations, N at a time");
             if (names_one && command_.wave == 0 && !command_.soak && !command_.create && !command_.dry_run)
@@ -216,6 +219,7 @@ class Parser {
                               help.verb == Verb::tenant_show        ? DeclaredVerb::Names::tenants
                               : help.verb == Verb::debug_bundle     ? DeclaredVerb::Names::files
                               : help.verb == Verb::migration_create ? DeclaredVerb::Names::none
+                              : is_rollout_verb(help.verb)          ? DeclaredVerb::Names::none
                               : is_cluster_verb(help.verb)          ? DeclaredVerb::Names::clusters
                               : names                               ? DeclaredVerb::Names::migrations
                                                                     : DeclaredVerb::Names::none};
@@ -261,7 +265,7 @@ class Parser {
                verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
                verb != Verb::journal_status && verb != Verb::finish && verb != Verb::fleet && !is_set_aside(verb) &&
                verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
-               !is_at_risk(verb) && !is_cluster_verb(verb) && !is_roles_verb(verb);
+               !is_at_risk(verb) && !is_cluster_verb(verb) && !is_roles_verb(verb) && verb != Verb::rollout_list;
     }
     /// The other verbs that change something declare --dry-run with a help text of their own.
     static bool has_plain_dry_run(Verb verb) {
@@ -269,7 +273,8 @@ class Parser {
                                     Verb::verify,           Verb::job_pause,     Verb::job_resume,      Verb::job_stop,
                                     Verb::job_pace,         Verb::undo_restore,  Verb::undo_drop,       Verb::at_risk_drop,
                                     Verb::set_aside_retry,  Verb::set_aside_drop, Verb::set_aside_resync};
-        return std::ranges::find(kVerbs, verb) != kVerbs.end();
+        return std::ranges::find(kVerbs, verb) != kVerbs.end() || verb == Verb::rollout_pause ||
+               verb == Verb::rollout_resume || verb == Verb::rollout_cancel;
     }
     static bool is_schema(Verb verb) {
         return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
@@ -286,6 +291,7 @@ class Parser {
         if (group == "job") return "Watch, pause, resume and stop a copy or verify, or change its pace";
         if (group == "at-risk") return "Writes that a failover could not apply exactly";
         if (group == "cluster") return "Adopt a rebuilt cluster, or retire a lost one";
+        if (group == "rollout") return "List, show, pause, resume and cancel what `penumbra run` has started";
         if (group == "roles") return "Compare and copy roles, memberships and grants";
         if (group == "undo") return "Values that a repair removed";
         if (group == "rejected") return "Writes that a cluster rejected";
@@ -351,6 +357,8 @@ class Parser {
                              "A migration, a tenant that one moves, or a pattern such as 'shop-*'; with --wave and "
                              "without any NAME, all of them")
                 ->option_text(" ");
+        } else if (is_rollout_verb(help.verb) && wants_name(help.verb)) {
+            verb->add_option("ID", command_.name, "The rollout's number")->required()->option_text(" ");
         } else if (changes_many(help.verb)) {
             verb->add_option("NAME", command_.names,
                              "A migration, a tenant that one moves, or a pattern such as 'shop-*'; repeatable")
@@ -405,6 +413,11 @@ class Parser {
             case Verb::undo_export:
             case Verb::set_aside_export:
             case Verb::at_risk_list:
+            case Verb::rollout_list:
+            case Verb::rollout_show:
+            case Verb::rollout_pause:
+            case Verb::rollout_resume:
+            case Verb::rollout_cancel:
             case Verb::man:
                 return;
             case Verb::failover:
@@ -513,9 +526,19 @@ class Parser {
                 add_duration(app, "--soak", command_.soak,
                              "Watch each wave for so long, such as 1h, before the next one begins");
                 app.add_option("--allow-errors", command_.allowed_errors,
-                               "Errors of applications that do not stop a wave's soak (default: 0)")
+                               "Errors of a wave's tenants during its soak that do not reverse it (default: 0)")
                     ->option_text("N")
                     ->check(whole_number);
+                add_duration(app, "--max-p99", command_.max_p99,
+                             "Reverse a wave whose p99 during its soak is higher, such as 50ms");
+                app.add_option("--copy-batch", command_.copy_batch,
+                               "Copy and verify so many together before their waves switch")
+                    ->option_text("N")
+                    ->check(whole_number)
+                    ->check(CLI::Range(1, 1000));
+                add_texts(app, "--window", command_.windows, "HH:MM-HH:MM",
+                          "Switch to target_primary only at this time of day, in UTC; repeatable");
+                app.add_flag("--detach", command_.detach, "Start the rollout and do not follow it");
                 app.add_flag("--wait", command_.wait, "Wait at a closed gate until it opens");
                 add_duration(app, "--timeout", command_.timeout,
                              "Take a migration that is not there after so long, such as 30m, back to the phase where "

@@ -28,6 +28,11 @@ enum class Verb : std::uint8_t {
     tenant_list,
     tenant_show,
     run,
+    rollout_list,
+    rollout_show,
+    rollout_pause,
+    rollout_resume,
+    rollout_cancel,
     rehearse,
     copy,
     verify,
@@ -92,6 +97,9 @@ struct Command {
     std::optional<Nanos> soak;
     std::optional<Nanos> timeout;
     std::uint64_t allowed_errors = 0;
+    std::optional<Nanos> max_p99;
+    std::size_t copy_batch = 0;
+    std::vector<std::string> windows;
     bool wait = false;
     bool create = false;
     // Of rehearse.
@@ -124,6 +132,10 @@ constexpr bool is_undo(Verb verb) {
 
 constexpr bool changes_many(Verb verb) {
     return verb == Verb::reverse || verb == Verb::complete || verb == Verb::cancel;
+}
+
+constexpr bool is_rollout_verb(Verb verb) {
+    return verb >= Verb::rollout_list && verb <= Verb::rollout_cancel;
 }
 
 constexpr bool is_roles_verb(Verb verb) {

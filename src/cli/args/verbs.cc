@@ -118,14 +118,24 @@ constexpr VerbHelp kVerbs[] = {
      "Does each step that is due, and stops at the first gate that a copy, a verify or a minute's wait does not open.\n"
      "Called again, it goes on from there. The last step, `penumbra complete`, has no way back and is left to you.\n"
      "Exit status 0: they are in that phase; 1: it stopped before.\n\n"
-     "Many go in waves. After each wave it watches for the time of --soak: an error that applications get, a write "
-     "that a\n"
-     "cluster rejects or a gate that closes stops the run, and nothing further begins.\n\n"
+     "The server takes the steps as a stored rollout, so Ctrl-C only stops this command from following it.\n"
+     "Many go in waves, and each wave is watched for the time of --soak. Too many errors or slow requests reverse the\n"
+     "wave. They stop the rollout, as does a rejected write or a gate that closes.\n\n"
      "Examples:\n  penumbra run acme\n  penumbra run acme --until shadow_sync --rate 5000\n"
      "  penumbra run acme --repair      also mend what a verify finds\n"
      "  penumbra run --wave 5 --soak 1h                            all migrations, five at a time\n"
      "  penumbra run 'shop-*' --wave 5 --soak 1h --timeout 30m\n"
      "  penumbra run --tenants-file tenants.txt --create --wave 20"},
+    {Verb::rollout_list, "rollout list", "", "The active rollouts and the last ones that have ended",
+     "Example:\n  penumbra rollout list"},
+    {Verb::rollout_show, "rollout show", "ID", "One rollout and its current wave",
+     "Examples:\n  penumbra rollout show 7\n  penumbra rollout show 7 -o json | jq .waves"},
+    {Verb::rollout_pause, "rollout pause", "ID", "Begin no further switch or job",
+     "Running jobs and a soak continue. The pause survives a restart.\n\nExample:\n  penumbra rollout pause 7"},
+    {Verb::rollout_resume, "rollout resume", "ID", "Continue a paused rollout",
+     "Example:\n  penumbra rollout resume 7"},
+    {Verb::rollout_cancel, "rollout cancel", "ID", "End a rollout",
+     "Its migrations stay in their phases, and running jobs continue.\n\nExample:\n  penumbra rollout cancel 7"},
     {Verb::copy, "copy", "NAME", "Copy what was written before shadowing began",
      "Runs on the server: ended by Ctrl-C, this command stops watching and the copy goes on. A copy can be repeated; "
      "rows that\n"

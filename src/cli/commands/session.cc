@@ -13,6 +13,7 @@
 #include "cli/commands/dry_run.h"
 #include "cli/commands/failover.h"
 #include "cli/commands/roles.h"
+#include "cli/commands/rollout.h"
 #include "cli/commands/undo.h"
 #include "cli/render/fleet.h"
 #include "cli/render/progress.h"
@@ -90,6 +91,11 @@ Request request_of(const Command& command) {
         case Verb::at_risk_drop:
         case Verb::cluster_adopt:
         case Verb::cluster_retire:
+        case Verb::rollout_list:
+        case Verb::rollout_show:
+        case Verb::rollout_pause:
+        case Verb::rollout_resume:
+        case Verb::rollout_cancel:
         case Verb::roles_diff:
         case Verb::roles_copy:
         case Verb::completion:
@@ -212,7 +218,8 @@ Exit Session::run() {
         return change_many(command_, send, change_one, around_, out_, err_);
     }
     if (is_job_order(command_.verb)) return order_job();
-    if (command_.verb == Verb::run) return command_.name.empty() ? run_waves() : run_one();
+    if (command_.verb == Verb::run) return run_rollout();
+    if (is_rollout_verb(command_.verb)) return run_rollout_verb(command_, send, out_);
     if (command_.verb == Verb::rehearse) return rehearse();
     if (command_.verb == Verb::top) return top();
     if (command_.verb == Verb::copy || command_.verb == Verb::verify) {
@@ -294,6 +301,11 @@ std::string Session::rendered(const json::value& document) const {
         case Verb::at_risk_drop:
         case Verb::cluster_adopt:
         case Verb::cluster_retire:
+        case Verb::rollout_list:
+        case Verb::rollout_show:
+        case Verb::rollout_pause:
+        case Verb::rollout_resume:
+        case Verb::rollout_cancel:
         case Verb::roles_diff:
         case Verb::roles_copy:
         case Verb::completion:
@@ -386,7 +398,7 @@ std::variant<Reply, Exit> Session::watch(Reply reply) {
         if (!away) display.show(reply.document, clock.now());
         std::this_thread::sleep_for(pause);
         pause = std::min(pause * 3 / 2, around_.poll_interval);
-        if (is_late()) return Exit::refused;  // fall_back() says what becomes of it
+        if (is_interrupted()) return Exit::refused;
         auto look = client_.send({Method::get, fmt::format("/v1/jobs/{}", job_id)});
         const bool answered = look.has_value() && !is_outage(look);
         if (!answered) {

@@ -63,17 +63,14 @@ class Session {
     Exit refuse(std::string_view code, const std::string& message, std::string_view remedy);
     Exit unreachable(const Error& error, Method method);
 
-    // session_run.cc
-    /// One migration to a phase, and back to where it was if that takes longer than --timeout.
-    Exit run_one();
-    /// Step by step to a phase, as far as the gates allow.
-    Exit run_until();
-    /// Whether --timeout has passed, or somebody has interrupted us.
-    bool is_late();
-    Exit fall_back(const std::string& phase, Nanos after);
-    enum class Back : std::uint8_t { at_once, by_steps };
-    /// An exit: it is not in that phase, which is told. `at_once` ends in source_only.
-    std::optional<Exit> go_back(const std::string& phase, const std::string& why, Back how);
+    // session_steps.cc
+    /// For a rehearsal: to target_primary, with a copy and a verify on the way.
+    Exit go_forward();
+    /// For a rehearsal: to source_only, one phase at a time. An exit: it is not there, which is told.
+    std::optional<Exit> go_back(const std::string& why);
+    /// One switch. It waits at gates that open by themselves. An exit: it was refused, which is told.
+    std::optional<Exit> step_to(std::string_view phase, const std::string& reason);
+    bool is_interrupted() const { return interrupted_ && interrupted_(); }
     /// Sends an order to change the phase, and notes when.
     Result<Reply> change_phase(const Request& request);
     struct PhaseChange {
@@ -83,9 +80,8 @@ class Session {
     /// Starts a copy or verify and watches it. An exit: it did not end well, which is told.
     std::optional<Exit> do_job(std::string_view kind);
 
-    // session_waves.cc
-    /// Many, some at a time.
-    Exit run_waves();
+    // session_run.cc
+    Exit run_rollout();
     class Run;
 
     // session_rehearse.cc
@@ -119,11 +115,7 @@ class Session {
     std::vector<ListedTenant> listed_;  ///< of --tenants-file
     AdminClient client_;
     const Surroundings& around_;
-    std::optional<SteadyTime> give_up_at_;  ///< by --timeout
     bool has_answered_ = false;
-    bool too_late_ = false;
-    std::string warning_;        ///< of a run that has arrived
-    bool part_of_more_ = false;  ///< what comes next is not for the operator to type
     std::function<bool()> interrupted_;
     std::vector<PhaseChange> changes_;  ///< that were made
     const Glyphs glyphs_ = Glyphs::of(around_.terminal.utf8);

@@ -127,7 +127,7 @@ class Session::Rehearsal {
     bool forward() {
         std::ostringstream said;
         auto one = mover(said);
-        const auto end = one->run_until();
+        const auto end = one->go_forward();
         take_changes(*one);
         return end == Exit::done || failed(interrupted ? "interrupted" : said.str());
     }
@@ -135,7 +135,7 @@ class Session::Rehearsal {
     bool back() {
         std::ostringstream said;
         auto one = mover(said);
-        const auto end = one->go_back("source_only", "rehearsed", Back::by_steps);
+        const auto end = one->go_back("rehearsed");
         take_changes(*one);
         return !end || failed(said.str());
     }
@@ -148,7 +148,6 @@ class Session::Rehearsal {
         command.rate.reset();  // that of the requests, not of the copy
         auto one = std::make_unique<Session>(std::move(command), self_.client_.address(), around_,
                                              command_.format == Format::table ? self_.out_ : nowhere_, said);
-        one->part_of_more_ = true;
         one->interrupted_ = [] { return interrupted.load(); };
         return one;
     }
@@ -203,7 +202,7 @@ class Session::Rehearsal {
             command.name = kName;
             command.format = Format::table;
             Session one(std::move(command), self_.client_.address(), around_, nowhere_, said);
-            if (!one.go_back("source_only", "rehearsed", Back::at_once)) {
+            if (!one.go_back("rehearsed")) {
                 const auto deleted = self_.client_.send({Method::delete_, path()});
                 gone = deleted && !deleted.value().refused();
             }

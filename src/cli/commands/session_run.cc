@@ -1,16 +1,18 @@
-// One command for a migration's whole way: each step that is due, until a gate stays closed.
+// `penumbra run`: starts a rollout on the server, and follows it.
+#include <algorithm>
 #include <ostream>
-#include <set>
+#include <span>
 #include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/commands/session.h"
+#include "cli/commands/waves.h"
 #include "cli/render/health.h"
-#include "cli/render/remedy.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
-#include "config/codec.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 
@@ -18,208 +20,327 @@ namespace json = boost::json;
 
 namespace {
 
-struct ClosedGate {
-    std::string name;
-    std::string detail;
-};
-
-std::optional<ClosedGate> first_closed(const json::value& change) {
-    for (const auto& gate : list(change, "gates")) {
-        if (!truth(gate, "passed")) return ClosedGate{text(gate, "gate"), text(gate, "detail")};
-    }
-    return std::nullopt;
+/// "a, b, c and 4 more"
+std::string some_of(const std::vector<std::string>& names) {
+    constexpr std::size_t kShown = 8;
+    const auto all = fmt::format("{}", fmt::join(std::span(names).first(std::min(kShown, names.size())), ", "));
+    return names.size() > kShown ? fmt::format("{} and {} more", all, names.size() - kShown) : all;
 }
 
-/// A misspelt tenant passes every gate, because both clusters agree that it has no rows.
-std::string no_rows_warning(const json::value& migration) {
-    const bool is_empty = text(migration, "copy/state") == "done" && text(migration, "copy/rows") == "0" &&
-                          count(migration, "verify/rows") == 0;
-    if (!is_empty || list(migration, "tenants").empty()) return {};
-    return fmt::format("penumbra: warning: the copy found no row of {}. Check the spelling of the tenant '{}'\n",
-                       text(migration, "name"), text(list(migration, "tenants").front(), ""));
+std::vector<std::string> names_in(const json::value& wave) {
+    std::vector<std::string> names;
+    for (const auto& name : list(wave, "migrations")) names.push_back(text(name, ""));
+    return names;
 }
 
-bool lacks_comparison(const json::value& change) {
-    return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
-        return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
-    });
+json::value member_or_null(const json::value& document, std::string_view at) {
+    const auto* found = find(document, at);
+    return found ? *found : json::value();
 }
 
-/// The server works on these by itself: it replays what is owed, and compares rows again whose write may still come.
-bool opens_by_itself(std::string_view gate) {
-    return gate == "journal_drained" || gate == "no_job_running" || gate == "indexes_built";
+json::object rollout_request(const Command& command, const std::vector<std::string>& names) {
+    auto body = pace_of(command);
+    body["migrations"] = json::array(names.begin(), names.end());
+    body["until"] = command.to;
+    const auto add_duration = [&](const char* member, const std::optional<Nanos>& value) {
+        if (value) body[member] = std::chrono::ceil<Millis>(*value).count();
+    };
+    add_duration("soak_ms", command.soak);
+    add_duration("timeout_ms", command.timeout);
+    add_duration("max_p99_ms", command.max_p99);
+    if (command.wave > 0) body["wave"] = command.wave;
+    if (command.copy_batch > 0) body["copy_batch"] = command.copy_batch;
+    if (command.allowed_errors > 0) body["allowed_errors"] = command.allowed_errors;
+    if (!command.windows.empty()) body["windows"] = json::array(command.windows.begin(), command.windows.end());
+    if (command.wait) body["wait"] = true;
+    if (command.repair) body["repair"] = true;
+    if (command.discard_newer) body["discard_newer"] = true;
+    if (command.dry_run) body["dry_run"] = true;
+    return body;
 }
 
 }  // namespace
 
-bool Session::is_late() {
-    too_late_ = (give_up_at_ && Clock::system().now() >= *give_up_at_) || (interrupted_ && interrupted_());
-    return too_late_;
-}
+/// One `penumbra run`. With a single NAME it prints that migration's documents, and otherwise a report of the waves.
+class Session::Run {
+  public:
+    explicit Run(Session& session) : self_(session), command_(session.command_) {}
 
-Exit Session::run_one() {
-    if (!command_.timeout) return run_until();
-    const auto timeout = *command_.timeout;
-    auto asked = ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
-    if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-    const auto before = text(std::get<Reply>(asked).document, "phase");
-    give_up_at_ = Clock::system().now() + timeout;
-    const auto end = run_until();
-    return too_late_ ? fall_back(before, timeout) : end;
-}
-
-Exit Session::fall_back(const std::string& phase, Nanos after) {
-    give_up_at_.reset();
-    const auto why = fmt::format("not in {} after {}", command_.to, config::print_duration(after));
-    if (const auto end = go_back(phase, why, phase == "source_only" ? Back::at_once : Back::by_steps)) return *end;
-    const auto name = printable(command_.name);
-    return refuse("timeout", fmt::format("{} was {}, and is in {} again", name, why, phase),
-                  fmt::format("`penumbra audit {}` shows how far it came.", name));
-}
-
-std::optional<Exit> Session::go_back(const std::string& phase, const std::string& why, Back how) {
-    const auto path = fmt::format("/v1/migrations/{}", path_segment(command_.name));
-    const auto& clock = Clock::system();
-    auto patient_until = clock.now() + around_.gate_patience;
-    for (;;) {
-        auto asked = ask({Method::get, path});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto& migration = std::get<Reply>(asked).document;
-        const auto now = text(migration, "phase");
-        // No gate is open while one runs.
-        if (const auto job = job_under_way(migration)) {
-            auto stopped = ask({Method::post, fmt::format("/v1/jobs/{}/stop", count(job->document, "id"))});
-            if (const auto* end = std::get_if<Exit>(&stopped)) return *end;
-            continue;
+    Exit go() {
+        if (const auto end = is_single() ? choose_one() : choose_many()) return *end;
+        if (names_.empty()) return show_plan();
+        auto created = self_.send_patiently({Method::post, "/v1/rollouts", rollout_request(command_, names_)});
+        if (!created) return self_.unreachable(created.error(), Method::post);
+        if (text(created.value().document, "error/message") == "there is no POST /v1/rollouts") {
+            return self_.refuse("unsupported", "this server is too old for rollouts",
+                                "Upgrade the proxy that leads, or use its own `penumbra run`.");
         }
-        if (place_of(now) <= place_of(phase)) return std::nullopt;
-        Request back{Method::post, path + (how == Back::at_once ? "/cancel" : "/switch"), {{"reason", why}}};
-        if (how == Back::by_steps) back.body["to"] = std::string(phase_at(place_of(now) - 1));
-        auto moved = change_phase(back);
-        if (!moved) return unreachable(moved.error(), back.method);
-        if (moved.value().refused()) {
-            const auto gate = first_closed(moved.value().document);
-            if (gate && opens_by_itself(gate->name) && clock.now() < patient_until) {
-                std::this_thread::sleep_for(around_.poll_interval);
-                continue;
-            }
-            err_ << fmt::format("penumbra: {} was {}, and cannot go back to {}:\n", text(migration, "name"), why,
-                                phase);
-            return refused(moved.value());
-        }
-        patient_until = clock.now() + around_.gate_patience;
-        auto step = std::move(moved).value().document;
-        step.as_object().erase("gates");
-        tell(render_change(step, false, glyphs_));
-    }
-}
-
-Result<Reply> Session::change_phase(const Request& request) {
-    const auto begun = Clock::system().now();
-    auto reply = client_.send(request);
-    // The verify of a large migration outlasts the request that started it.
-    if (reply && reply.value().refused() && lacks_comparison(reply.value().document)) {
-        TRY(const auto migration,
-            client_.send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))}));
-        auto job = job_under_way(migration.document);
-        if (job && std::holds_alternative<Reply>(watch(std::move(*job)))) reply = client_.send(request);
-    }
-    if (reply && !reply.value().refused()) {
-        const auto& document = reply.value().document;
-        changes_.push_back({text(document, "from"), text(document, "to"), begun, Clock::system().now()});
-    }
-    return reply;
-}
-
-Exit Session::run_until() {
-    const auto path = fmt::format("/v1/migrations/{}", path_segment(command_.name));
-    const auto& clock = Clock::system();
-    std::set<std::string> tried;  // jobs that ran to open a gate of the next phase
-    std::optional<SteadyTime> waits_until;
-    std::optional<SteadyTime> outage_until;
-    for (;;) {
-        if (is_late()) return Exit::refused;
-        auto asked = ask({Method::get, path});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto& now = std::get<Reply>(asked);
-        const auto& migration = now.document;
-        const auto name = text(migration, "name");
-        const auto phase = text(migration, "phase");
-        if (phase == command_.to) {
-            warning_ = no_rows_warning(migration);
-            if (!part_of_more_) err_ << warning_;
-            const auto step = next_command(migration);
-            if (!part_of_more_)
-                print(now, fmt::format("{} is in {}{}\n", name, phase, step.empty() ? "" : "; next: " + step));
+        if (created.value().refused()) return self_.refused(created.value());
+        plan_ = rollout_ = created.value().document;
+        const auto id = count(plan_, "id");
+        if (truth(plan_, "joined"))
+            self_.err_ << fmt::format("penumbra: rollout {} moves these already, and keeps its own options\n", id);
+        if (!is_single()) tell_plan();
+        if (command_.dry_run) return show_plan();
+        if (command_.detach && id != 0) {
+            self_.print(created.value(),
+                        fmt::format("Rollout {0} runs; `penumbra rollout show {0}` tells how it goes\n", id));
             return Exit::done;
         }
-        if (place_of(phase) > place_of(command_.to)) {
-            return refuse("conflict", fmt::format("{} is in {}, which comes after {}", name, phase, command_.to),
-                          phase == "target_primary" ? fmt::format("`penumbra reverse {}` takes it back.", name) : "");
+        if (id != 0) {
+            if (const auto end = follow()) return *end;
         }
-        if (auto job = job_under_way(migration)) {
-            auto watched = watch(std::move(*job));
-            if (const auto* end = std::get_if<Exit>(&watched)) return *end;
-            tell(render_job(std::get<Reply>(watched).document));
-            continue;
+        return is_single() ? end_of_one() : end_of_many();
+    }
+
+  private:
+    bool is_single() const { return !command_.name.empty(); }
+    bool is_done() const { return text(rollout_, "state") == "done"; }
+    static std::string path_of(const std::string& name) { return "/v1/migrations/" + path_segment(name); }
+
+    std::optional<Exit> choose_one() {
+        auto asked = self_.ask({Method::get, path_of(command_.name)});
+        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+        const auto name = text(std::get<Reply>(asked).document, "name");
+        const auto phase = text(std::get<Reply>(asked).document, "phase");
+        names_ = {name};
+        if (place_of(phase) <= place_of(command_.to)) return std::nullopt;
+        return self_.refuse("conflict", fmt::format("{} is in {}, which comes after {}", name, phase, command_.to),
+                            phase == "target_primary" ? fmt::format("`penumbra reverse {}` takes it back.", name) : "");
+    }
+
+    std::optional<Exit> choose_many() {
+        auto asked = self_.ask({Method::get, "/v1/migrations"});
+        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+        const auto chosen = choose(list(std::get<Reply>(asked).document, "migrations"), command_.names);
+        for (const auto& one : chosen.migrations) names_.push_back(text(one, "name"));
+        if (!chosen.unknown.empty()) return create_missing(chosen.unknown);
+        if (!names_.empty()) return std::nullopt;
+        return self_.refuse("not_found", "there is no migration yet",
+                            "`penumbra migration create NAME --tenant T` makes one, and --tenants-file FILE --create "
+                            "one for each tenant of a file.");
+    }
+
+    /// A new migration for each tenant, if that was asked for.
+    std::optional<Exit> create_missing(const std::vector<std::string>& tenants) {
+        const auto is_pattern = [](const std::string& one) { return one.find('*') != std::string::npos; };
+        if (!command_.create || std::ranges::any_of(tenants, is_pattern)) {
+            return self_.refuse("not_found",
+                                fmt::format("no migration is called, or moves, {}", printable(some_of(tenants))),
+                                "`penumbra migration list` shows what there is; --create makes one for each tenant.");
         }
-        const json::string next(text(migration, "next"));
-        auto looked = ask({Method::post, path + "/switch", {{"to", next}, {"dry_run", true}}});
-        if (const auto* end = std::get_if<Exit>(&looked)) return *end;
-        if (const auto gate = first_closed(std::get<Reply>(looked).document)) {
-            const auto kind = job_for(gate->name, gate->detail);
-            if (!kind.empty() && tried.emplace(kind).second) {
-                if (const auto end = do_job(kind)) return *end;
-                continue;
+        // The server checks every tenant before the first migration is created.
+        for (const bool dry_run : {true, false}) {
+            for (const auto& tenant : tenants) {
+                if (command_.dry_run && !dry_run) break;
+                const auto name = migration_name_for(tenant);
+                json::object body{{"name", name}, {"tenants", json::array{tenant}}};
+                if (dry_run) body["dry_run"] = true;
+                const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
+                if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+                (dry_run ? new_names_ : names_).push_back(name);
             }
-            const bool may_open = opens_by_itself(gate->name) || (command_.wait && kind.empty());
-            if (!waits_until) {
-                waits_until = clock.now() + around_.gate_patience;
-                if (may_open) err_ << fmt::format("penumbra: waiting: {}\n", gate->detail);
-            }
-            const bool soon = clock.now() < *waits_until;
-            if (may_open && (command_.wait || soon)) {
-                std::this_thread::sleep_for(around_.poll_interval * (soon ? 1 : 20));
-                continue;
-            }
         }
-        // Also past a gate that stays closed: the server then refuses, says why, and keeps it in the audit trail.
-        auto moved = change_phase({Method::post, path + "/switch", {{"to", next}}});
-        if (waits_out(moved, outage_until)) {
-            // The phase tells whether the switch was made. A new leader may also need another verify.
-            tried.clear();
-            waits_until.reset();
-            continue;
+        self_.tell(fmt::format("{} {}\n", counted(tenants.size(), "migration"),
+                               command_.dry_run ? "would be made, and would follow in further waves" : "made"));
+        return std::nullopt;
+    }
+
+    void tell_plan() {
+        const auto there = count(plan_, "there_before");
+        const double soak = number(plan_, "soak_ms") / 1000;
+        self_.tell(fmt::format("{} to {} in {}{}{}\n", counted(names_.size() - there, "migration"), command_.to,
+                               counted(count(plan_, "waves_total"), "wave"),
+                               soak > 0 ? fmt::format(", each watched for {}", duration(soak)) : "",
+                               there > 0 ? fmt::format("; {} there already", there) : ""));
+        if (const auto id = count(plan_, "id"); id != 0 && !command_.detach)
+            self_.tell(fmt::format("Ctrl-C leaves it running; `penumbra rollout cancel {}` ends it.\n", id));
+    }
+
+    Exit show_plan() {
+        const auto& waves = list(plan_, "waves");
+        for (std::size_t i = 0; i < waves.size(); ++i)
+            self_.tell(fmt::format("Wave {} of {}: {}\n", i + 1, waves.size(), fmt::join(names_in(waves[i]), ", ")));
+        self_.tell("Nothing was changed.\n");
+        if (command_.format == Format::json) {
+            self_.out_ << json::object{{"until", command_.to},
+                                       {"dry_run", true},
+                                       {"there_before", count(plan_, "there_before")},
+                                       {"planned_waves", waves},
+                                       {"would_create", json::array(new_names_.begin(), new_names_.end())}}
+                       << '\n';
         }
-        outage_until.reset();
-        if (!moved) return unreachable(moved.error(), Method::post);
-        if (moved.value().refused()) {
-            const auto end = refused(moved.value());
-            err_ << fmt::format("After that, the same command goes on from {}.\n", phase);
+        return Exit::done;
+    }
+
+    /// Returns nothing when the rollout has ended.
+    std::optional<Exit> follow() {
+        const auto id = count(plan_, "id");
+        const auto& clock = Clock::system();
+        ProgressDisplay display(self_.err_, self_.around_, clock.now());
+        std::uint64_t after = 0;
+        for (Nanos pause = Millis(20);; pause = std::min(pause * 3 / 2, self_.around_.poll_interval)) {
+            auto asked = self_.ask({Method::get, fmt::format("/v1/rollouts/{}?after={}", id, after)});
+            if (const auto* end = std::get_if<Exit>(&asked)) {
+                self_.err_ << fmt::format("Rollout {} goes on with the server. The same command follows it again.\n",
+                                          id);
+                return *end;
+            }
+            const bool was_paused = after > 0 && text(rollout_, "state") == "paused";
+            rollout_ = std::get<Reply>(std::move(asked)).document;
+            for (const auto& event : list(rollout_, "events")) {
+                display.clear();
+                tell_event(event);
+                after = count(event, "number");
+            }
+            after = std::max<std::uint64_t>(after, 1);
+            const auto state = text(rollout_, "state");
+            if (state != "running" && state != "paused") return std::nullopt;
+            if (state == "paused" && !was_paused)
+                display.note(
+                    fmt::format("penumbra: rollout {0} is paused; `penumbra rollout resume {0}` lets it go on", id));
+            show_job(display);
+            std::this_thread::sleep_for(pause);
+        }
+    }
+
+    void tell_event(const json::value& event) {
+        const auto kind = text(event, "kind");
+        if (const auto* change = find(event, "change")) {
+            self_.tell(render_change(*change, false, self_.glyphs_));
+        } else if (const auto* job = find(event, "job")) {
+            self_.tell(render_job(*job));
+            // A misspelt tenant passes every gate, because both clusters agree that it has no rows.
+            if (text(*job, "kind") == "copy" && text(*job, "state") == "done" && count(*job, "result/rows") == 0) {
+                self_.err_ << fmt::format(
+                    "penumbra: warning: the copy found no row of {}. Check its tenants' spelling\n",
+                    text(*job, "migration"));
+            }
+        } else if (kind == "waiting") {
+            self_.err_ << fmt::format("penumbra: waiting: {}\n", text(event, "summary"));
+        } else if (!is_single()) {
+            self_.tell(fmt::format("{}{}\n", kind == "wave" ? "\n" : "", text(event, "summary")));
+        }
+    }
+
+    /// The first job of the wave stands for all, because they share their scans.
+    void show_job(ProgressDisplay& display) const {
+        for (const auto& member : list(rollout_, "members")) {
+            if (text(member, "state") != "moving" || count(member, "job") == 0) continue;
+            const auto job = self_.client_.send({Method::get, fmt::format("/v1/jobs/{}", count(member, "job"))});
+            if (job && text(job.value().document, "state") == "running")
+                display.show(job.value().document, Clock::system().now());
+            return;
+        }
+    }
+
+    /// With `-o json` it prints the document of the refusal or of the job.
+    Exit tell_failure(const json::value& member, Session& session) const {
+        if (const auto refusal = member_or_null(member, "refusal"); refusal.is_object()) {
+            const auto why = text(member, "why");
+            if (const auto cause = text(refusal, "error/message"); why != cause && why.ends_with(cause))
+                session.err_ << fmt::format("penumbra: {}\n", why.substr(0, why.size() - cause.size() - 1));
+            const auto end = session.refused({409, json::serialize(refusal), refusal});
+            session.err_ << fmt::format("After that, the same command goes on from {}.\n", text(refusal, "from"));
             return end;
         }
-        auto step = std::move(moved).value().document;
-        step.as_object().erase("gates");  // all were open
-        tell(render_change(step, false, glyphs_));
-        tried.clear();
-        waits_until.reset();
+        if (const auto id = count(member, "job"); id != 0) {
+            const auto job = session.ask({Method::get, fmt::format("/v1/jobs/{}", id)});
+            if (const auto* end = std::get_if<Exit>(&job)) return *end;
+            if (session.ended(std::get<Reply>(job)) != Exit::done) {
+                if (differences_left(std::get<Reply>(job).document) > 0 && !command_.repair)
+                    session.err_ << "With --repair, the same command mends the differences and goes on.\n";
+                return Exit::refused;
+            }
+        }
+        return session.refuse(text(member, "code"), text(member, "why"),
+                              fmt::format("`penumbra audit {}` shows how far it came.", text(member, "name")));
     }
-}
 
-std::optional<Exit> Session::do_job(std::string_view kind) {
-    auto begun = start_job(kind);
-    if (const auto* end = std::get_if<Exit>(&begun)) return *end;
-    auto watched = watch_to_the_end(std::get<Reply>(std::move(begun)));
-    if (const auto* end = std::get_if<Exit>(&watched)) return *end;
-    const auto& job = std::get<Reply>(watched);
-    const bool differ = differences_left(job.document) > 0;
-    if (text(job.document, "state") != "done" || (kind == "verify" && differ)) {
-        const auto end = ended(job);
-        if (differ && !command_.repair) err_ << "With --repair, the same command mends the differences and goes on.\n";
-        return end;
+    Exit end_of_one() {
+        for (const auto& member : list(rollout_, "members")) {
+            if (text(member, "state") == "failed") return tell_failure(member, self_);
+        }
+        if (!is_done()) return self_.refuse("cancelled", "the rollout was " + text(rollout_, "summary"), "");
+        auto asked = self_.ask({Method::get, path_of(names_.front())});
+        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+        const auto& migration = std::get<Reply>(asked);
+        const auto step = next_command(migration.document);
+        self_.print(migration, fmt::format("{} is in {}{}\n", names_.front(), text(migration.document, "phase"),
+                                           step.empty() ? "" : "; next: " + step));
+        return Exit::done;
     }
-    tell(render_job(job.document));
-    return std::nullopt;
+
+    json::array wave_reports() const {
+        json::array reports;
+        const auto& waves = list(plan_, "waves");
+        for (std::size_t i = 0; i < std::min<std::size_t>(count(rollout_, "waves_done"), waves.size()); ++i) {
+            json::array results;
+            for (const auto& name : names_in(waves[i]))
+                results.push_back(json::object{{"name", name}, {"arrived", true}, {"why", nullptr}});
+            reports.push_back(json::object{{"migrations", std::move(results)}, {"trouble", nullptr}});
+        }
+        if (is_done() || list(rollout_, "members").empty()) return reports;
+        json::array results;
+        for (const auto& member : list(rollout_, "members")) {
+            results.push_back(json::object{{"name", text(member, "name")},
+                                           {"arrived", text(member, "state") == "arrived"},
+                                           {"why", member_or_null(member, "why")}});
+        }
+        reports.push_back(
+            json::object{{"migrations", std::move(results)}, {"trouble", member_or_null(rollout_, "trouble")}});
+        return reports;
+    }
+
+    void tell_stop(const std::vector<std::string>& left) const {
+        if (const auto trouble = text(rollout_, "trouble"); trouble != "-")
+            self_.err_ << fmt::format("penumbra: stopped while the wave was watched: {}\n", trouble);
+        if (text(rollout_, "state") == "cancelled") self_.err_ << "penumbra: the rollout was cancelled\n";
+        for (const auto& member : list(rollout_, "members")) {
+            if (text(member, "state") != "failed") continue;
+            // The report is the only JSON document, so a member's failure is told as text.
+            Command command;
+            command.verb = Verb::run;
+            command.name = text(member, "name");
+            Session one(std::move(command), self_.client_.address(), self_.around_,
+                        command_.format == Format::table ? self_.out_ : self_.err_, self_.err_);
+            tell_failure(member, one);
+        }
+        if (!left.empty()) self_.err_ << fmt::format("Not begun: {}\n", some_of(left));
+        self_.err_ << "The same command goes on from here.\n";
+    }
+
+    Exit end_of_many() {
+        auto reports = wave_reports();
+        const auto& waves = list(plan_, "waves");
+        std::vector<std::string> left;
+        for (auto i = reports.size(); i < waves.size(); ++i) {
+            const auto names = names_in(waves[i]);
+            if (!truth(waves[i], "prepares")) left.insert(left.end(), names.begin(), names.end());
+        }
+        if (command_.format == Format::json) {
+            self_.out_ << json::object{{"until", command_.to},
+                                       {"done", is_done()},
+                                       {"there_before", count(plan_, "there_before")},
+                                       {"waves", std::move(reports)},
+                                       {"not_begun", json::array(left.begin(), left.end())}}
+                       << '\n';
+        }
+        if (is_done()) self_.tell(fmt::format("\nAll are in {}.\n", command_.to));
+        if (!is_done()) tell_stop(left);
+        return is_done() ? Exit::done : Exit::refused;
+    }
+
+    Session& self_;
+    const Command& command_;
+    std::vector<std::string> names_;      ///< of existing migrations
+    std::vector<std::string> new_names_;  ///< that --create has checked
+    json::value plan_;                    ///< the rollout as it was created, with its waves
+    json::value rollout_;                 ///< as it was seen last
+};
+
+Exit Session::run_rollout() {
+    return Run(*this).go();
 }
 
 }  // namespace penumbra::cli

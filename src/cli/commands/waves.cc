@@ -1,11 +1,9 @@
 #include "cli/commands/waves.h"
 
 #include <algorithm>
-#include <limits>
 #include <set>
 #include <unordered_map>
 
-#include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -61,34 +59,6 @@ Chosen choose(const json::array& migrations, const std::vector<std::string>& wan
         std::ranges::for_each(found, take);
     }
     return chosen;
-}
-
-double seconds_since_switch(const json::value& migration, std::int64_t now) {
-    const auto at = seconds_of(text(migration, "last_switch/at"));
-    return at ? static_cast<double>(now - *at) : std::numeric_limits<double>::infinity();
-}
-
-Waves plan_waves(const json::array& migrations, std::string_view until, std::size_t size, double soak_seconds,
-                 std::int64_t now) {
-    Waves plan;
-    std::vector<std::string> begun, fresh;
-    for (const auto& one : migrations) {
-        const auto phase = text(one, "phase");
-        const auto name = text(one, "name");
-        if (place_of(phase) > place_of(until) || (phase == until && seconds_since_switch(one, now) >= soak_seconds)) {
-            ++plan.there;
-        } else {
-            (phase == "source_only" ? fresh : begun).push_back(name);
-        }
-    }
-    for (const auto* names : {&begun, &fresh}) {
-        for (std::size_t i = 0; i < names->size(); i += size) {
-            const auto end = std::min(i + size, names->size());
-            plan.waves.emplace_back(names->begin() + static_cast<std::ptrdiff_t>(i),
-                                    names->begin() + static_cast<std::ptrdiff_t>(end));
-        }
-    }
-    return plan;
 }
 
 }  // namespace penumbra::cli

@@ -58,8 +58,7 @@ struct Surroundings {
     Nanos answer_timeout = Seconds(60);  ///< for one request; a switch waits for the requests in flight
     Nanos poll_interval = Millis(250);   ///< between two looks at a job
     Nanos patience = Seconds(30);        ///< a job's server may be away for so long: a restart takes a copy up again
-    Nanos gate_patience = Seconds(60);   ///< `run` waits for so long where the server opens a gate by itself
-    Nanos soak_interval = Seconds(5);    ///< between two looks at a wave that soaks
+    Nanos gate_patience = Seconds(60);   ///< `rehearse` waits so long where the server opens a gate by itself
     Nanos quiet_time = Seconds(1);       ///< no progress is shown before
     Nanos line_interval = Seconds(5);    ///< between two lines of progress where there is no terminal
 };

@@ -97,11 +97,9 @@ struct OneMigration {
     }
 };
 
-/// Several of them, and what applications were told.
+/// Several of them.
 struct ManyMigrations {
     std::vector<OneMigration> all;
-    std::uint64_t timeouts = 0;
-    std::string fails_once_there{};  ///< once this one is in target_primary, applications get errors
 
     OneMigration* find(const std::string& name) {
         for (auto& one : all) {
@@ -111,13 +109,6 @@ struct ManyMigrations {
     }
 
     Answered operator()(const Asked& asked) {
-        if (asked.line == "GET /metrics") {
-            const auto* culprit = find(fails_once_there);
-            if (culprit && culprit->phase == "target_primary") ++timeouts;
-            return {200, fmt::format("penumbra_errors_total{{code=\"invalid\"}} 7\n"
-                                     "penumbra_errors_total{{code=\"write_timeout\"}} {}\n",
-                                     timeouts)};
-        }
         if (asked.line == "GET /v1/status") return {200, kStatus};
         if (asked.line == "GET /v1/migrations") {
             std::string documents;

@@ -241,6 +241,21 @@ Status StateStore::set_observations(const sync::Observations::Seen& seen) {
     return state_->commit(std::move(batch));
 }
 
+Result<std::map<std::string, std::string>> StateStore::rollout_notes() {
+    std::map<std::string, std::string> notes;
+    const auto& rows = state_->rows.routing();
+    for (auto row = rows.lower_bound(kRolloutNotes); row != rows.end() && row->first.starts_with(kRolloutNotes); ++row) {
+        TRY(notes[row->first.substr(kRolloutNotes.size())], read_note(rows, row->first));
+    }
+    return notes;
+}
+
+Status StateStore::set_rollout_notes(const std::map<std::string, std::string>& notes) {
+    Batch batch;
+    for (const auto& [name, text] : notes) batch.add(note_change(std::string(kRolloutNotes) + name, text));
+    return state_->commit(std::move(batch));
+}
+
 Result<ClusterRecords> StateStore::clusters() {
     TRY(const auto text, read_note(state_->rows.routing(), kClustersNote));
     return decode_clusters(text);

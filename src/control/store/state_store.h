@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -87,6 +88,10 @@ class StateStore {
 
     Result<sync::Observations::Seen> observations();
     Status set_observations(const sync::Observations::Seen& seen);
+
+    /// The texts in which rollouts keep their plans and progress, by name. An empty text removes one.
+    Result<std::map<std::string, std::string>> rollout_notes();
+    Status set_rollout_notes(const std::map<std::string, std::string>& notes);
 
     Result<ClusterRecords> clusters();
     Status set_clusters(const ClusterRecords& records);

@@ -50,6 +50,15 @@ class FakeDataPlane final : public proxy::DataPlane {
     Task<std::map<routing::ScopeId, std::uint64_t>> failures() override {
         co_return std::map<routing::ScopeId, std::uint64_t>();
     }
+    Task<std::vector<proxy::ScopeOutcomes>> outcomes(std::vector<routing::ScopeId> scopes, Nanos) override {
+        std::vector<proxy::ScopeOutcomes> found;
+        found.reserve(scopes.size());
+        for (const auto scope : scopes) found.push_back(counts[scope]);
+        ++samples;
+        co_return found;
+    }
+    std::map<routing::ScopeId, proxy::ScopeOutcomes> counts;
+    int samples = 0;
     void share_hold(routing::ScopeId scope) override { shared.insert(scope); }
     bool unshare_hold(routing::ScopeId scope) override {
         shared.erase(scope);

@@ -67,7 +67,9 @@ void Exchange::note_answered() {
     if (kind_ == Plan::Kind::write) operation = Operation::write;
     // The times of turns, which cost no look at the clock.
     const auto arrived = request_due_ - shard_.options().request_timeout;
-    shard_.served().answered(operation, phase_, Shard::here().now() - arrived);
+    const auto took = Shard::here().now() - arrived;
+    shard_.served().answered(operation, phase_, took);
+    for (const auto& entered : entered_) entered.first->count_answer(took);
 }
 
 void Exchange::answer_with(const cql::FrameView& frame) {
@@ -79,6 +81,9 @@ void Exchange::answer_with(const cql::FrameView& frame) {
         ++shard_.counters().errors;
         const auto code = cql::peek_error_code(frame);
         if (!code || code.value() < cql::ErrorCode::syntax_error) count_failure();
+        if (code && code.value() >= cql::ErrorCode::syntax_error && code.value() <= cql::ErrorCode::invalid) {
+            for (const auto& entered : entered_) entered.first->count_refusal();
+        }
     }
     if (cql::is_unprepared(frame)) {
         // A node that keeps forgetting it. The client knows it by our id alone, and prepares it again by that.

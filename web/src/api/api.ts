@@ -93,7 +93,12 @@ export interface FailoverRow {
 export interface Failover { to: Side; took_ms: number; notes: string[]; migrations: FailoverRow[] }
 export interface AtRisk { entry: number; cluster: Side; at: string; table: string; key: string; reason: string }
 export interface Check { can_begin: boolean; checks: { check: string; verdict: string; detail: string }[] }
-export interface Snapshot { status: Status; migrations: Migration[]; jobs: Job[]; role: "viewer" | "operator" }
+export interface RolloutOrder { migrations: string[]; until: Phase; repair: boolean }
+export interface Rollout {
+  id: number; state: "running" | "paused" | "done" | "stopped" | "cancelled"; until: Phase; summary: string;
+  members: { name: string; state: string; why: string | null; refusal: { remedy: string } | null }[];
+}
+export interface Snapshot { status: Status; migrations: Migration[]; jobs: Job[]; rollouts?: Rollout[]; role: "viewer" | "operator" }
 
 interface Problem extends Partial<Change> { error?: { message: string }; remedy?: string; fleet?: Fleet }
 
@@ -141,7 +146,8 @@ const of = (name: string): string => `migrations/${encodeURIComponent(name)}`;
 export type ScopeOrder = Partial<Scope> & { dry_run: boolean };
 
 export const api = {
-  migration: (name: string) => call<Migration>("GET", of(name)),
+  startRollout: (order: RolloutOrder) => call<Rollout>("POST", "rollouts", order),
+  orderRollout: (id: number, verb: string) => call<Rollout>("POST", `rollouts/${id}/${verb}`),
   audit: (name: string) => call<{ audit: AuditEntry[] }>("GET", `${of(name)}/audit?limit=50`),
   rejected: (name: string) => call<{ total: number; set_aside: Rejected[] }>("GET", `${of(name)}/set-aside?limit=50`),
   failover: (body: object) => call<Failover>("POST", "failover", body),

@@ -1,10 +1,9 @@
 // The dialogs before a change of phase: a dry run first, its gates, and the migration's name typed to confirm.
 
-import { api, ApiError, type Change, type Phase, PHASES } from "../api/api.js";
+import { api, ApiError, type Change, type Phase, PHASES, type RolloutOrder } from "../api/api.js";
 import { ask, busy, input, typedName } from "./dialog.js";
 import { type Child, h } from "../lib/dom.js";
 import { gates } from "../pages/migration.js";
-import type { Run } from "../run.js";
 import { millis, plural, words } from "../lib/text.js";
 
 export interface Order { name: string; verb: string; to: string }
@@ -60,7 +59,7 @@ export async function confirm(dialog: HTMLDialogElement, order: Order): Promise<
 }
 
 /** Asks how far a run shall go. */
-export async function planRun(dialog: HTMLDialogElement, name: string, phase: Phase): Promise<Run | null> {
+export async function planRun(dialog: HTMLDialogElement, name: string, phase: Phase): Promise<RolloutOrder | null> {
   const title = `Run ${name}`;
   const ends = PHASES.slice(PHASES.indexOf(phase) + 1, PHASES.indexOf("target_only"));
   busy(dialog, title, "Looking at the gates…");
@@ -79,7 +78,7 @@ export async function planRun(dialog: HTMLDialogElement, name: string, phase: Ph
     yes: refusal ? null : ({ until, typed }) => ({ text: `Run to ${words(until ?? "")}`, isAllowed: typed === name }),
   });
   if (answer === null) return null;
-  return { name, until: answer["until"] as Phase, repair: answer["repair"] !== undefined, state: "runs", said: [], isHalted: false };
+  return { migrations: [name], until: answer["until"] as Phase, repair: answer["repair"] !== undefined };
 }
 
 /** Asks for the name before something that cannot be undone. */

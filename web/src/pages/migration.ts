@@ -10,7 +10,7 @@ import { differences, jobSection } from "../components/jobs.js";
 import { opener, primaryOf, shadowOf, standing, stepBack } from "../model.js";
 import { readsSection } from "../components/reads.js";
 import { rejectedSection, type RejectedList } from "../components/rejected.js";
-import type { Run } from "../run.js";
+import { rolloutOf } from "../components/rollouts.js";
 import { ago, count, duration, millis, plural, words } from "../lib/text.js";
 
 /** What is asked for when the page opens and after each change; the snapshot has the rest. */
@@ -78,17 +78,6 @@ function scope({ phase, tenants, tables, health }: Migration): string {
   return `The ${primaryOf(phase)} ${health?.served === false ? "is the primary" : "answers"}. ${some} Tables: ${tables.allow.join(", ")}${without}.`;
 }
 
-function runSection(run: Run | undefined): Child {
-  if (run === undefined) return null;
-  const mood = { runs: "busy", done: "calm", stopped: "trouble" }[run.state];
-  return h("section.card", { "data-key": "run", "data-mood": mood },
-    h("h2", {}, `Run to ${words(run.until)}: `, run.state === "runs" ? "under way" : run.state),
-    h("ol.plain", {}, run.said.map((text) => h("li", {}, text))),
-    run.state === "runs" ? [
-      h("p.quiet", {}, "This page takes the steps: keep it open. Started again, it goes on from where it stood."),
-      button("Stop after this step", "halt")] : null);
-}
-
 function timeline(audit: AuditEntry[], now: number): Element {
   const moods: Record<string, string> = { done: "calm", started: "busy" };
   return h("section", { "data-key": "timeline" }, h("h2", {}, "What was done"),
@@ -119,7 +108,7 @@ function charts({ name, phase, job }: Migration, { samples }: History): Child {
 }
 
 export function migrationPage(
-  snapshot: Snapshot, name: string, details: Details | null, run: Run | undefined, history: History, now: number,
+  snapshot: Snapshot, name: string, details: Details | null, history: History, now: number,
 ): Child[] {
   const back = h("nav", { "aria-label": "Way back", "data-key": "back" }, h("a", { href: "#/" }, "← All migrations"));
   const migration = snapshot.migrations.find((one) => one.name === name);
@@ -141,7 +130,7 @@ export function migrationPage(
       h("p.quiet", { "data-key": "buttons" }, "Your token is a viewer’s: it shows everything and changes nothing."),
     healthSection(migration, now),
     details && atRiskSection(migration, details.atRisk, isOperator, now),
-    runSection(run),
+    rolloutOf(snapshot, name),
     jobSection(job, isOperator),
     ahead && ahead.gates.length > 0
       ? h("section", { "data-key": "gates" }, h("h2", {}, `Gates to ${words(ahead.to)}`), gates(ahead.gates)) : null,

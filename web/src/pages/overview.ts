@@ -4,6 +4,7 @@ import type { Cluster, Latency, Migration, Side, Snapshot } from "../api/api.js"
 import { chart } from "../components/chart.js";
 import { failoverButton } from "../components/failover.js";
 import { fleetSection } from "../components/fleet.js";
+import { rolloutsSection } from "../components/rollouts.js";
 import { type Child, h, table } from "../lib/dom.js";
 import type { History } from "../lib/history.js";
 import { copied, headline, inOrder, isRestDown, primaryOf, rpo, shadowOf, type Standing, syncState, tenantShown, verified } from "../model.js";
@@ -121,6 +122,7 @@ export function overview(snapshot: Snapshot, history: History, filter: string, n
     h("div.cards", { "data-key": "cards" },
       clusterCard("source", clusters.source), clusterCard("target", clusters.target), pendingCard(snapshot)),
     fleetSection(snapshot.status.fleet),
+    rolloutsSection(snapshot),
     h("div.bar", { "data-key": "bar" },
       h("h2", {}, "Migrations ", h("span.quiet", {}, count(snapshot.migrations.length))),
       h("input", { type: "search", id: "filter", value: filter,

@@ -102,22 +102,6 @@ TEST(LeaderChange, WatchFollowsTheNextVerifyAndStartsNone) {
     EXPECT_THAT(lines_of(server), ::testing::Each(StartsWith("GET")));
 }
 
-TEST(LeaderChange, RunSurvivesTheLossOfAnyAnswer) {
-    FakeServer undisturbed{OneMigration()};
-    ASSERT_EQ(run_at(undisturbed, {"run", "acme"}).exit, Exit::done);
-    for (std::size_t lost = 1; lost < undisturbed.asked().size(); ++lost) {
-        const FakeServer server([lost, migration = OneMigration(), seen = std::size_t(0)](const Asked& asked) mutable {
-            const auto index = seen++;
-            if (index == lost + 1) return leaderless();
-            auto answer = migration(asked);
-            answer.hang_up = index == lost;
-            return answer;
-        });
-        const auto ran = run_at(server, {"run", "acme"}, with_patience());
-        EXPECT_THAT(ran.out, HasSubstr("acme is in target_primary")) << lost << ran.err;
-    }
-}
-
 TEST(LeaderChange, ARedirectToADeadLeaderIsAskedAgain) {
     FakeServer dead(always("{}"));
     const FakeServer follower(in_turn({{307, fmt::format(R"({{"leader": "{}"}})", dead.address())}, {200, kStatus}}));

@@ -83,7 +83,7 @@ TEST(DryRun, OnlyReads) {
     said({"undo", "drop", "acme", "--entry", "7"}, Exit::done);
     said({"at-risk", "drop", "--all"}, Exit::done);
     said({"rehearse"}, Exit::done);
-    EXPECT_THAT(said({"run", "shop-2"}, Exit::done), HasSubstr("Wave 1 of 1: shop-2\n"));
+    said({"rollout", "cancel", "7"}, Exit::refused);
     EXPECT_THAT(lines_of(server), Each(StartsWith("GET ")));
 }
 

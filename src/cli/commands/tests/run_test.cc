@@ -1,3 +1,4 @@
+// `penumbra run` as the client of a rollout. The steps themselves are tested in control/rollout.
 #include <boost/json.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,130 +10,113 @@ namespace penumbra::cli {
 namespace {
 
 using namespace penumbra::cli::testing;
-using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using ::testing::IsEmpty;
-using ::testing::Not;
 
-std::vector<std::string> orders_of(FakeServer& server) {
-    std::vector<std::string> orders;
-    for (const auto& one : server.asked()) {
-        if (one.line.starts_with("POST") && one.body.find("dry_run") == std::string::npos) orders.push_back(one.line);
-    }
-    return orders;
+constexpr const char* kPlanned = R"({"id": 3, "state": "running", "waves_total": 2, "there_before": 1, "soak_ms": 5000,
+    "waves": [{"migrations": ["acme", "b"]}, {"migrations": ["c"]}]})";
+constexpr const char* kRefusedB =
+    R"({"state": "stopped", "waves_done": 0, "members": [{"name": "acme", "state": "arrived",
+    "why": null}, {"name": "b", "state": "failed", "why": "b stays in source_only", "refusal": {"name": "b",
+    "from": "source_only", "error": {"message": "b stays in source_only"},
+    "gates": [{"gate": "schemas_agree", "passed": false, "detail": "no"}]}}]})";
+
+/// Four migrations, and a rollout that gives these answers in turn.
+FakeServer::Handler rollout_of(std::vector<Answered> answers) {
+    return [polls = in_turn(std::move(answers)),
+            played = ManyMigrations{{{}, {.name = "b"}, {.name = "c"}, {.name = "d"}}}](
+               const Asked& asked) mutable -> Answered {
+        if (asked.line == "POST /v1/rollouts") return {200, kPlanned};
+        if (asked.line == "GET /v1/jobs/5") return {200, kVerifyDifferent};
+        if (!asked.line.starts_with("GET /v1/rollouts/3")) return played(asked);
+        played.all[0].phase = "target_primary";
+        return polls(asked);
+    };
 }
 
-TEST(Run, DoesEachStepThatIsDue) {
-    FakeServer server{OneMigration()};
-    const auto ran = run_at(server, {"run", "acme"});
-    EXPECT_EQ(ran.exit, Exit::done) << ran.err;
-    EXPECT_EQ(ran.out,
-              "acme: source_only → shadow_async, epoch 7; requests waited 1.9 ms (3 held)\n"
-              "acme: 1,200 rows copied\n"
-              "acme: shadow_async → shadow_sync, epoch 7; requests waited 1.9 ms (3 held)\n"
-              "acme: 1,200 rows compared, no difference\n"
-              "acme: shadow_sync → target_primary, epoch 7; requests waited 1.9 ms (3 held)\n"
-              "acme is in target_primary; next: penumbra complete acme\n");
-    const std::string at = "POST /v1/migrations/acme/";
-    EXPECT_THAT(orders_of(server),
-                ElementsAre(at + "switch", at + "copy", at + "switch", at + "verify", at + "switch"));
-}
-
-TEST(Run, EndsInThePhaseThatWasAskedFor) {
-    FakeServer server{OneMigration()};
-    const auto ran = run_at(server, {"run", "acme", "--until", "shadow_async"});
-    EXPECT_EQ(ran.exit, Exit::done);
-    EXPECT_THAT(ran.out, HasSubstr("acme is in shadow_async; next: penumbra copy acme\n"));
-    EXPECT_THAT(orders_of(server), ElementsAre("POST /v1/migrations/acme/switch"));
+TEST(Run, SendsItsFlagsAndDetaches) {
+    FakeServer server(rollout_of({{}}));
+    const auto ran =
+        run_at(server, {"run",       "acme-id",     "b",        "--wave",         "2",   "--soak",    "1h",
+                        "--timeout", "30m",         "--wait",   "--allow-errors", "3",   "--max-p99", "20ms",
+                        "--window",  "22:00-06:00", "--repair", "--copy-batch",   "100", "--rate",    "500",
+                        "--detach"});
+    EXPECT_THAT(ran.out, HasSubstr("`penumbra rollout show 3`")) << ran.err;
+    EXPECT_EQ(boost::json::parse(server.asked().back().body), boost::json::parse(R"({"migrations": ["acme", "b"],
+        "until": "target_primary", "wave": 2, "soak_ms": 3600000, "timeout_ms": 1800000, "wait": true, "allowed_errors": 3,
+        "max_p99_ms": 20, "windows": ["22:00-06:00"], "repair": true, "copy_batch": 100, "rows_per_second": 500})"));
     EXPECT_EQ(run_at(server, {"run", "acme", "--until", "target_only"}).exit, Exit::usage) << "there is no way back";
-}
-
-TEST(Run, VerifiesAShadowOfUnknownState) {
-    FakeServer server(OneMigration{.phase = "shadow_sync", .copy = "done", .sync_unknown = true});
-    EXPECT_EQ(run_at(server, {"run", "acme"}).exit, Exit::done);
-    EXPECT_THAT(orders_of(server), ElementsAre("POST /v1/migrations/acme/verify", "POST /v1/migrations/acme/switch"));
-}
-
-TEST(Run, StopsAtAGateThatNoJobOpens) {
-    OneMigration migration;
-    migration.phase = "shadow_async";
-    migration.broken_gate = "schemas_agree";
-    FakeServer server(migration);
-    const auto ran = run_at(server, {"run", "acme"});
-    EXPECT_EQ(ran.exit, Exit::refused);
-    EXPECT_THAT(ran.err, HasSubstr("penumbra: acme stays in shadow_async\n"));
-    EXPECT_THAT(ran.err, HasSubstr("schemas_agree"));
-    EXPECT_THAT(ran.err, HasSubstr("the same command goes on from shadow_async"));
-    EXPECT_THAT(orders_of(server), ElementsAre("POST /v1/migrations/acme/switch")) << "nothing is copied before";
-}
-
-TEST(Run, WaitsForWhatIsReplayedAndNotForever) {
-    OneMigration migration;
-    migration.broken_gate = "journal_drained";
-    FakeServer server(migration);
-    auto around = quick();
-    around.gate_patience = Millis(30);
-    const auto ran = run_at(server, {"run", "acme"}, around);
-    EXPECT_EQ(ran.exit, Exit::refused);
-    EXPECT_THAT(ran.err, HasSubstr("penumbra: waiting: not yet\n"));
-    EXPECT_GT(server.asked().size(), 4u) << "it looks again while it waits";
-}
-
-TEST(Run, StopsAtDifferencesUnlessItMayRepairThem) {
-    OneMigration migration;
-    migration.phase = "shadow_sync";
-    migration.copy = "done";
-    migration.found = "differences";
-    FakeServer server(migration);
-    const auto looked = run_at(server, {"run", "acme"});
-    EXPECT_EQ(looked.exit, Exit::refused);
-    EXPECT_THAT(looked.err, HasSubstr("With --repair"));
-    EXPECT_THAT(orders_of(server), Not(Contains("POST /v1/migrations/acme/switch")));
-    const auto repaired = run_at(server, {"run", "acme", "--repair"});
-    EXPECT_EQ(repaired.exit, Exit::done) << repaired.err;
-    EXPECT_THAT(repaired.out, HasSubstr("acme is in target_primary"));
-}
-
-TEST(Run, WhatIsNotThereInTimeGoesBackToWhereItWas) {
-    OneMigration migration;
-    migration.copies_forever = true;
-    FakeServer server(migration);
-    const auto ran = run_at(server, {"run", "acme", "--timeout", "100ms"});
-    EXPECT_EQ(ran.exit, Exit::refused);
-    EXPECT_THAT(ran.err, HasSubstr("acme was not in target_primary after 100ms, and is in source_only again"));
-    const std::string at = "POST /v1/migrations/acme/";
-    EXPECT_THAT(orders_of(server), ElementsAre(at + "switch", at + "copy", "POST /v1/jobs/4/stop", at + "cancel"));
     EXPECT_EQ(run_at(server, {"run", "acme", "--timeout", "soon"}).exit, Exit::usage);
 }
 
-TEST(Run, WaitsAtAnyGateIfItIsToldTo) {
-    OneMigration migration;
-    migration.broken_gate = "schemas_agree";
-    const FakeServer server([migration, looks = 0](const Asked& asked) mutable {
-        if (asked.body.find("dry_run") != std::string::npos && ++looks == 4) migration.broken_gate.clear();
-        return migration(asked);
-    });
-    const auto ran = run_at(server, {"run", "acme", "--wait", "--until", "shadow_async"});
+TEST(Run, TellsEachStepAndOutlastsAChangeOfLeader) {
+    const auto first = fmt::format(R"({{"state": "running", "events": [{{"number": 7, "kind": "wave", "summary": "W"}},
+        {{"number": 8, "kind": "waiting", "summary": "not yet"}}, {{"number": 9, "job": {}}}]}})",
+                                   kCopyDone);
+    FakeServer server(rollout_of({{200, first}, {503, "{}"}, {.hang_up = true}, {200, R"({"state": "done", "events": [
+        {"number": 10, "change": {"name": "acme", "from": "shadow_sync", "to": "target_primary", "epoch": 7,
+         "wait_ms": 1.9, "held_requests": 3}}]})"}}));
+    auto around = quick();
+    around.patience = Seconds(30);
+    const auto ran = run_at(server, {"run", "acme"}, around);
     EXPECT_EQ(ran.exit, Exit::done) << ran.err;
-    EXPECT_THAT(ran.err, HasSubstr("waiting: not yet"));
+    EXPECT_EQ(ran.out,
+              "acme: 1,200 rows copied\n"
+              "acme: shadow_sync → target_primary, epoch 7; requests waited 1.9 ms (3 held)\n"
+              "acme is in target_primary; next: penumbra complete acme\n");
+    EXPECT_THAT(ran.err, HasSubstr("penumbra: waiting: not yet\n"));
+    EXPECT_THAT(lines_of(server), ::testing::Contains("GET /v1/rollouts/3?after=9"));
+    EXPECT_EQ(boost::json::parse(run_at(server, {"run", "acme", "-o", "json"}).out).at("phase"), "target_primary");
+}
+
+TEST(Run, ShowsTheGateThatStoppedIt) {
+    const FakeServer server(rollout_of({{200, kRefusedB}}));
+    const auto one = run_at(server, {"run", "b", "-o", "json"});
+    EXPECT_EQ(one.exit, Exit::refused);
+    EXPECT_EQ(boost::json::parse(one.out).at("gates").at(0).at("gate"), "schemas_agree");
+    EXPECT_THAT(one.err, HasSubstr("the same command goes on from source_only"));
+
+    const auto many = run_at(server, {"run", "--wave", "2", "-o", "json"});
+    EXPECT_EQ(many.exit, Exit::refused);
+    EXPECT_THAT(many.err, HasSubstr("penumbra: b stays in source_only\n"));
+    EXPECT_THAT(many.err, HasSubstr("Not begun: c\nThe same command goes on from here.\n"));
+    EXPECT_EQ(boost::json::parse(many.out), boost::json::parse(R"({"until": "target_primary", "done": false,
+        "there_before": 1, "not_begun": ["c"], "waves": [{"trouble": null, "migrations": [{"name": "acme",
+        "arrived": true, "why": null}, {"name": "b", "arrived": false, "why": "b stays in source_only"}]}]})"));
+}
+
+TEST(Run, ShowsDifferencesAndTrouble) {
+    const FakeServer server(
+        rollout_of({{200, R"({"state": "stopped", "members": [{"name": "b", "state": "failed", "job": 5}]})"},
+                    {200, R"({"state": "stopped", "trouble": "errors", "members": [{"state": "arrived"}]})"}}));
+    EXPECT_THAT(run_at(server, {"run", "b"}).err, HasSubstr("With --repair"));
+    const auto ran = run_at(server, {"run", "--wave", "2"});
+    EXPECT_EQ(ran.exit, Exit::refused);
+    EXPECT_THAT(ran.out,
+                HasSubstr("3 migrations to target_primary in 2 waves, each watched for 5 s; 1 there already\n"));
+    EXPECT_THAT(ran.err, HasSubstr("stopped while the wave was watched: errors\n"));
 }
 
 TEST(Run, DoesNotGoBack) {
-    OneMigration migration;
-    migration.phase = "target_primary";
-    FakeServer server(migration);
+    FakeServer server(OneMigration{.phase = "target_primary"});
     const auto ran = run_at(server, {"run", "acme", "--until", "shadow_sync"});
     EXPECT_EQ(ran.exit, Exit::refused);
     EXPECT_THAT(ran.err, HasSubstr("`penumbra reverse acme` takes it back."));
-    EXPECT_THAT(orders_of(server), IsEmpty());
+    EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/migrations/acme"));
 }
 
-TEST(Run, AsJsonIsTheMigrationAtItsEnd) {
-    const FakeServer server{OneMigration()};
-    const auto ran = run_at(server, {"run", "acme", "-o", "json"});
-    EXPECT_EQ(ran.exit, Exit::done);
-    EXPECT_EQ(boost::json::parse(ran.out).at("phase").as_string(), "target_primary");
+TEST(Run, WhatNobodyMovesIsMadeOnlyWhenAskedFor) {
+    FakeServer server(rollout_of({{200, R"({"state": "done"})"}}));
+    const auto ran = run_at(server, {"run", "x", "y"});
+    EXPECT_EQ(ran.exit, Exit::refused);
+    EXPECT_THAT(ran.err, HasSubstr("no migration is called, or moves, x, y"));
+    EXPECT_THAT(run_at(server, {"run", "x", "y", "--create", "--dry-run"}).out,
+                HasSubstr("2 migrations would be made"));
+    const auto made = run_at(server, {"run", "x", "y", "--create"});
+    EXPECT_EQ(made.exit, Exit::done) << made.err;
+    EXPECT_THAT(made.out, HasSubstr("2 migrations made\n"));
+    EXPECT_EQ(run_at(server, {"run"}).exit, Exit::usage);
+    EXPECT_EQ(run_at(server, {"run", "--wave", "0"}).exit, Exit::usage);
 }
 
 }  // namespace

@@ -1,0 +1,189 @@
+#include "admin/handlers/rollouts.h"
+
+#include <array>
+
+#include <boost/json.hpp>
+#include <fmt/format.h>
+
+#include "admin/documents/json.h"
+#include "admin/documents/problem.h"
+#include "control/store/rows.h"
+#include "http/problem.h"
+
+namespace penumbra::admin {
+
+namespace {
+
+using control::Rollout;
+
+Result<std::uint64_t> bounded_number(Body& body, std::string_view name, std::uint64_t usual, std::uint64_t least,
+                                     std::uint64_t most) {
+    TRY(const auto number, body.number(name));
+    if (number && (*number < least || *number > most))
+        return fail(Errc::invalid_argument, fmt::format("\"{}\" is a number from {} to {}", name, least, most));
+    return number.value_or(usual);
+}
+
+Result<Millis> duration_member(Body& body, std::string_view name) {
+    constexpr std::uint64_t kYear = 366ULL * 24 * 3'600'000;
+    TRY(const auto millis, bounded_number(body, name, 0, 0, kYear));
+    return Millis(millis);
+}
+
+Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
+    TRY(auto body, Body::parse(asked.body));
+    control::Rollouts::Request request;
+    request.by = asked.by;
+    auto& spec = request.spec;
+    TRY(request.migrations, body.texts("migrations"));
+    if (request.migrations.empty()) return fail(Errc::invalid_argument, "\"migrations\" is missing or empty");
+    TRY(const auto until, body.text("until"));
+    TRY(spec.goal, routing::parse_phase(until.value_or("target_primary")));
+    if (!routing::is_shadowed(spec.goal))
+        return fail(Errc::invalid_argument, "\"until\" is shadow_async, shadow_sync or target_primary");
+    TRY(spec.wave_size, bounded_number(body, "wave", spec.wave_size, 1, 50));
+    TRY(spec.copy_batch, bounded_number(body, "copy_batch", 0, 0, 1000));
+    TRY(spec.soak, duration_member(body, "soak_ms"));
+    TRY(spec.timeout, duration_member(body, "timeout_ms"));
+    TRY(spec.max_p99, duration_member(body, "max_p99_ms"));
+    TRY(const auto allowed_errors, body.number("allowed_errors"));
+    spec.allowed_errors = allowed_errors.value_or(0);
+    TRY(const auto windows, body.texts("windows"));
+    for (const auto& text : windows) {
+        TRY(const auto window, control::TimeWindow::parse(text));
+        spec.windows.push_back(window);
+    }
+    TRY(spec.waits, body.boolean("wait"));
+    TRY(spec.repairs, body.boolean("repair"));
+    TRY(spec.discards_newer, body.boolean("discard_newer"));
+    spec.repairs |= spec.discards_newer;
+    TRY(spec.rows_per_second, body.number("rows_per_second"));
+    TRY(spec.parallelism, body.number("parallelism"));
+    if (spec.parallelism.value_or(0) > 64) return fail(Errc::invalid_argument, "\"parallelism\" is at most 64");
+    TRY(request.dry_run, body.boolean("dry_run"));
+    TRY(body.finish());
+    return request;
+}
+
+boost::json::value text_or_null(const std::string& text) {
+    return text.empty() ? boost::json::value() : boost::json::value(text);
+}
+
+boost::json::object member_json(const control::WaveMember& member) {
+    const bool has_failed = member.state == control::MemberState::failed;
+    boost::json::object out{{"name", member.name},
+                            {"state", control::to_string(member.state)},
+                            {"why", text_or_null(member.why)},
+                            {"code", has_failed ? boost::json::value(to_string(member.code)) : nullptr},
+                            {"job", member.job ? boost::json::value(member.job->value()) : nullptr},
+                            {"refusal", nullptr}};
+    if (member.refusal) {
+        // The document that the refused switch itself would have answered with.
+        const auto& report = *member.refusal;
+        boost::json::parse_options options;
+        options.allow_invalid_utf8 = true;
+        out["refusal"] = boost::json::parse(
+            http::error_response(*report.refusal, remedy_of(report), 0, to_json(report)).body, {}, options);
+    }
+    return out;
+}
+
+boost::json::object rollout_json(const Rollout& rollout) {
+    boost::json::array members;
+    for (const auto& member : rollout.members) members.push_back(member_json(member));
+    return {{"id", rollout.id},
+            {"state", control::to_string(rollout.state)},
+            {"summary", rollout.summary()},
+            {"until", routing::to_string(rollout.spec.goal)},
+            {"soak_ms", rollout.spec.soak.count()},
+            {"by", text_or_null(rollout.by)},
+            {"created_at", control::to_iso(rollout.created_at)},
+            {"there_before", rollout.plan.there_before},
+            {"waves_total", rollout.plan.waves.size()},
+            {"waves_done", rollout.wave},
+            {"stage", control::to_string(rollout.stage)},
+            {"trouble", text_or_null(rollout.trouble)},
+            {"members", std::move(members)}};
+}
+
+boost::json::object with_plan(const Rollout& rollout) {
+    auto out = rollout_json(rollout);
+    auto& waves = out["waves"].emplace_array();
+    for (const auto& wave : rollout.plan.waves) {
+        waves.push_back(boost::json::object{{"migrations", boost::json::array(wave.names.begin(), wave.names.end())},
+                                            {"prepares", wave.prepares}});
+    }
+    return out;
+}
+
+boost::json::object with_events(const Rollout& rollout, std::uint64_t after) {
+    constexpr std::array<std::string_view, 5> kKinds{"wave", "change", "job", "waiting", "soak"};
+    auto out = rollout_json(rollout);
+    auto& events = out["events"].emplace_array();
+    for (const auto& event : rollout.events) {
+        if (event.number <= after) continue;
+        boost::json::object one{{"number", event.number},
+                                {"kind", kKinds.at(static_cast<std::size_t>(event.kind))},
+                                {"summary", event.text}};
+        if (event.change) one["change"] = to_json(*event.change);
+        if (event.job) one["job"] = to_json(*event.job);
+        events.push_back(std::move(one));
+    }
+    return out;
+}
+
+Result<http::Response> show_rollout(const Rollout& rollout, const http::Query& query) {
+    std::optional<std::uint64_t> after;
+    for (const auto& [name, value] : query) {
+        after = control::parse_number(value);
+        if (name != "after" || !after)
+            return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an event");
+    }
+    return http::json_response(after ? with_events(rollout, *after) : with_plan(rollout));
+}
+
+}  // namespace
+
+boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t ended) {
+    boost::json::array all;
+    for (const auto& rollout : rollouts.list()) {
+        if (!rollout->is_active() && ended == 0) continue;
+        if (!rollout->is_active()) --ended;
+        all.push_back(rollout_json(*rollout));
+    }
+    return all;
+}
+
+Task<Result<http::Response>> handle_rollouts(control::Rollouts* rollouts, http::Request request) {
+    const auto& path = request.path;
+    if (path.size() == 2 && request.method == "GET") {
+        boost::json::object out;
+        out["rollouts"] = rollouts_json(*rollouts, control::Rollouts::kKeptEnded);
+        co_return http::json_response(out);
+    }
+    if (path.size() == 2) {
+        auto parsed = parse_rollout(request);
+        CO_TRY(auto asked, std::move(parsed));
+        const bool dry_run = asked.dry_run;
+        auto made = co_await rollouts->create(std::move(asked));
+        CO_TRY(const auto created, std::move(made));
+        auto out = with_plan(*created.rollout);
+        out["joined"] = created.is_joined;
+        out["dry_run"] = dry_run;
+        co_return http::json_response(out);
+    }
+    const auto id = control::parse_number(path[2]);
+    if (!id) co_return fail(Errc::not_found, "a rollout is named by its number");
+    if (path.size() == 3) {
+        auto found = rollouts->find(*id);
+        CO_TRY(const auto rollout, std::move(found));
+        co_return show_rollout(*rollout, request.query);
+    }
+    using Order = control::Rollouts::Order;
+    const auto order = path[3] == "pause" ? Order::pause : path[3] == "resume" ? Order::resume : Order::cancel;
+    auto ordered = co_await rollouts->order(*id, order, request.by);
+    CO_TRY(const auto rollout, std::move(ordered));
+    co_return http::json_response(rollout_json(*rollout));
+}
+
+}  // namespace penumbra::admin

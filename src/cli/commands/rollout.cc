@@ -1,0 +1,55 @@
+#include "cli/commands/rollout.h"
+
+#include <ostream>
+
+#include <fmt/format.h>
+
+#include "cli/text/json_view.h"
+#include "cli/text/table.h"
+
+namespace penumbra::cli {
+
+namespace {
+
+std::string rollouts_table(const boost::json::value& document) {
+    Table table({{"ID", Align::right}, {"STARTED"}, {"BY"}, {"UNTIL"}, {"STATE"}, {"SUMMARY"}});
+    for (const auto& one : list(document, "rollouts")) {
+        table.add({text(one, "id"), text(one, "created_at"), text(one, "by"), text(one, "until"), text(one, "state"),
+                   text(one, "summary")});
+    }
+    return table.empty() ? "There is no rollout yet: penumbra run NAME\n" : table.str();
+}
+
+std::string rollout_text(const boost::json::value& rollout) {
+    Table table({{"MIGRATION"}, {"STATE"}, {"WHY"}});
+    for (const auto& one : list(rollout, "members"))
+        table.add({text(one, "name"), text(one, "state"), text(one, "why")});
+    return fmt::format("rollout {} to {}: {}\n{}", text(rollout, "id"), text(rollout, "until"),
+                       text(rollout, "summary"), table.empty() ? "" : table.str("  "));
+}
+
+}  // namespace
+
+Exit run_rollout_verb(const Command& command, const Ask& ask, std::ostream& out) {
+    const std::string order = command.verb == Verb::rollout_pause    ? "pause"
+                              : command.verb == Verb::rollout_resume ? "resume"
+                              : command.verb == Verb::rollout_cancel ? "cancel"
+                                                                     : "";
+    Request request{Method::get, "/v1/rollouts"};
+    if (command.verb != Verb::rollout_list) request.path += "/" + path_segment(command.name);
+    if (!order.empty() && !command.dry_run) request = {Method::post, request.path + "/" + order};
+    const auto reply = ask(request);
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    const auto& document = std::get<Reply>(reply).document;
+    const bool has_ended = text(document, "state") != "running" && text(document, "state") != "paused";
+    if (command.format == Format::json) {
+        out << std::get<Reply>(reply).trimmed() << '\n';
+    } else {
+        out << (command.verb == Verb::rollout_list ? rollouts_table(document) : rollout_text(document));
+        if (command.dry_run)
+            out << fmt::format("The {} would be {}. Nothing was changed.\n", order, has_ended ? "refused" : "accepted");
+    }
+    return command.dry_run && has_ended ? Exit::refused : Exit::done;
+}
+
+}  // namespace penumbra::cli

@@ -1,0 +1,110 @@
+// Changes of phase that this process orders one by one. A rehearsal measures each of them on its own clock.
+#include <algorithm>
+#include <ostream>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "cli/commands/session.h"
+#include "cli/render/standing.h"
+#include "cli/text/json_view.h"
+
+namespace penumbra::cli {
+
+namespace json = boost::json;
+
+namespace {
+
+bool lacks_comparison(const json::value& change) {
+    return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
+        return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
+    });
+}
+
+/// The server replays pending writes, and compares rows again whose write may still come.
+bool opens_by_itself(const json::value& change) {
+    const auto& gates = list(change, "gates");
+    const auto* closed = std::ranges::find_if(gates, [](const auto& gate) { return !truth(gate, "passed"); });
+    return closed != gates.end() &&
+           (text(*closed, "gate") == "journal_drained" || text(*closed, "gate") == "no_job_running");
+}
+
+}  // namespace
+
+Result<Reply> Session::change_phase(const Request& request) {
+    const auto begun = Clock::system().now();
+    auto reply = client_.send(request);
+    // The verify of a large migration outlasts the request that started it.
+    if (reply && reply.value().refused() && lacks_comparison(reply.value().document)) {
+        TRY(const auto migration,
+            client_.send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))}));
+        auto job = job_under_way(migration.document);
+        if (job && std::holds_alternative<Reply>(watch(std::move(*job)))) reply = client_.send(request);
+    }
+    if (reply && !reply.value().refused()) {
+        const auto& document = reply.value().document;
+        changes_.push_back({text(document, "from"), text(document, "to"), begun, Clock::system().now()});
+    }
+    return reply;
+}
+
+std::optional<Exit> Session::step_to(std::string_view phase, const std::string& reason) {
+    Request request{
+        Method::post, fmt::format("/v1/migrations/{}/switch", path_segment(command_.name)), {{"to", phase}}};
+    if (!reason.empty()) request.body["reason"] = reason;
+    const auto patient_until = Clock::system().now() + around_.gate_patience;
+    for (;;) {
+        auto moved = change_phase(request);
+        if (!moved) return unreachable(moved.error(), request.method);
+        auto& reply = moved.value();
+        if (!reply.refused()) {
+            reply.document.as_object().erase("gates");  // all were open
+            tell(render_change(reply.document, false, glyphs_));
+            return std::nullopt;
+        }
+        if (!opens_by_itself(reply.document) || Clock::system().now() >= patient_until) return refused(reply);
+        std::this_thread::sleep_for(around_.poll_interval * 4);
+    }
+}
+
+Exit Session::go_forward() {
+    for (const auto& [job, phase] :
+         {std::pair("", "shadow_async"), {"copy", "shadow_sync"}, {"verify", "target_primary"}}) {
+        if (is_interrupted()) return Exit::refused;
+        if (const auto end = *job != '\0' ? do_job(job) : std::nullopt) return *end;
+        if (const auto end = step_to(phase, "")) return *end;
+    }
+    return Exit::done;
+}
+
+std::optional<Exit> Session::go_back(const std::string& why) {
+    for (;;) {
+        auto asked = ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
+        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+        const auto& migration = std::get<Reply>(asked).document;
+        const auto place = place_of(text(migration, "phase"));
+        // No gate is open while a job runs.
+        if (const auto job = job_under_way(migration)) {
+            auto stopped = ask({Method::post, fmt::format("/v1/jobs/{}/stop", count(job->document, "id"))});
+            if (const auto* end = std::get_if<Exit>(&stopped)) return *end;
+        } else if (place == 0) {
+            return std::nullopt;
+        } else if (const auto end = step_to(phase_at(place - 1), why)) {
+            return end;
+        }
+    }
+}
+
+std::optional<Exit> Session::do_job(std::string_view kind) {
+    auto begun = start_job(kind);
+    if (const auto* end = std::get_if<Exit>(&begun)) return *end;
+    auto watched = watch_to_the_end(std::get<Reply>(std::move(begun)));
+    if (const auto* end = std::get_if<Exit>(&watched)) return *end;
+    const auto& job = std::get<Reply>(watched);
+    const bool differ = differences_left(job.document) > 0;
+    if (text(job.document, "state") != "done" || (kind == "verify" && differ)) return ended(job);
+    tell(render_job(job.document));
+    return std::nullopt;
+}
+
+}  // namespace penumbra::cli

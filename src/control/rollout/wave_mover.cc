@@ -1,0 +1,242 @@
+#include "control/rollout/wave_mover.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "config/codec.h"
+
+namespace penumbra::control {
+
+namespace {
+
+const GateResult* closed_gate(const ChangeReport& report) {
+    const auto found = std::ranges::find(report.gates, false, &GateResult::passed);
+    return found == report.gates.end() ? nullptr : &*found;
+}
+
+std::optional<JobKind> job_that_opens(const GateResult& gate) {
+    if (gate.gate == MoveGate::copied) return JobKind::copy;
+    if (gate.gate == MoveGate::verified || gate.gate == MoveGate::in_step) return JobKind::verify;
+    return std::nullopt;
+}
+
+bool opens_unaided(const GateResult& gate) {
+    return gate.gate == MoveGate::journal_drained || gate.gate == MoveGate::no_job_running ||
+           gate.gate == MoveGate::indexes_built;
+}
+
+/// Empty if the job has done its work.
+std::string job_obstacle(const JobRecord& job) {
+    const auto what = fmt::format("the {} of {}", to_string(job.kind), job.migration);
+    if (job.state == JobState::cancelled) return what + " was cancelled";
+    if (job.state != JobState::done) return fmt::format("{} failed: {}", what, job.error);
+    if (job.kind == JobKind::copy || job.report.differences <= job.report.repaired) return {};
+    return fmt::format("{} left {} differences", what, job.report.differences - job.report.repaired);
+}
+
+}  // namespace
+
+bool WaveMover::is_in_window() const {
+    const auto now = Shard::here().clock().wall_micros();
+    const auto& windows = rollout_.spec.windows;
+    return windows.empty() || std::ranges::any_of(windows, [now](const TimeWindow& one) { return one.contains(now); });
+}
+
+ChangeOrder WaveMover::order_for(const WaveMember& member, routing::Phase to) const {
+    ChangeOrder order;
+    order.migration = member.name;
+    order.to = to;
+    order.by = rollout_.by;
+    order.reason = fmt::format("rollout {}", rollout_.id);
+    return order;
+}
+
+bool WaveMover::wait(WaveMember& member, const std::string& why, bool is_endless) {
+    const auto now = Shard::here().clock().now();
+    if (!member.waits_since) {
+        member.waits_since = now;
+        rollout_.add({RolloutEvent::Kind::waiting, fmt::format("{}: {}", member.name, why)});
+    }
+    const bool is_early = now - *member.waits_since < timing_.patience;
+    member.next_step_at = now + timing_.gate_retry * (is_early ? 1 : 20);
+    return is_early || is_endless;
+}
+
+void WaveMover::fail_member(WaveMember& member, const Error& error) const {
+    // What a stopping process refuses is left to the next one.
+    if (stop_.requested()) return;
+    member.state = MemberState::failed;
+    member.code = error.code;
+    member.why = error.what;
+}
+
+void WaveMover::wait_or_fail(WaveMember& member, const Error& error) {
+    const bool may_pass = error.code == Errc::shutting_down || error.code == Errc::overloaded ||
+                          error.code == Errc::unavailable || error.code == Errc::closed;
+    if (!may_pass || !wait(member, error.what, false)) fail_member(member, error);
+}
+
+Task<bool> WaveMover::change(WaveMember* member, ChangeOrder order) {
+    auto report = co_await coordinator_.change(std::move(order));
+    if (!report.refusal) {
+        member->reached = report.to;
+        member->tried.clear();
+        member->waits_since.reset();
+        report.gates.clear();
+        rollout_.add({RolloutEvent::Kind::change, member->name, std::move(report)});
+        co_return true;
+    }
+    const auto* gate = closed_gate(report);
+    if (gate && opens_unaided(*gate) && wait(*member, gate->detail, false)) co_return false;
+    wait_or_fail(*member, *report.refusal);
+    if (member->state == MemberState::failed) member->refusal = std::move(report);
+    co_return false;
+}
+
+Task<bool> WaveMover::see_job(WaveMember* member, Migration migration) {
+    const auto running = coordinator_.job_of(migration);
+    if (member->job && (!running || running->record.id != *member->job)) {
+        const auto ended = co_await coordinator_.job(*member->job);
+        if (!ended) wait_or_fail(*member, ended.error());
+        if (!ended || ended.value().record.state == JobState::running) co_return false;
+        const auto obstacle = job_obstacle(ended.value().record);
+        if (member->owns_job && !obstacle.empty()) {
+            fail_member(*member, Error(Errc::conflict, obstacle));
+            co_return false;
+        }
+        auto shown = ended.value();
+        shown.record.report.samples.clear();
+        rollout_.add({RolloutEvent::Kind::job, member->name, std::nullopt, std::move(shown)});
+        member->job.reset();
+        member->owns_job = false;
+    }
+    if (running) member->job = running->record.id;
+    co_return !running;
+}
+
+Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
+    const auto& spec = rollout_.spec;
+    const auto& clock = Shard::here().clock();
+    for (bool has_changed = true; has_changed && may_advance();) {
+        const auto found = coordinator_.find(member->name);
+        if (!found) {
+            fail_member(*member, found.error());
+            break;
+        }
+        const auto phase = found.value().phase;
+        if (phase < member->reached) {
+            fail_member(*member, Error(Errc::conflict, fmt::format("{} was taken back to {} during the rollout",
+                                                                   member->name, routing::to_string(phase))));
+            break;
+        }
+        member->reached = phase;
+        if (phase >= spec.goal) {
+            member->state = MemberState::arrived;
+            break;
+        }
+        if (spec.timeout > Millis(0) && time_left_ <= Nanos(0)) {
+            member->state = MemberState::returning;
+            member->why =
+                fmt::format("not in {} after {}", routing::to_string(spec.goal), config::print_duration(spec.timeout));
+            member->waits_since.reset();
+            member->next_step_at = {};
+            break;
+        }
+        const bool is_free = co_await see_job(member, found.value());
+        if (!is_free || clock.now() < member->next_step_at) break;
+
+        const auto next = *routing::next(phase);
+        auto order = order_for(*member, next);
+        order.dry_run = true;
+        const auto looked = co_await coordinator_.change(order);
+        const auto* gate = closed_gate(looked);
+        const auto kind = gate ? job_that_opens(*gate) : std::nullopt;
+        if (kind && !member->tried.contains(*kind)) co_return kind;
+        if (next == spec.goal && rollout_.plan.waves[rollout_.wave].prepares) {
+            member->state = MemberState::arrived;
+            break;
+        }
+        const bool is_endless = spec.waits && !kind;
+        if (gate && (is_endless || opens_unaided(*gate) || clock.now() < lenient_until_) &&
+            wait(*member, gate->detail, is_endless))
+            break;
+        if (!gate && next == routing::Phase::target_primary && !is_in_window()) {
+            awaits_window_ = wait(*member, "the next window for switches has not begun", true);
+            break;
+        }
+        // Also at a gate that stays closed: the refusal then names it, and the audit log keeps it.
+        order.dry_run = false;
+        if (may_advance()) has_changed = co_await change(member, std::move(order));
+    }
+    co_return std::nullopt;
+}
+
+Task<void> WaveMover::start_job(WaveMember* member, JobKind kind) {
+    const auto& spec = rollout_.spec;
+    const PaceChange pace{std::nullopt, spec.rows_per_second, spec.parallelism};
+    const bool repairs = kind == JobKind::verify && spec.repairs;
+    const auto newer = repairs && spec.discards_newer ? NewerValues::discard : NewerValues::keep;
+    const auto started = co_await coordinator_.start_job(member->name, kind, repairs, pace, rollout_.by, newer);
+    if (started) {
+        member->job = started.value().record.id;
+        member->owns_job = true;
+        member->tried.insert(kind);
+        member->waits_since.reset();
+    } else if (started.error().code != Errc::conflict || !wait(*member, started.error().what, false)) {
+        // A conflict is another job or a failover, which the next step sees.
+        wait_or_fail(*member, started.error());
+    }
+}
+
+Task<void> WaveMover::go_back(WaveMember* member) {
+    const auto cause = member->why;
+    const auto goal = routing::to_string(member->back_to);
+    for (bool has_changed = true; has_changed && !stop_.requested() && rollout_.is_active();) {
+        if (Shard::here().clock().now() < member->next_step_at) break;
+        const auto found = coordinator_.find(member->name);
+        if (!found || found.value().phase <= member->back_to) {
+            member->job.reset();
+            fail_member(*member,
+                        Error(Errc::timeout, fmt::format("{} was {}, and is in {} again", member->name, cause, goal)));
+            co_return;
+        }
+        // No gate is open while a job runs.
+        if (const auto job = coordinator_.job_of(found.value())) {
+            const auto stopped = co_await coordinator_.stop_job(job->record.id, rollout_.by);
+            if (!stopped) wait_or_fail(*member, stopped.error());
+            break;
+        }
+        auto order = order_for(*member, routing::kPhases[static_cast<std::size_t>(found.value().phase) - 1]);
+        order.reason += ": " + cause;
+        if (member->back_to == routing::Phase::source_only) {
+            order.command = Command::cancel;
+            order.to.reset();
+        }
+        has_changed = co_await change(member, std::move(order));
+    }
+    if (member->state == MemberState::failed)
+        member->why = fmt::format("{} was {}, and cannot go back to {}: {}", member->name, cause, goal, member->why);
+}
+
+Task<void> WaveMover::step() {
+    const auto now = Shard::here().clock().now();
+    if (is_in_window()) awaits_window_ = false;
+    if (counted_at_) time_left_ -= now - *counted_at_;
+    counted_at_ = may_advance() && !awaits_window_ ? std::optional(now) : std::nullopt;
+
+    std::vector<std::pair<WaveMember*, JobKind>> jobs;
+    for (auto& member : rollout_.members) {
+        std::optional<JobKind> kind;
+        if (member.state == MemberState::moving) kind = co_await advance(&member);
+        if (member.state == MemberState::returning) co_await go_back(&member);
+        if (kind) jobs.emplace_back(&member, *kind);
+    }
+    for (const auto& job : jobs) {
+        if (may_advance()) co_await start_job(job.first, job.second);
+    }
+}
+
+}  // namespace penumbra::control
