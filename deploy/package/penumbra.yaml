@@ -304,6 +304,15 @@ state: /var/lib/penumbra
 # SOURCE=TARGET[:RF]: how the target calls a datacenter that a schema change names; several with commas.
 #map-datacenter: []
 
+# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption or =row-ttl; during a copy =cdc or
+# =vector-index. * is a wildcard.
+# Allowed: live
+#accept-schema-loss: []
+
+# Drop the target's indexes and views of a table during its first copy, and create them again afterwards.
+# Allowed: live
+#defer-indexes: off
+
 # Create keyspaces on ScyllaDB (6.0 or later) without tablets, which lack counters and lightweight transactions.
 #tablets-off: off
 

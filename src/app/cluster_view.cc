@@ -49,6 +49,8 @@ control::ClusterStatus LiveClusterView::status() const {
         status.release_version = topology->release_version();
         status.nodes = topology->local_node_count();
         status.scylla_version = topology->scylla_version;
+        // Reading system.versions takes a GRANT, which may come after the topology was loaded.
+        if (topology->is_scylla && status.scylla_version.empty()) status.scylla_version = scylla_version_;
         for (const auto& one : cluster_.pool().nodes_down()) status.down.push_back({to_string(one.node), one.why});
     } else {
         for (const auto& contact : cluster_.options().contact_points)
@@ -84,6 +86,7 @@ Task<std::vector<std::string>> LiveClusterView::versions(Deadline by) {
     std::ranges::sort(versions, cluster::version_less);
     const auto repeated = std::ranges::unique(versions);
     versions.erase(repeated.begin(), repeated.end());
+    if (topology->is_scylla && !versions.empty()) scylla_version_ = versions.front();
     co_return versions;
 }
 

@@ -36,6 +36,7 @@ class LiveClusterView final : public control::ClusterView {
     std::unique_ptr<cluster::Session> session_;
     cluster::OtherClients clients_;
     std::optional<SteadyTime> clients_read_at_;
+    std::string scylla_version_ = "(version unknown)";  ///< as versions() saw it last
 };
 
 }  // namespace penumbra::app

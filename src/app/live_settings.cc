@@ -73,6 +73,10 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
         log_.error("collection-ttl is invalid; all settings stay as they are", {kv("error", rules.error().what)});
         return;
     }
+    if (const auto losses = schema::AcceptedLosses::parse(next.value()->accept_schema_loss()); !losses) {
+        log_.error("accept-schema-loss is invalid; all settings stay as they are", {kv("error", losses.error().what)});
+        return;
+    }
     if (const auto valid = check_failover_after(*next.value()); !valid) {
         log_.error("a setting is invalid; all settings stay as they are", {kv("error", valid.error().what)});
         return;
@@ -99,6 +103,8 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
 Status Server::apply_choices() {
     auto rules = sync::parse_ttl_rules(settings_.collection_ttl());
     if (!rules) return fail(rules.error().in("--collection-ttl"));
+    if (const auto losses = schema::AcceptedLosses::parse(settings_.accept_schema_loss()); !losses)
+        return fail(losses.error().in("--accept-schema-loss"));
     evidence_.ttl_rules->set(std::move(rules).value());
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
     TRY(check_webhook(settings_));

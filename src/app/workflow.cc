@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "member/leased_session.h"
+#include "schema/schema_there.h"
 
 namespace penumbra::app {
 
@@ -49,6 +50,10 @@ void Workflow::apply_settings() {
     coordinator_->set_failover_after(settings_.failover_after());
     coordinator_->set_hold_timeout(settings_.hold_timeout());
     readiness_->set_window(settings_.usage_window());
+    // The server has checked the setting.
+    const auto accepted = schema::AcceptedLosses::parse(settings_.accept_schema_loss()).value();
+    coordinator_->schema_adjuster().configure(settings_.defer_indexes(), accepted);
+    if (schema_copy_) schema_copy_->accept(accepted);
 }
 
 Task<void> Workflow::on_schema() {
@@ -88,6 +93,16 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
     auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
     CO_TRY(auto report, std::move(copied));
     co_return std::move(report.left);
+}
+
+Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
+    const auto timeout = context_.options.schema_timeout;
+    const auto turn = co_await context_.schema_turns->take(Deadline::in(Shard::here().clock(), timeout));
+    if (!turn) co_return fail(Errc::overloaded, "other schema changes are under way; try again");
+    auto session = context_.cluster(side).session();
+    if (fleet_) session = member::leased_session(std::move(session), fleet_->standing());
+    auto done = co_await schema::run_statement(session.get(), std::move(statement), timeout);
+    co_return done;
 }
 
 control::MakeMover Workflow::movers() {
@@ -133,6 +148,9 @@ Task<Status> Workflow::start() {
     };
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
+    surroundings.alter_schema = [this](routing::Side side, std::string statement) {
+        return alter_schema(side, std::move(statement));
+    };
     surroundings.availability = [this](const auto& phases) { return with_.roles.choose(phases); };
     readiness_ = std::make_unique<control::Readiness>(*context_.usage,
                                                       control::probe_of(context_.cluster(routing::Side::source)),
@@ -225,6 +243,7 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     api.schema_changes = context_.schema_changes.get();
     schema_copy_ =
         std::make_unique<schema::SchemaCopy>(context_.schema_context(), routing::primary_of(with_.default_phase()));
+    schema_copy_->accept(coordinator_->schema_adjuster().accepted());
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);
     api.set_aside = set_aside_.get();

@@ -85,6 +85,7 @@ class Workflow {
     Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
                                           std::function<bool()> is_wanted);
     Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);
+    Task<Status> alter_schema(routing::Side side, std::string statement);
     /// What no comparison of the schemas shows, a sentence each.
     std::vector<std::string> schema_problems(const routing::Scope& scope) const;
 

@@ -1,6 +1,7 @@
 #include "cluster/cluster.h"
 
 #include <algorithm>
+#include <sstream>
 #include <set>
 
 #include <fmt/format.h>
@@ -730,19 +731,29 @@ Task<Result<Cluster::LoadedSchema>> Cluster::load_schema() {
     const bool scylla = known && known->is_scylla;
     std::vector<Task<Result<cql::Rows>>> reads;
     reads.push_back(from("*", "keyspaces"));
-    reads.push_back(
-        from("keyspace_name, table_name, id, default_time_to_live, gc_grace_seconds, flags, extensions", "tables"));
+    reads.push_back(from("*", "tables"));
     reads.push_back(from("keyspace_name, table_name, column_name, kind, position, type, clustering_order", "columns"));
     reads.push_back(from("keyspace_name, type_name, field_names, field_types", "types"));
-    reads.push_back(from("keyspace_name, view_name, base_table_name, where_clause, include_all_columns", "views"));
+    reads.push_back(from("*", "views"));
     reads.push_back(from("keyspace_name, table_name, index_name, options", "indexes"));
     reads.push_back(from("keyspace_name, function_name, argument_types, return_type", "functions"));
     reads.push_back(from("keyspace_name, aggregate_name, argument_types, return_type", "aggregates"));
     reads.push_back(from("keyspace_name, table_name, column_name, dropped_time", "dropped_columns"));
-    if (scylla) reads.push_back(from("*", "scylla_keyspaces"));
+    reads.push_back(from("keyspace_name, table_name, trigger_name", "triggers"));
+    if (scylla) {
+        reads.push_back(from("*", "scylla_keyspaces"));
+        reads.push_back(from("*", "scylla_tables"));
+    } else {
+        reads.push_back(from("*", "column_masks"));
+    }
     auto answers = co_await when_all(std::move(reads));
-    for (std::size_t i = 0; i < 9; ++i) {
-        if (!answers[i]) co_return fail(std::move(answers[i].error()));
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+        if (answers[i]) continue;
+        // Not every release has the tables from `triggers` on.
+        const auto& error = answers[i].error();
+        const bool is_absent = error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::invalid);
+        if (i < 9 || !is_absent) co_return fail(error);
+        answers[i] = cql::Rows();
     }
     const auto& keyspaces = answers[0].value();
     FurtherSchemaRows further;
@@ -750,10 +761,13 @@ Task<Result<Cluster::LoadedSchema>> Cluster::load_schema() {
     further.functions = std::move(answers[6].value());
     further.aggregates = std::move(answers[7].value());
     further.dropped_columns = std::move(answers[8].value());
-    if (scylla && answers[9]) further.scylla_keyspaces = std::move(answers[9].value());
+    further.triggers = std::move(answers[9].value());
+    (scylla ? further.scylla_keyspaces : further.column_masks) = std::move(answers[10].value());
+    if (scylla) further.scylla_tables = std::move(answers[11].value());
     if (scylla && !known->system_local.empty()) {
         const auto features = known->system_local[0].text("supported_features");
-        further.conditions_on_tablets = features && features.value().find("LWT_WITH_TABLETS") != std::string::npos;
+        std::istringstream names(features ? features.value() : std::string());
+        for (std::string one; std::getline(names, one, ',');) further.features.insert(one);
     }
     std::map<std::string, Replication> replications;
     for (const auto& row : keyspaces) {

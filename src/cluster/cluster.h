@@ -210,9 +210,10 @@ class Cluster final : Connection::Owner {
 /// Rows of system_schema that not every server has.
 struct FurtherSchemaRows {
     cql::Rows indexes, functions, aggregates, dropped_columns;
-    cql::Rows scylla_keyspaces;          ///< ScyllaDB: which use tablets
-    bool conditions_on_tablets = false;  ///< ScyllaDB: takes conditional writes there
-    MaskedColumns masked;                ///< for the user `reader`
+    cql::Rows triggers, column_masks;
+    cql::Rows scylla_keyspaces, scylla_tables;
+    cql::Features features;
+    MaskedColumns masked;  ///< for the user `reader`
     std::string reader;
 };
 /// Puts a Schema together from the rows of system_schema.

@@ -210,6 +210,13 @@ class PoolSession final : public Session {
         const auto topology = cluster_.topology();
         return topology && topology->is_scylla;
     }
+    std::map<std::string, std::set<std::string>> racks() const override {
+        std::map<std::string, std::set<std::string>> found;
+        if (const auto topology = cluster_.topology()) {
+            for (const auto& node : topology->nodes) found[node.datacenter].insert(node.rack);
+        }
+        return found;
+    }
     bool has_remote_writers() const override {
         const auto& topology = pool_.topology();
         // A read that begins before the topology is known may be answered after it.

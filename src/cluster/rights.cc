@@ -26,6 +26,10 @@ bool Rights::cover(std::string_view right, std::string_view keyspace, std::strin
            has(right, fmt::format("<table {}.{}>", keyspace, table));
 }
 
+bool Rights::cover_functions(std::string_view right, std::string_view keyspace) const {
+    return has(right, "<all functions>") || has(right, fmt::format("<all functions in {}>", keyspace));
+}
+
 bool has_superuser(const cql::Rows& roles) {
     for (const auto& role : roles) {
         if (const auto super = role.boolean("super"); super && super.value()) return true;

@@ -22,6 +22,8 @@ class Rights {
     bool cover(std::string_view right, std::string_view keyspace) const;
     /// On the table, or on what holds it.
     bool cover(std::string_view right, std::string_view keyspace, std::string_view table) const;
+    /// On all functions of the keyspace.
+    bool cover_functions(std::string_view right, std::string_view keyspace) const;
     bool empty() const { return given_.empty(); }
 
   private:

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "cluster/cluster.h"
+#include "cluster/schema_options.h"
 
 namespace penumbra::cluster {
 
@@ -91,19 +92,6 @@ void leave_out_hidden_columns(cql::Table& table) {
     }
 }
 
-/// ScyllaDB keeps its own options as blobs: of this one, a map with the mode's name as one of its texts.
-std::string tombstone_gc_of(const cql::Row& table) {
-    const auto extensions = table["extensions"];
-    if (!extensions.has_value()) return {};
-    const auto bytes = text_of(extensions.bytes());
-    const auto at = bytes.find("tombstone_gc");
-    if (at == std::string_view::npos) return {};
-    for (const std::string_view mode : {"repair", "immediate", "timeout", "disabled"}) {
-        if (bytes.find(mode, at) != std::string_view::npos) return std::string(mode);
-    }
-    return {};
-}
-
 using Tables = std::map<std::pair<std::string, std::string>, cql::Table>;
 
 Status add_indexes(const cql::Rows& rows, Tables& tables) {
@@ -137,6 +125,28 @@ Status add_dropped_columns(const cql::Rows& rows, Tables& tables) {
     return ok();
 }
 
+Status add_further_options(const FurtherSchemaRows& further, Tables& tables) {
+    for (const auto* rows : {&further.scylla_tables, &further.column_masks, &further.triggers}) {
+        for (const auto& row : *rows) {
+            TRY(auto keyspace, row.text("keyspace_name"));
+            TRY(auto name, row.text("table_name"));
+            const auto found = tables.find({keyspace, name});
+            if (found == tables.end()) continue;
+            auto& table = found->second;
+            if (rows == &further.scylla_tables) {
+                read_scylla_table_options(*rows, row, table);
+            } else if (rows == &further.column_masks) {
+                TRY(const auto column, row.text("column_name"));
+                TRY(table.masks[column], read_mask(row));
+            } else {
+                TRY(auto trigger, row.text("trigger_name"));
+                table.triggers.push_back(std::move(trigger));
+            }
+        }
+    }
+    return ok();
+}
+
 Status add_functions(const cql::Rows& rows, bool aggregates, cql::Schema& schema) {
     for (const auto& row : rows) {
         cql::Function function;
@@ -158,12 +168,9 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     auto schema = std::make_shared<cql::Schema>();
     for (const auto& row : keyspaces) {
         TRY(auto name, row.text("keyspace_name"));
-        std::string replication;
-        if (auto options = row.text_map("replication")) {
-            for (const auto& [key, value] : options.value())
-                replication += fmt::format("{}'{}': '{}'", replication.empty() ? "" : ", ", key, value);
-        }
-        schema->add_keyspace(std::move(name), "{" + replication + "}");
+        if (const auto durable = row.boolean("durable_writes"); durable && !durable.value())
+            schema->edit_keyspace_options(name)["durable_writes"] = "false";
+        schema->add_keyspace(std::move(name), read_replication(row));
     }
     UdtReader udts(types);
     TRY(udts.add_all(*schema));
@@ -183,7 +190,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
             table.compact = compact_by(flags);
         }
         if (auto id = row.uuid("id")) table.id = id.value();
-        table.tombstone_gc = tombstone_gc_of(row);
+        read_table_options(tables, row, table);
         built.emplace(std::pair(keyspace, name), std::move(table));
     }
     for (const auto& row : views) {
@@ -196,6 +203,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         if (auto base = row.text("base_table_name")) view.base = base.value();
         if (auto where = row.text("where_clause")) view.where_clause = where.value();
         if (auto all = row.boolean("include_all_columns")) view.all_columns = all.value();
+        read_table_options(views, row, view);
         built.emplace(std::pair(keyspace, name), std::move(view));
     }
     for (const auto& row : columns) {
@@ -221,6 +229,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     }
     TRY(add_indexes(further.indexes, built));
     TRY(add_dropped_columns(further.dropped_columns, built));
+    TRY(add_further_options(further, built));
     for (auto& [key, table] : built) {
         leave_out_hidden_columns(table);
         if (const auto found = further.masked.find(key); found != further.masked.end()) {
@@ -232,11 +241,10 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     TRY(add_functions(further.functions, false, *schema));
     TRY(add_functions(further.aggregates, true, *schema));
     for (const auto& row : further.scylla_keyspaces) {
-        if (!row.has("initial_tablets")) continue;
-        TRY(auto keyspace, row.text("keyspace_name"));
-        schema->add_tablet_keyspace(std::move(keyspace));
+        TRY(const auto keyspace, row.text("keyspace_name"));
+        read_scylla_keyspace_options(row, schema->edit_keyspace_options(keyspace));
     }
-    schema->set_conditions_on_tablets(further.conditions_on_tablets);
+    schema->set_features(further.features);
     return schema;
 }
 

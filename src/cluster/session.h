@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -77,6 +78,8 @@ class Session {
     /// Release version of the oldest node, e.g. "4.1.9"; ScyllaDB calls itself "3.0.8" (is_scylla tells).
     virtual std::string release_version() const = 0;
     virtual bool is_scylla() const = 0;
+    /// The racks of each data centre. Empty if they are not known.
+    virtual std::map<std::string, std::set<std::string>> racks() const { return {}; }
     /// True if a write may have been acknowledged in another data centre. A read at LOCAL_QUORUM can miss it.
     virtual bool has_remote_writers() const { return false; }
     /// The other data centres that have a replica of this partition.

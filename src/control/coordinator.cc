@@ -21,6 +21,7 @@ Coordinator::~Coordinator() = default;
 
 Task<Status> Coordinator::start() {
     auto loaded = co_await load();
+    if (loaded) loaded = co_await adjuster_.load();
     CO_TRY(std::move(loaded));
     for (const auto& [id, migration] : book_.all()) {
         // A cancel that was cut off between its phase and its journal; forgetting twice does no harm.
@@ -45,6 +46,7 @@ Task<Status> Coordinator::start() {
             {kv("free_bytes", disk_.free), kv("journal_bytes", journal), kv("quota_bytes", options_.journal_quota)});
     }
     gate_.spawn(watch(this));
+    gate_.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
     log_.info("state loaded", {kv("migrations", book_.all().size()), kv("epoch", book_.epoch),
                                kv("default_phase", options_.default_phase)});
     co_return ok();

@@ -22,6 +22,7 @@
 #include "control/model/surroundings.h"
 #include "control/model/workflow.h"
 #include "control/monitors/pending_watch.h"
+#include "control/schema_adjuster.h"
 #include "control/store/book.h"
 #include "metrics/exposition.h"
 #include "proxy/data_plane.h"
@@ -174,6 +175,7 @@ class Coordinator {
     journal::Owed owed(const Migration& migration) const;
     Book& book() { return book_; }
     const HealthMonitor& health() const { return health_; }
+    SchemaAdjuster& schema_adjuster() { return adjuster_; }
     Failover& failover() { return failover_; }
     ClusterLifecycle& lifecycle() { return lifecycle_; }
     const ClusterRecords& cluster_records() const { return book_.clusters; }
@@ -263,6 +265,7 @@ class Coordinator {
     Turnstile publishing_;  // snapshots go out in the order in which they were built
     HealthMonitor health_{book_, jobs_, replay_scopes_, surroundings_, options_.default_phase};
     Failover failover_{book_, jobs_, replay_scopes_, health_, surroundings_, [this] { return publish(); }};
+    SchemaAdjuster adjuster_{book_, surroundings_, options_.default_phase, options_.tenant_column};
     ClusterLifecycle lifecycle_{*this, book_, jobs_, changes_};
     metrics::Histogram waits_;
     metrics::Counter changes_done_, changes_refused_, changes_failed_;

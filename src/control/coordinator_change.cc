@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/checks/schema_notes.h"
 #include "control/coordinator.h"
 #include "control/monitors/clock_watch.h"
 #include "control/readiness/readiness.h"
@@ -69,7 +70,7 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
 
     const bool forward = routing::primary_of(move.from) == Side::source;
     const auto from = forward ? surroundings_.source.schema() : surroundings_.target.schema();
-    const auto to = forward ? surroundings_.target.schema() : surroundings_.source.schema();
+    const auto to = adjuster_.whole_schema(forward ? Side::target : Side::source);
     if (!from || !to) {
         facts.schema_differences.push_back(
             fmt::format("the schema of the {} is not known yet", !from == forward ? "source" : "target"));
@@ -212,6 +213,7 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
     entry.reason = order.reason;
 
     std::optional<Error> refusal;
+    std::optional<SchemaAdjuster::Intent> intent;
     const auto planned = plan(migration.phase, order.command, order.to);
     if (!planned) refusal = planned.error().in(migration.name);
     for (const auto side : routing::kSides) {
@@ -231,6 +233,20 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
             co_await primary.check(options_.probe_timeout / 4);
         const auto facts = co_await gather(migration, move);
         report.gates = check_all(move, facts);
+        amend_schema_gate(report.gates, adjuster_, migration, move, options_.tenant_column);
+        // A forced change of the primary does not wait for schema statements. They follow in the background.
+        const bool prepares = order.force ? !move.changes_primary() : all_passed(report.gates);
+        if (prepares && !order.dry_run && move.from < move.to) {
+            intent.emplace(adjuster_, migration, move);
+            const auto prepared = co_await adjuster_.prepare(&*intent);
+            if (!prepared && !order.force) refusal = prepared.error().in(migration.name);
+            if (prepared && prepared.value() && move.changes_primary()) {
+                // An index that was restored just now is not built yet.
+                const auto now = co_await gather(migration, move);
+                report.gates = check_all(move, now);
+                amend_schema_gate(report.gates, adjuster_, migration, move, options_.tenant_column);
+            }
+        }
         entry.gates = report.gates;
         if (move.to == Phase::target_only) {
             const bool can_verify = needs_verify && facts.source_problem.empty() && !order.dry_run && !order.force;
@@ -295,6 +311,8 @@ Task<ChangeReport> Coordinator::try_change(ChangeOrder order, bool* needs_verify
     if (!ended)
         log_.error("the outcome of a command cannot be stored",
                    {kv("migration", migration.name), kv("error", ended.error())});
+    intent.reset();
+    if (done && planned.value().ends_shadowing() && !order.force) co_await adjuster_.release(migration.scope);
     co_return report;
 }
 

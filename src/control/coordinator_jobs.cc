@@ -61,6 +61,9 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
             co_await jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout));
         CO_TRY(std::move(stopped));
     }
+    const SchemaAdjuster::Intent intent(adjuster_, migration, kind);
+    auto prepared = co_await adjuster_.prepare(&intent);
+    if (!prepared) co_return fail(std::move(prepared).error().in(migration.name));
     // A failover does not wait for its turn.
     if (is_failing_over(migration.id) || book_.find(migration.id)->phase != migration.phase)
         co_return fail(

@@ -85,6 +85,10 @@ Task<FinishReport> Coordinator::finish() {
     if (report.served_without_source) co_return report;
     auto looking = left_on_source(book_.all());
     report.left = co_await std::move(looking);
+    for (const auto& [key, part] : adjuster_.recorded()) {
+        if (part.side == routing::Side::target)
+            report.left.push_back({part.keyspace + "." + part.table, {}, to_string(part) + " is not restored yet"});
+    }
     co_return report;
 }
 

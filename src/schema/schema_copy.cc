@@ -1,13 +1,19 @@
 #include "schema/schema_copy.h"
 
 #include <algorithm>
+#include <array>
+#include <iterator>
+#include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cql/ddl/losses.h"
 #include "routing/scope.h"
+#include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
 #include "sync/rows/schema_check.h"
 
@@ -27,67 +33,6 @@ std::set<std::string> keyspaces_of(const cql::Schema& schema) {
     for (const auto* table : schema.tables()) (schema.is_servers_own(*table) ? own : users).insert(table->keyspace);
     std::erase_if(found, [&](const auto& keyspace) { return own.contains(keyspace) && !users.contains(keyspace); });
     return found;
-}
-
-std::string map_literal(const std::map<std::string, std::string>& map) {
-    std::vector<std::string> entries;
-    entries.reserve(map.size());
-    for (const auto& [key, value] : map)
-        entries.push_back(cql::ddl::quote_text(key) + ": " + cql::ddl::quote_text(value));
-    return fmt::format("{{{}}}", fmt::join(entries, ", "));
-}
-
-/// Empty for what no property is.
-std::string literal_of(const cql::Row& row, const cql::Column& column) {
-    switch (column.type->kind) {
-        case cql::TypeKind::text: {
-            const auto text = row.text(column.name);
-            return text ? cql::ddl::quote_text(text.value()) : std::string();
-        }
-        case cql::TypeKind::int_: {
-            const auto number = row.int32(column.name);
-            return number ? std::to_string(number.value()) : std::string();
-        }
-        case cql::TypeKind::double_: {
-            const auto number = row.float64(column.name);
-            return number ? fmt::format("{}", number.value()) : std::string();
-        }
-        case cql::TypeKind::boolean: {
-            const auto truth = row.boolean(column.name);
-            return !truth ? std::string() : truth.value() ? "true" : "false";
-        }
-        case cql::TypeKind::map: {
-            const auto map = row.text_map(column.name);
-            return map && !map.value().empty() ? map_literal(map.value()) : std::string();
-        }
-        default:
-            return {};
-    }
-}
-
-/// A row of system_schema.tables or views as properties. What is no property of CQL, or null, is left out.
-std::vector<std::string> properties_of(const cql::Rows& rows, const cql::Row& row) {
-    static const std::set<std::string, std::less<>> kNone{"keyspace_name",
-                                                          "table_name",
-                                                          "view_name",
-                                                          "id",
-                                                          "flags",
-                                                          "extensions",
-                                                          "base_table_id",
-                                                          "base_table_name",
-                                                          "where_clause",
-                                                          "include_all_columns",
-                                                          "cdc",
-                                                          "read_repair_chance",
-                                                          "dclocal_read_repair_chance"};
-    std::vector<std::string> properties;
-    for (const auto& column : rows.columns()) {
-        if (kNone.contains(column.name) || !row.has(column.name)) continue;
-        const auto value = literal_of(row, column);
-        if (value.empty()) continue;
-        properties.push_back(column.name + " = " + value);
-    }
-    return properties;
 }
 
 Result<std::string> create_function(const cql::Row& row) {
@@ -145,7 +90,8 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     CO_TRY(const auto schemas, std::move(looked));
     Difference found;
     found.from = from_;
-    found.problems = sync::check_schema(*schemas.from, *schemas.to, {}, {});
+    found.problems = problems(schemas);
+    found.not_carried = not_carried(schemas);
     for (const auto* table : schemas.to->tables()) {
         if (routing::is_system_keyspace(table->keyspace) || schemas.to->is_servers_own(*table)) continue;
         if (schemas.from->table(table->keyspace, table->name) == nullptr) found.surplus.push_back(table->cql_name());
@@ -155,7 +101,8 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
 
 Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
     cql::ddl::SchemaDetails details;
-    for (const auto* name : {"tables", "views", "functions", "aggregates"}) {
+    static constexpr std::array kTables{"functions", "aggregates"};
+    for (const auto* name : kTables) {
         const std::string what = name;
         cluster::QueryOptions options;
         options.consistency = cql::Consistency::one;
@@ -166,12 +113,6 @@ Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
             auto keyspace = row.text("keyspace_name");
             CO_TRY(const auto in, std::move(keyspace));
             if (routing::is_system_keyspace(in)) continue;
-            if (what == "tables" || what == "views") {
-                auto called = row.text(what == "tables" ? "table_name" : "view_name");
-                CO_TRY(auto table, std::move(called));
-                details.options[{in, std::move(table)}] = properties_of(rows, row);
-                continue;
-            }
             const bool aggregate = what == "aggregates";
             auto called = row.text(aggregate ? "aggregate_name" : "function_name");
             CO_TRY(const auto function, std::move(called));
@@ -196,32 +137,94 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     CO_TRY(const auto details, std::move(read));
     Report report;
     report.from = from_;
-    const auto& names = context_.ddl[static_cast<std::size_t>(to_)];
-    for (auto& text : cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details)) {
-        SchemaChangeRecord step;
-        if (dry_run == DryRun::yes) {
-            const auto dialect = cql::ddl::Dialect::of(to_session_->is_scylla(), to_session_->release_version());
-            auto translation = cql::ddl::translate(text, dialect, names);
+    auto options = context_.ddl[static_cast<std::size_t>(to_)];
+    options.tables = schemas.from;
+    auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
+    if (dry_run == DryRun::yes) {
+        for (const auto& text : statements) {
+            auto translation = translate_for(*to_session_, options, text, {});
+            SchemaChangeRecord step;
             step.statement = text;
             step.outcome = translation.refused()         ? Outcome::refused
+                           : translation.steps.empty()   ? Outcome::nothing
                            : translation.changes.empty() ? Outcome::same
                                                          : Outcome::translated;
             step.error = std::move(translation.refusal);
             step.changes = std::move(translation.changes);
             for (const auto& one : translation.steps) step.sent.push_back(one.text);
-        } else {
-            auto made = co_await make_there(to_session_.get(), names, std::move(text), {}, context_.schema_timeout);
-            step = std::move(made.record);
+            add_step(std::move(step), report);
         }
-        step.at = Shard::here().clock().wall_micros();
-        step.cluster = routing::to_string(to_);
-        report.steps.push_back(std::move(step));
+        report.not_carried = not_carried(schemas);
+        co_return report;
     }
-    if (dry_run == DryRun::yes) co_return report;
+    co_await make_all(std::move(statements), std::move(options), &report);
     auto again = co_await look();
     CO_TRY(const auto now, std::move(again));
-    report.left = sync::check_schema(*now.from, *now.to, {}, {});
+    report.left = problems(now);
+    report.not_carried = not_carried(now);
     co_return report;
+}
+
+Task<void> SchemaCopy::make_all(std::vector<std::string> statements, cql::ddl::Options options, Report* report) {
+    const auto& clock = Shard::here().clock();
+    const std::string no_keyspace;
+    std::optional<Endpoint> node;
+    for (const auto& text : statements) {
+        auto made = co_await make_there(to_session_.get(), options, text, no_keyspace, context_.schema_timeout, &node);
+        if (made.not_taken) node.reset();
+        // A node that is down never agrees, so after one timeout only the last statement waits.
+        if (node && (report->nodes_agree || &text == &statements.back())) {
+            const auto by = Deadline::in(clock, context_.request_timeout);
+            report->nodes_agree = co_await await_agreement(to_session_.get(), *node, by);
+        }
+        // The options that a table can have depend on whether its keyspace got tablets.
+        if (text.starts_with("CREATE KEYSPACE")) {
+            const auto seen = co_await look();
+            if (!seen) made.record.changes.push_back({"the new keyspace was not read back", seen.error().what});
+        }
+        add_step(std::move(made.record), *report);
+    }
+}
+
+void SchemaCopy::add_step(SchemaChangeRecord step, Report& report) const {
+    step.at = Shard::here().clock().wall_micros();
+    step.cluster = routing::to_string(to_);
+    report.steps.push_back(std::move(step));
+}
+
+std::vector<std::string> SchemaCopy::problems(const Schemas& schemas) const {
+    auto found = sync::check_schema(*schemas.from, *schemas.to, {}, {});
+    std::ranges::move(accepted_.problems(sync::tables_in_scope(*schemas.from, {}, {}), *schemas.to),
+                      std::back_inserter(found));
+    return found;
+}
+
+std::vector<std::string> SchemaCopy::not_carried(const Schemas& schemas) const {
+    constexpr std::size_t kShown = 5;
+    const auto dialect = dialect_of(*to_session_);
+    std::map<std::string, std::vector<std::string>> owners;  // by loss: most are shared by all tables
+    for (const auto& keyspace : keyspaces_of(*schemas.from)) {
+        if (!schemas.to->has_keyspace(keyspace)) continue;
+        const auto& there = schemas.to->keyspace_options(keyspace);
+        for (const auto& [name, value] : schemas.from->keyspace_options(keyspace)) {
+            const auto found = there.find(name);
+            if (found != there.end() && found->second == value) continue;
+            const auto instead = found == there.end() ? std::string("the server's default") : found->second;
+            owners[fmt::format("{} = {} is {} there", name, value, instead)].push_back(cql::quote_identifier(keyspace));
+        }
+    }
+    for (const auto* table : schemas.from->tables()) {
+        if (routing::is_system_keyspace(table->keyspace) || schemas.from->is_servers_own(*table)) continue;
+        for (const auto& loss : cql::ddl::losses_of(*table, *schemas.from, *schemas.to, dialect))
+            owners[loss.what].push_back(table->cql_name());
+    }
+    std::vector<std::string> lines;
+    for (const auto& [what, names] : owners) {
+        const auto shown = std::span(names).first(std::min(names.size(), kShown));
+        const auto more = names.size() > kShown ? fmt::format(" and {} more", names.size() - kShown) : std::string();
+        lines.push_back(fmt::format("{}{}: {}", fmt::join(shown, ", "), more, what));
+    }
+    return lines;
 }
 
 }  // namespace penumbra::schema

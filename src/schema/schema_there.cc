@@ -7,6 +7,7 @@
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
 #include "runtime/shard.h"
+#include "schema/schema_agreement.h"
 
 namespace penumbra::schema {
 
@@ -41,13 +42,40 @@ bool is_not_taken(const Result<Bytes>& reply) {
 
 }  // namespace
 
+cql::ddl::Dialect dialect_of(const cluster::Session& session) {
+    auto dialect = cql::ddl::Dialect::of(session.is_scylla(), session.release_version());
+    if (const auto schema = session.schema()) dialect.features = schema->features();
+    return dialect;
+}
+
+cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Options options, std::string_view text,
+                                    std::string keyspace) {
+    options.racks = there.racks();
+    options.there = there.schema();
+    if (!options.tables) options.tables = options.there;
+    options.keyspace = std::move(keyspace);
+    return cql::ddl::translate(text, dialect_of(there), options);
+}
+
+Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout) {
+    constexpr Nanos kAgreementPatience = Seconds(5);
+    const auto& clock = Shard::here().clock();
+    std::optional<Endpoint> node;
+    auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
+    const std::string no_keyspace;
+    const auto reply = co_await session->send_to(&node, std::move(frame), no_keyspace, Deadline::in(clock, timeout));
+    if (!cluster::is_result(reply)) co_return fail(Errc::conflict, cluster::error_text(reply));
+    // A node that is down never agrees. It gets the schema when it returns.
+    co_await await_agreement(session, *node, Deadline::in(clock, kAgreementPatience));
+    co_return ok();
+}
+
 Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, std::string text, std::string keyspace,
-                           Nanos timeout) {
+                           Nanos timeout, std::optional<Endpoint>* node) {
     MadeThere made;
     auto& record = made.record;
     record.statement = text;
-    const auto dialect = cql::ddl::Dialect::of(there->is_scylla(), there->release_version());
-    auto translation = cql::ddl::translate(text, dialect, options);
+    auto translation = translate_for(*there, std::move(options), text, keyspace);
     record.changes = std::move(translation.changes);
     if (translation.refused()) {
         record.outcome = Outcome::refused;
@@ -61,7 +89,9 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
         const auto by = Deadline::in(Shard::here().clock(), timeout);
         record.sent.push_back(step.text);
         auto frame = cluster::text_request(cql::ProtocolVersion::v4, step.text);
-        auto reply = co_await there->send(std::move(frame), keyspace, by);
+        auto sending =
+            node ? there->send_to(node, std::move(frame), keyspace, by) : there->send(std::move(frame), keyspace, by);
+        auto reply = co_await std::move(sending);
         if (cluster::is_result(reply)) continue;
         if (step.refusal_may_be_fine && found_impossible(reply)) {
             record.changes.push_back({step.text + " was refused: " + cluster::error_text(reply),

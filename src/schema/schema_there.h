@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "cluster/session.h"
@@ -21,9 +22,17 @@ struct MadeThere {
     }
 };
 
+/// Translates a statement for the session's cluster as it is now. `keyspace` completes the statement's names.
+cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Options options, std::string_view text,
+                                    std::string keyspace);
+cql::ddl::Dialect dialect_of(const cluster::Session& session);
+
 /// Makes the change on the session's cluster, in its words (cql::ddl). `keyspace`: what completes its names, empty if
-/// nothing. `timeout`: for each statement that it becomes.
+/// nothing. `timeout`: for each statement that it becomes. `node`, if given: see Session::send_to().
 Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, std::string text, std::string keyspace,
-                           Nanos timeout);
+                           Nanos timeout, std::optional<Endpoint>* node = nullptr);
+
+/// Runs a statement as it is written, and waits a few seconds at most until the nodes agree.
+Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout);
 
 }  // namespace penumbra::schema

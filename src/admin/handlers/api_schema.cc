@@ -66,6 +66,7 @@ Task<Result<http::Response>> Api::schema(http::Request request) {
         out["to"] = as_json(routing::to_string(routing::other(found.from)));
         out["differences"] = as_array(found.problems);
         out["surplus"] = as_array(found.surplus);
+        out["not_carried"] = as_array(found.not_carried);
         co_return http::json_response(out);
     }
     if (request.method == "POST" && verb == "copy" && options_.schema_copy) {
@@ -91,6 +92,8 @@ Task<Result<http::Response>> Api::schema(http::Request request) {
         out["dry_run"] = dry_run;
         out["steps"] = std::move(steps);
         out["left"] = as_array(report.left);
+        out["not_carried"] = as_array(report.not_carried);
+        out["nodes_agree"] = report.nodes_agree;
         co_return http::json_response(out);
     }
     co_return fail(Errc::not_found,

@@ -303,6 +303,19 @@ struct Settings {
         "map-datacenter",
         "SOURCE=TARGET[:RF]: how the target calls a datacenter that a schema change names; several with commas.",
         {}};
+    config::Setting<std::vector<std::string>> accept_schema_loss{
+        registry,
+        "accept-schema-loss",
+        "What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption or =row-ttl; during a copy =cdc or "
+        "=vector-index. * is a wildcard.",
+        {},
+        {.live = true}};
+    config::Setting<bool> defer_indexes{
+        registry,
+        "defer-indexes",
+        "Drop the target's indexes and views of a table during its first copy, and create them again afterwards.",
+        false,
+        {.live = true}};
     config::Setting<bool> tablets_off{
         registry, "tablets-off",
         "Create keyspaces on ScyllaDB (6.0 or later) without tablets, which lack counters and lightweight "

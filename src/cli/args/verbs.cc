@@ -47,12 +47,12 @@ constexpr VerbHelp kVerbs[] = {
      "  penumbra schema report -o json | jq '.schema_changes[] | select(.outcome == \"refused\")'"},
     {Verb::schema_diff, "schema diff", "", "What the other cluster has not got as the primary has it",
      "Tables, columns, keys, types, indexes, views, functions, lifetimes. What a server makes for itself is left out.\n"
-     "Exit status 1 when there is a difference.\n\n"
+     "Other options are listed as not carried. Exit status 1 when there is a difference, or a loss of masks,\n"
+     "encryption or per-row TTL that accept-schema-loss does not name.\n\n"
      "Examples:\n  penumbra schema diff\n  penumbra schema diff -o json | jq -r '.differences[]'"},
     {Verb::schema_copy, "schema copy", "", "Make there what is missing, in that cluster's words",
-     "Nothing is dropped or changed that is there, but for columns and lifetimes that a table lacks. Exit status 1 "
-     "when\n"
-     "something was refused or is left to do by hand.\n\n"
+     "Nothing is dropped or changed that is there, but for columns, masks and lifetimes that a table lacks.\n"
+     "Exit status 1 when something was refused or is left to do by hand.\n\n"
      "Examples:\n  penumbra schema copy --dry-run\n  penumbra schema copy"},
     {Verb::roles_diff, "roles diff", "", "Roles, memberships and grants that the other cluster lacks",
      "It also lists what a role may do only there. Passwords are not compared: the gate users_ready tries real "

@@ -36,6 +36,12 @@ std::string details(const json::value& change) {
     return out;
 }
 
+std::string not_carried(const json::value& document) {
+    const auto& all = list(document, "not_carried");
+    return all.empty() ? std::string()
+                       : fmt::format("Not carried to the {}:\n{}", text(document, "to"), lines(all, "  "));
+}
+
 bool is_missing(const json::value& change) {
     const auto outcome = text(change, "outcome");
     return outcome == "refused" || outcome == "failed" || outcome == "unknown" || outcome == "owed";
@@ -61,7 +67,9 @@ std::string render_schema_diff(const json::value& document) {
     const auto& surplus = list(document, "surplus");
     std::string out;
     if (differences.empty()) {
-        out = fmt::format("The {} has all that the {} has.\n", text(document, "to"), text(document, "from"));
+        out = fmt::format("The {} has {} that the {} has.\n", text(document, "to"),
+                          list(document, "not_carried").empty() ? "all" : "all tables, indexes and views",
+                          text(document, "from"));
     } else {
         out = fmt::format(
             "Not on the {} as on the {}:\n{}`penumbra schema copy --dry-run` shows what would make it so.\n",
@@ -69,7 +77,7 @@ std::string render_schema_diff(const json::value& document) {
     }
     if (!surplus.empty())
         out += fmt::format("Only on the {}, which does no harm:\n{}", text(document, "to"), lines(surplus, "  "));
-    return out;
+    return out + not_carried(document);
 }
 
 std::string render_schema_copy(const json::value& document) {
@@ -81,11 +89,15 @@ std::string render_schema_copy(const json::value& document) {
     for (const auto& step : steps) {
         const bool missing = is_missing(step);
         out += fmt::format("{}  {}\n{}",
-                           missing   ? "refused  "
-                           : dry_run ? "would make"
-                                     : "made     ",
+                           missing                              ? "refused  "
+                           : text(step, "outcome") == "nothing" ? "left out "
+                           : dry_run                            ? "would make"
+                                                                : "made     ",
                            text(step, "statement"), details(step));
     }
+    out += not_carried(document);
+    if (find(document, "nodes_agree") && !truth(document, "nodes_agree"))
+        out += "Not every node has the schema yet. A node that is down gets it when it returns.\n";
     if (!left.empty()) out += fmt::format("Left for you:\n{}", lines(left, "  "));
     return out;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -15,6 +16,13 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kOnTables = {"SELECT", "MODIFY", "ALTER", "DROP"};
 
+/// ScyllaDB lets every user read only system.local, system.peers and system_schema.
+constexpr auto kScyllaSystemTables = std::to_array<std::string_view>({"clients", "truncated", "versions"});
+
+std::string grant_text(const cluster::OwnRights& own, std::string_view right, std::string_view resource) {
+    return fmt::format("GRANT {} ON {} TO {}", right, resource, cql::quote_identifier(own.user));
+}
+
 }  // namespace
 
 std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql::Schema& there,
@@ -22,7 +30,7 @@ std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql
     std::vector<std::string> grants;
     if (own.unlimited) return grants;
     const auto grant = [&](std::string_view right, const std::string& resource) {
-        grants.push_back(fmt::format("GRANT {} ON {} TO {}", right, resource, cql::quote_identifier(own.user)));
+        grants.push_back(grant_text(own, right, resource));
     };
     std::map<std::string, std::vector<const cql::Table*>> by_keyspace;
     for (const auto* table : tables) by_keyspace[table->keyspace].push_back(table);
@@ -63,6 +71,43 @@ std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql
     if (std::ranges::any_of(there.tables(), has_view) && !own.given.cover("SELECT", "system", "built_views"))
         grant("SELECT", "TABLE system.built_views");
     return grants;
+}
+
+std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, const cql::Schema& there,
+                                              const std::vector<const cql::Table*>& tables,
+                                              const std::vector<cql::Function>& functions) {
+    std::vector<std::string> grants;
+    if (own.unlimited) return grants;
+    const auto read = [&](std::string_view keyspace, std::string_view table) {
+        if (!own.given.cover("SELECT", keyspace, table))
+            grants.push_back(
+                grant_text(own, "SELECT", fmt::format("TABLE {}.{}", keyspace, cql::quote_identifier(table))));
+    };
+    if (there.is_scylla()) {
+        for (const auto table : kScyllaSystemTables) read("system", table);
+    } else if (there.table("system", "peers_v2") != nullptr) {
+        read("system_views", "clients");  // both came with Cassandra 4.0
+    }
+    std::set<std::string> keyspaces;
+    for (const auto* table : tables) {
+        const auto* twin = there.table(table->keyspace, table->name);
+        if (twin != nullptr && !twin->masked.empty())
+            grants.push_back(grant_text(own, "UNMASK", "TABLE " + twin->cql_name()));
+        if (there.has_keyspace(table->keyspace)) keyspaces.insert(table->keyspace);
+    }
+    for (const auto& function : functions) {
+        const bool is_there = std::ranges::find(there.functions(), function) != there.functions().end();
+        if (is_there || keyspaces.erase(function.keyspace) == 0) continue;
+        if (!own.given.cover_functions("CREATE", function.keyspace)) {
+            grants.push_back(
+                grant_text(own, "CREATE", "ALL FUNCTIONS IN KEYSPACE " + cql::quote_identifier(function.keyspace)));
+        }
+    }
+    return grants;
+}
+
+std::string missing_keyspace_grant(const cluster::OwnRights& own) {
+    return own.unlimited || own.given.cover("CREATE", "") ? std::string() : grant_text(own, "CREATE", "ALL KEYSPACES");
 }
 
 }  // namespace penumbra::control

@@ -14,4 +14,13 @@ namespace penumbra::control {
 std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql::Schema& there,
                                         const std::vector<const cql::Table*>& tables);
 
+/// The same for everything but rows and tables: the system tables that Penumbra reads, masked columns, and the
+/// `functions` that `schema copy` has yet to create.
+std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, const cql::Schema& there,
+                                              const std::vector<const cql::Table*>& tables,
+                                              const std::vector<cql::Function>& functions);
+
+/// The GRANT that `rehearse` and an application's CREATE KEYSPACE require. Empty if the user has it.
+std::string missing_keyspace_grant(const cluster::OwnRights& own);
+
 }  // namespace penumbra::control

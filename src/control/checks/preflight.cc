@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "control/checks/missing_grants.h"
+#include "control/checks/schema_notes.h"
 #include "control/checks/server_versions.h"
 #include "control/coordinator.h"
 #include "cql/protocol/error_message.h"
@@ -58,6 +59,7 @@ Finding about_open_files(std::size_t limit) {
 /// The tables that an operator means to move, and the others of the source.
 struct Moving {
     std::vector<const cql::Table*> now, later;
+    std::vector<cql::Function> functions;
 };
 
 Moving moving_tables(const cql::Schema& schema, const Migrations& migrations, const CoordinatorOptions& options) {
@@ -70,8 +72,9 @@ Moving moving_tables(const cql::Schema& schema, const Migrations& migrations, co
     // Without any migration it is as if one of everything began now.
     const bool all = claimed.empty() || options.default_phase != routing::Phase::source_only;
     Moving moving;
+    moving.functions = schema.functions();
     for (const auto* table : schema.tables()) {
-        if (table->is_view || routing::is_system_keyspace(table->keyspace)) continue;
+        if (table->is_view || routing::is_system_keyspace(table->keyspace) || schema.is_servers_own(*table)) continue;
         (all || claimed.contains(table->cql_name()) ? moving.now : moving.later).push_back(table);
     }
     return moving;
@@ -134,7 +137,13 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     std::vector<std::string> missing, later;
     if (own && there) {
         missing = missing_grants(own.value(), *there, moving->now);
+        std::ranges::move(missing_other_grants(own.value(), *there, moving->now, moving->functions),
+                          std::back_inserter(missing));
         later = missing_grants(own.value(), *there, moving->later);
+        // One paste gives everything. Alone, these rights are only advice.
+        auto& list = missing.empty() ? later : missing;
+        const auto grant = missing_keyspace_grant(own.value());
+        if (!grant.empty() && std::ranges::find(list, grant) == list.end()) list.push_back(grant);
     }
     if (!missing.empty()) {
         auto said = fmt::format("the user {} lacks rights that a move needs. An administrator gives them: {}",
@@ -154,8 +163,8 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     }
     if (!later.empty()) {
         co_return Finding{std::move(about), Verdict::advice,
-                          fmt::format("enough for every migration there is. Before another one moves the other tables, "
-                                      "the user {} needs: {}",
+                          fmt::format("enough for every migration there is. For other tables, new keyspaces and "
+                                      "`rehearse`, the user {} needs: {}",
                                       own.value().user, to_text(later))};
     }
     if (rows.read == 0) co_return Finding{std::move(about), Verdict::good, "the tables can be created there"};
@@ -243,6 +252,7 @@ Task<Result<std::vector<Finding>>> Coordinator::preflight() {
             findings.back() = about_gate("statements", gate);
     }
     findings.push_back(about_gate("users", *std::ranges::find(ready, MoveGate::users_ready, &GateResult::gate)));
+    std::ranges::move(schema_findings(adjuster_, moving.now), std::back_inserter(findings));
     if (const auto target = surroundings_.target.schema()) {
         findings.push_back(about_gate("tombstones", tombstones_gate(moving.now, *target)));
         if (findings.back().verdict == Verdict::good && !short_gc_grace(moving.now, *target).empty())

@@ -36,6 +36,8 @@ struct Surroundings {
     /// For each router. May be empty.
     std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
     Readiness* readiness = nullptr;
+    /// Runs one schema statement on a cluster as it is written, and waits until its nodes agree.
+    std::function<Task<Status>(routing::Side, std::string statement)> alter_schema = {};
 
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
 };

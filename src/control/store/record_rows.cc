@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "control/store/adjustment_rows.h"
 #include "control/store/failover_records.h"
 #include "control/store/records.h"
 #include "control/store/row_json.h"
@@ -244,6 +245,7 @@ Rows rows_of(const RoutingState& state) {
     set_note(rows, kClustersNote, encode_clusters(state.clusters));
     set_note(rows, kFailoverNote, encode_failover(state.failover));
     set_note(rows, kObservationsNote, encode_observations(state.observations));
+    for (const auto& [key, adjustment] : state.adjustments) apply_changes({adjustment_change(adjustment)}, rows);
     return rows;
 }
 
@@ -283,6 +285,7 @@ Result<RoutingState> routing_notes_in(const Rows& rows) {
     TRY(state.failover, decode_failover(failover));
     TRY(const auto observations, read_note(rows, kObservationsNote));
     TRY(state.observations, decode_observations(observations));
+    TRY(state.adjustments, adjustments_in(rows));
     return state;
 }
 

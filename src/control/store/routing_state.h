@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "control/model/adjustment.h"
 #include "control/model/migration.h"
 #include "control/store/rows.h"
 #include "etcd/options.h"
@@ -29,6 +30,7 @@ struct RoutingState {
     FailoverRecord failover = {};
     sync::Observations::Seen observations = {};
     std::uint64_t last_migration_id = 0, last_job_id = 0, last_audit_id = 0;
+    Adjustments adjustments = {};
 };
 
 /// Compares the epoch, then the version. Neither decreases in a healthy store. The exception is a leader of an older

@@ -6,6 +6,7 @@
 
 #include "base/inject.h"
 #include "base/log.h"
+#include "control/store/adjustment_rows.h"
 #include "control/store/audit_store.h"
 #include "control/store/checkpoint_store.h"
 #include "control/store/failover_records.h"
@@ -253,6 +254,24 @@ Result<std::map<std::string, std::string>> StateStore::rollout_notes() {
 Status StateStore::set_rollout_notes(const std::map<std::string, std::string>& notes) {
     Batch batch;
     for (const auto& [name, text] : notes) batch.add(note_change(std::string(kRolloutNotes) + name, text));
+    return state_->commit(std::move(batch));
+}
+
+Result<Adjustments> StateStore::adjustments() {
+    return adjustments_in(state_->rows.routing());
+}
+
+Status StateStore::put_adjustment(const Adjustment& adjustment) {
+    Batch batch;
+    batch.add(adjustment_change(adjustment));
+    batch.raises_version = true;
+    return state_->commit(std::move(batch));
+}
+
+Status StateStore::remove_adjustment(const Adjustment& adjustment) {
+    Batch batch;
+    batch.add(adjustment_removal(adjustment));
+    batch.raises_version = true;
     return state_->commit(std::move(batch));
 }
 

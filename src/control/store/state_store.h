@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "control/model/adjustment.h"
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
 #include "control/store/history_records.h"
@@ -92,6 +93,10 @@ class StateStore {
     /// The texts in which rollouts keep their plans and progress, by name. An empty text removes one.
     Result<std::map<std::string, std::string>> rollout_notes();
     Status set_rollout_notes(const std::map<std::string, std::string>& notes);
+
+    Result<Adjustments> adjustments();
+    Status put_adjustment(const Adjustment& adjustment);
+    Status remove_adjustment(const Adjustment& adjustment);
 
     Result<ClusterRecords> clusters();
     Status set_clusters(const ClusterRecords& records);

@@ -5,6 +5,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cql/ddl/table_options.h"
+#include "cql/schema/index_columns.h"
+
 namespace penumbra::cql::ddl {
 
 namespace {
@@ -25,16 +28,18 @@ std::string key_of(const Table& table) {
 }
 
 /// WITH and what follows; empty: nothing does.
-std::string options_of(const Table& table, const SchemaDetails& details) {
+std::string options_of(const Table& table, const Schema& to) {
     Texts options;
+    if (table.compact == Compact::columns || table.compact == Compact::dense) options.emplace_back("COMPACT STORAGE");
     if (const auto clustering = table.clustering(); !clustering.empty()) {
         Texts order;
         for (const auto* column : clustering)
             order.push_back(quote_identifier(column->name) + (column->descending ? " DESC" : " ASC"));
         options.push_back(fmt::format("CLUSTERING ORDER BY ({})", fmt::join(order, ", ")));
     }
-    if (const auto found = details.options.find({table.keyspace, table.name}); found != details.options.end())
-        options.insert(options.end(), found->second.begin(), found->second.end());
+    for (const auto& [name, value] : table.options) {
+        if (can_carry(name, to)) options.push_back(fmt::format("{} = {}", name, value));
+    }
     return options.empty() ? std::string() : fmt::format(" WITH {}", fmt::join(options, " AND "));
 }
 
@@ -43,39 +48,66 @@ std::string definition_of(const ColumnDef& column) {
                        column.kind == ColumnKind::static_ ? " static" : "");
 }
 
-std::string create_table(const Table& table, const SchemaDetails& details) {
+std::string create_table(const Table& table, const Schema& to) {
     Texts columns;
     for (const auto& column : table.columns) columns.push_back(definition_of(column));
     return fmt::format("CREATE TABLE {} ({}, PRIMARY KEY {}){}", table.cql_name(), fmt::join(columns, ", "),
-                       key_of(table), options_of(table, details));
+                       key_of(table), options_of(table, to));
 }
 
-std::string create_view(const Table& view, const SchemaDetails& details) {
-    Texts columns;
-    for (const auto& column : view.columns) columns.push_back(quote_identifier(column.name));
-    return fmt::format("CREATE MATERIALIZED VIEW {} AS SELECT {} FROM {}.{} WHERE {} PRIMARY KEY {}{}", view.cql_name(),
-                       view.all_columns ? "*" : fmt::format("{}", fmt::join(columns, ", ")),
-                       quote_identifier(view.keyspace), quote_identifier(view.base), view.where_clause, key_of(view),
-                       options_of(view, details));
-}
-
-std::string create_index(const Table& table, const Index& index) {
+std::optional<IndexColumns> columns_of(const Index& index) {
     const auto stored = index.options.find("target");
-    // Cassandra keeps it as CQL. ScyllaDB keeps a bare name, or for a local index more than Cassandra has.
-    auto target = stored == index.options.end() ? index.target : stored->second;
-    if (target.find_first_of("(\"") == std::string::npos || target.starts_with('{'))
-        target = quote_identifier(index.target);
-    const bool custom = !index.class_name.empty();
-    auto text = fmt::format("CREATE {}INDEX {} ON {} ({})", custom ? "CUSTOM " : "", quote_identifier(index.name),
-                            table.cql_name(), target);
-    if (!custom) return text;
-    text += " USING " + quote_text(index.class_name);
-    Texts options;
-    for (const auto& [name, value] : index.options) {
-        if (name != "target" && name != "class_name") options.push_back(quote_text(name) + ": " + quote_text(value));
+    return stored == index.options.end() ? std::nullopt : parse_index_columns(stored->second);
+}
+
+/// What stands in the parentheses of CREATE INDEX.
+std::string indexed_columns(const Table& table, const Index& index) {
+    if (auto several = columns_of(index)) {
+        for (auto* names : {&several->partition_key, &several->columns})
+            std::ranges::transform(*names, names->begin(), [](const auto& name) { return quote_identifier(name); });
+        const auto columns = fmt::format("{}", fmt::join(several->columns, ", "));
+        if (several->partition_key.empty()) return columns;
+        return fmt::format("({}), {}", fmt::join(several->partition_key, ", "), columns);
     }
-    if (!options.empty()) text += fmt::format(" WITH OPTIONS = {{{}}}", fmt::join(options, ", "));
+    // Cassandra stores the target as CQL. ScyllaDB stores a bare name, also for a frozen collection.
+    const auto stored = index.options.find("target");
+    const auto& target = stored == index.options.end() ? index.target : stored->second;
+    const auto* column = table.column(index.target);
+    if (column == nullptr) return target;
+    const auto kind = column->type->kind;
+    const bool is_collection = kind == TypeKind::list || kind == TypeKind::set || kind == TypeKind::map;
+    const auto name = quote_identifier(column->name);
+    return is_collection && !column->type->is_multi_cell() ? fmt::format("full({})", name) : name;
+}
+
+std::string create_keyspace(const std::string& keyspace, const Schema& from, const Schema& to) {
+    auto options = from.keyspace_options(keyspace);
+    if (from.features().contains(feature::kTablets)) options.try_emplace("tablets", "{'enabled': false}");
+    const auto tables = from.tables();
+    const bool indexes_vectors = std::ranges::any_of(tables, [&](const Table* table) {
+        return table->keyspace == keyspace && std::ranges::any_of(table->indexes, [&](const Index& index) {
+                   const auto* column = table->column(index.target);
+                   return column != nullptr && column->type->kind == TypeKind::vector;
+               });
+    });
+    // ScyllaDB has vector indexes only with tablets.
+    if (indexes_vectors && to.features().contains(feature::kVectorIndexes))
+        options.try_emplace("tablets", "{'enabled': true}");
+    auto text = fmt::format("CREATE KEYSPACE {} WITH replication = {}", quote_identifier(keyspace),
+                            from.keyspaces().at(keyspace));
+    for (const auto& [name, value] : options) text += fmt::format(" AND {} = {}", name, value);
     return text;
+}
+
+/// Each is a statement of its own, so that a server that refuses it still gets the table.
+void add_protections(const Table& table, const Table* there, Texts& out) {
+    for (const auto& [column, mask] : table.masks) {
+        if (there != nullptr && there->masks.contains(column)) continue;
+        out.push_back(
+            fmt::format("ALTER TABLE {} ALTER {} MASKED WITH {}", table.cql_name(), quote_identifier(column), mask));
+    }
+    if (!table.row_ttl_column.empty() && (there == nullptr || there->row_ttl_column.empty()))
+        out.push_back(fmt::format("ALTER TABLE {} TTL {}", table.cql_name(), quote_identifier(table.row_ttl_column)));
 }
 
 /// With those that its fields are of before it.
@@ -111,6 +143,48 @@ void add_to_table(const Table& table, const Table& there, Texts& out) {
 
 }  // namespace
 
+std::string create_view(const Table& view, const Schema& to) {
+    Texts columns;
+    for (const auto& column : view.columns) columns.push_back(quote_identifier(column.name));
+    return fmt::format("CREATE MATERIALIZED VIEW {} AS SELECT {} FROM {}.{} WHERE {} PRIMARY KEY {}{}", view.cql_name(),
+                       view.all_columns ? "*" : fmt::format("{}", fmt::join(columns, ", ")),
+                       quote_identifier(view.keyspace), quote_identifier(view.base), view.where_clause, key_of(view),
+                       options_of(view, to));
+}
+
+std::string create_index(const Table& table, const Index& index) {
+    const bool custom = !index.class_name.empty();
+    auto text = fmt::format("CREATE {}INDEX {} ON {} ({})", custom ? "CUSTOM " : "", quote_identifier(index.name),
+                            table.cql_name(), indexed_columns(table, index));
+    if (!custom) return text;
+    text += " USING " + quote_text(index.class_name);
+    Texts options;
+    for (const auto& [name, value] : index.options) {
+        if (name != "target" && name != "class_name" && name != "index_version")
+            options.push_back(quote_text(name) + ": " + quote_text(value));
+    }
+    if (!options.empty()) text += fmt::format(" WITH OPTIONS = {{{}}}", fmt::join(options, ", "));
+    return text;
+}
+
+bool has_index_like(const Table& table, const Index& index, bool on_scylla) {
+    const auto is_local = [](const Index& one) {
+        const auto several = columns_of(one);
+        return several && !several->partition_key.empty();
+    };
+    return std::ranges::any_of(table.indexes, [&](const Index& one) {
+        return one.target == index.target && (!on_scylla || one.name == index.name || is_local(one) == is_local(index));
+    });
+}
+
+bool can_carry(std::string_view option, const Schema& to) {
+    const auto stores = [&](std::string_view name) {
+        const auto* table = to.table("system_schema", name);
+        return table != nullptr && table->column(option) != nullptr;
+    };
+    return is_known_option(option) || stores("tables") || stores("scylla_tables");
+}
+
 std::string quote_text(std::string_view text) {
     std::string quoted = "'";
     for (const char c : text) {
@@ -122,32 +196,29 @@ std::string quote_text(std::string_view text) {
 
 std::vector<std::string> missing_statements(const Schema& from, const Schema& to,
                                             const std::set<std::string>& keyspaces, const SchemaDetails& details) {
-    Texts types, tables, indexes, functions, views;
+    Texts types, tables, indexes, functions, protections, views;
     Texts out;
     for (const auto* table : from.tables()) {
         if (!keyspaces.contains(table->keyspace) || from.is_servers_own(*table)) continue;
         const auto* there = to.table(table->keyspace, table->name);
         if (table->is_view) {
-            if (there == nullptr) views.push_back(create_view(*table, details));
+            if (there == nullptr) views.push_back(create_view(*table, to));
             continue;
         }
         if (there == nullptr) {
-            tables.push_back(create_table(*table, details));
+            tables.push_back(create_table(*table, to));
         } else {
             add_to_table(*table, *there, tables);
         }
+        add_protections(*table, there, protections);
         for (const auto& index : table->indexes) {
-            const bool known =
-                there && std::ranges::find(there->indexes, index.target, &Index::target) != there->indexes.end();
-            if (!known) indexes.push_back(create_index(*table, index));
+            if (there == nullptr || !has_index_like(*there, index, from.is_scylla() && to.is_scylla()))
+                indexes.push_back(create_index(*table, index));
         }
     }
     for (const auto& [keyspace, replication] : from.keyspaces()) {
         if (!keyspaces.contains(keyspace)) continue;
-        if (!to.has_keyspace(keyspace)) {
-            out.push_back(
-                fmt::format("CREATE KEYSPACE {} WITH replication = {}", quote_identifier(keyspace), replication));
-        }
+        if (!to.has_keyspace(keyspace)) out.push_back(create_keyspace(keyspace, from, to));
         std::set<std::string> seen;
         for (const auto& type : from.udts(keyspace)) add_type(*type, from, to, seen, types);
     }
@@ -158,7 +229,7 @@ std::vector<std::string> missing_statements(const Schema& from, const Schema& to
         });
         if (!known) functions.push_back(statement);
     }
-    for (auto* part : {&types, &tables, &indexes, &functions, &views})
+    for (auto* part : {&types, &tables, &indexes, &functions, &protections, &views})
         std::ranges::move(*part, std::back_inserter(out));
     return out;
 }

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -13,17 +12,24 @@ namespace penumbra::cql::ddl {
 
 /// What a Schema does not hold and a CREATE wants.
 struct SchemaDetails {
-    /// By keyspace and table (or view): `comment = 'x'`, `compaction = {…}`, …
-    std::map<std::pair<std::string, std::string>, std::vector<std::string>> options;
     /// By keyspace and signature: the whole CREATE, functions before the aggregates that use them.
     std::vector<std::pair<std::pair<std::string, std::string>, std::string>> functions;
 };
 
 /// The statements that give `to` what only `from` has, in an order in which they can be made: keyspaces, types, tables
-/// and their columns, indexes, functions, views, lifetimes. In the words of `from`'s server; translate() has the other
-/// one's. What both have in different ways (another key, another type) no statement mends.
+/// and their columns, indexes, functions, masks, views, lifetimes. In the words of `from`'s server; translate() has the
+/// other one's. What both have in different ways (another key, another type) no statement mends.
 std::vector<std::string> missing_statements(const Schema& from, const Schema& to,
                                             const std::set<std::string>& keyspaces, const SchemaDetails& details);
+
+/// The statement that makes this index, or this view with its options, on a server like the one that has it.
+std::string create_index(const Table& table, const Index& index);
+std::string create_view(const Table& view, const Schema& to);
+
+/// Whether the table has an index that serves the same reads. A local and a global index differ only on ScyllaDB.
+bool has_index_like(const Table& table, const Index& index, bool on_scylla);
+/// False for an option that Penumbra does not know and that `to` does not store either.
+bool can_carry(std::string_view option, const Schema& to);
 
 /// 'it''s'
 std::string quote_text(std::string_view text);

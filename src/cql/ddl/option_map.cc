@@ -13,6 +13,16 @@ std::optional<OptionMap> OptionMap::from(std::string_view text, const Term& term
     for (std::size_t i = 0; i + 1 < term.elements.size(); i += 2) {
         const auto& key = term.elements[i];
         const auto& value = term.elements[i + 1];
+        if (key.is(TermKind::string) && value.is(TermKind::list)) {
+            std::vector<std::string> list;
+            for (const auto& element : value.elements) {
+                if (!element.is(TermKind::string)) return std::nullopt;
+                list.emplace_back(element.text);
+            }
+            const auto count = std::to_string(list.size());
+            map.entries_.push_back({std::string(key.text), count, std::string(value.range.in(text)), std::move(list)});
+            continue;
+        }
         if (!key.is(TermKind::string) || !value.is_constant()) return std::nullopt;
         map.entries_.push_back({std::string(key.text), std::string(value.text), std::string(value.range.in(text))});
     }

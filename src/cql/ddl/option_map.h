@@ -16,9 +16,11 @@ class OptionMap {
         std::string key;
         std::string value;    ///< decoded
         std::string written;  ///< as CQL
+        /// The elements of a list, such as racks. `value` is then their number.
+        std::optional<std::vector<std::string>> list = std::nullopt;
     };
 
-    /// Nothing where the term is no map of plain values.
+    /// Nothing where the term is no map of plain values and lists of strings.
     static std::optional<OptionMap> from(std::string_view text, const Term& term);
 
     const Entry* find(std::string_view key) const;

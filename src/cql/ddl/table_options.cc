@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "cql/ddl/option_map.h"
+#include "cql/ddl/scylla_rules.h"
 #include "cql/language/rewrite.h"
 
 namespace penumbra::cql::ddl {
@@ -46,8 +47,8 @@ bool is_true(std::string_view value) {
 /// One property on its way to the other server.
 class Translator {
   public:
-    Translator(std::string_view text, const Property& property, const Dialect& to, std::vector<Change>& changes)
-        : text_(text), property_(property), to_(to), changes_(changes) {}
+    Translator(const Statement& statement, const Property& property, const Dialect& to, std::vector<Change>& changes)
+        : statement_(statement), text_(statement.text), property_(property), to_(to), changes_(changes) {}
 
     std::string as_is() const { return std::string(property_.range.in(text_)); }
     std::nullopt_t left_out(std::string why) {
@@ -63,7 +64,7 @@ class Translator {
     std::optional<OptionMap> map() const { return OptionMap::from(text_, property_.value); }
     std::string_view value() const { return property_.value.text; }
 
-    std::optional<std::string> compaction();
+    std::optional<std::string> compaction(const Options& context);
     std::optional<std::string> compression();
     std::optional<std::string> caching();
     std::optional<std::string> speculative_retry();
@@ -71,6 +72,7 @@ class Translator {
     std::optional<std::string> replication(const Options& options, std::string& refusal);
 
   private:
+    const Statement& statement_;
     std::string_view text_;
     const Property& property_;
     const Dialect& to_;
@@ -108,14 +110,15 @@ bool takes_sub_option(std::string_view strategy, std::string_view key, const Dia
     return true;  // a class of somebody's own
 }
 
-std::optional<std::string> Translator::compaction() {
+std::optional<std::string> Translator::compaction(const Options& context) {
     auto options = map();
     if (!options || options->find("class") == nullptr) return as_is();
     const std::string strategy(without_package(options->value_or("class", "")));
     std::string why;
     const bool unified = strategy == "UnifiedCompactionStrategy" && !to_.cassandra_since(5, 0);
     const bool incremental =
-        one_of(strategy, {"IncrementalCompactionStrategy", "InMemoryCompactionStrategy"}) && to_.is_cassandra();
+        one_of(strategy, {"IncrementalCompactionStrategy", "InMemoryCompactionStrategy"}) &&
+        (to_.is_cassandra() || to_.lacks(feature::kEnterprise));
     if (unified || incremental) {
         // Of what these strategies say only what every strategy knows means the same elsewhere.
         std::erase_if(options->entries(), [](const OptionMap::Entry& e) { return !one_of(e.key, kAnyCompaction); });
@@ -137,6 +140,9 @@ std::optional<std::string> Translator::compaction() {
                        {"SizeTieredCompactionStrategy", "LeveledCompactionStrategy", "TimeWindowCompactionStrategy",
                         "IncrementalCompactionStrategy", "InMemoryCompactionStrategy", "NullCompactionStrategy"})) {
         return left_out(fmt::format("ScyllaDB has no {}", now));
+    } else {
+        for (const auto& reason : fit_compaction(*options, now, default_ttl_of(statement_, context), to_))
+            why += (why.empty() ? "" : "; ") + reason;
     }
     return why.empty() ? as_is() : becomes(options->to_cql(), why);
 }
@@ -160,9 +166,10 @@ std::optional<std::string> Translator::compression() {
     std::string compressor = named->value;
     std::string why;
     const std::string bare(without_package(compressor));
-    if (to_.is_cassandra() && bare.ends_with("WithDictsCompressor")) {
-        compressor = bare.starts_with("Zstd") && to_.cassandra_since(4, 0) ? "ZstdCompressor" : "LZ4Compressor";
-        why = "compression with dictionaries is ScyllaDB's";
+    if ((to_.is_cassandra() || to_.lacks(feature::kCompressionDictionaries)) && bare.ends_with("WithDictsCompressor")) {
+        const bool has_zstd = to_.scylla || to_.cassandra_since(4, 0);
+        compressor = bare.starts_with("Zstd") && has_zstd ? "ZstdCompressor" : "LZ4Compressor";
+        why = "compression with dictionaries requires ScyllaDB 2025.2";
     } else if (bare == "ZstdCompressor" && to_.is_cassandra() && !to_.cassandra_since(4, 0)) {
         compressor = "LZ4Compressor";
         why = "Zstd came with Cassandra 4.0";
@@ -247,12 +254,9 @@ std::optional<std::string> Translator::cdc() {
     const auto options = map();
     const bool on = options ? is_true(options->value_or("enabled", "false")) : is_true(value());
     if (on) {
-        if (to_.is_cassandra() && !options) return as_is();
-        return left_out(to_.scylla
-                            ? "with CDC on, ScyllaDB refuses writes older than its stream generation, as those of a "
-                              "copy are; turn it on after the copy"
-                            : "Cassandra's CDC is another one (commit log segments); turn it on there after the "
-                              "copy if something reads it");
+        if (to_.scylla == options.has_value()) return as_is();
+        return left_out(to_.scylla ? "ScyllaDB logs changes in tables, so readers of Cassandra's commit log get none"
+                                   : "Cassandra has no CDC log tables, so their readers get no changes there");
     }
     if (to_.scylla && !options) return becomes("{'enabled': false}", "how ScyllaDB says it");
     if (to_.is_cassandra() && options) return becomes("false", "how Cassandra says it");
@@ -288,9 +292,14 @@ std::optional<std::string> Translator::replication(const Options& mapping, std::
                 if (!there.factor.empty() && there.factor != e.value) {
                     also("the replication factor asked for there");
                     e.value = there.factor;
+                    e.list.reset();
                     e.written = string_literal(e.value);
                 }
             }
+        }
+        if (e.key != "replication_factor" && strategy == "NetworkTopologyStrategy") {
+            if (auto problem = unknown_datacenter(e, mapping); !problem.empty()) refusal = std::move(problem);
+            if (const auto reason = fit_rack_list(e, statement_, to_, mapping); !reason.empty()) also(reason);
         }
         const auto slash = e.value.find('/');
         if (slash != std::string::npos && !to_.cassandra_since(4, 0)) {
@@ -335,16 +344,18 @@ constexpr std::array kKnown = std::to_array<Known>({
     {"tablets", true, 99, 0, 99, "of ScyllaDB"},
     {"storage", true, 99, 0, 99, "of ScyllaDB"},
     {"consistency", true, 99, 0, 99, "of ScyllaDB"},
-    {"encryption", true, 99, 0, 99, "of ScyllaDB Enterprise"},
-    {"scylla_encryption_options", true, 99, 0, 99, "of ScyllaDB Enterprise"},
+    {"storage_engine", true, 99, 0, 99, "of ScyllaDB"},
+    {"large_data_guardrails_enabled", true, 99, 0, 99, "of ScyllaDB; nothing refuses large rows there"},
+    {"encryption", true, 99, 0, 99, "of ScyllaDB Enterprise; the files are not encrypted there"},
+    {"scylla_encryption_options", true, 99, 0, 99, "of ScyllaDB Enterprise; the files are not encrypted there"},
 });
 
 }  // namespace
 
-std::optional<std::string> translate_property(std::string_view text, const Property& property, PropertyOf of,
+std::optional<std::string> translate_property(const Statement& statement, const Property& property, PropertyOf of,
                                               const Dialect& to, const Options& options, std::vector<Change>& changes,
                                               std::string& refusal) {
-    Translator t(text, property, to, changes);
+    Translator t(statement, property, to, changes);
     // Names are case-insensitive, and the parser has them in lower case unless quoted.
     const auto name = lower(property.name);
     for (const auto& known : kKnown) {
@@ -354,8 +365,9 @@ std::optional<std::string> translate_property(std::string_view text, const Prope
                       : to.cassandra_since(known.since_major, known.since_minor) && to.major < known.until_major;
         if (!taken) return t.left_out(std::string(known.why));
     }
+    if (auto why = why_scylla_lacks(name, of, statement, to, options); !why.empty()) return t.left_out(std::move(why));
     if (of == PropertyOf::keyspace) return name == "replication" ? t.replication(options, refusal) : t.as_is();
-    if (name == "compaction") return t.compaction();
+    if (name == "compaction") return t.compaction(options);
     if (name == "compression") return t.compression();
     if (name == "caching") return t.caching();
     if (name == "speculative_retry") return t.speculative_retry();
@@ -364,6 +376,13 @@ std::optional<std::string> translate_property(std::string_view text, const Prope
     if (name == "memtable" && t.value() != "default")
         return t.left_out("it names a configuration of the other cluster's cassandra.yaml");
     return t.as_is();
+}
+
+bool is_known_option(std::string_view name) {
+    return std::ranges::find(kKnown, name, &Known::name) != kKnown.end() ||
+           one_of(name, {"bloom_filter_fp_chance", "caching", "cdc", "comment", "compaction", "compression",
+                         "crc_check_chance", "default_time_to_live", "gc_grace_seconds", "max_index_interval",
+                         "memtable_flush_period_in_ms", "min_index_interval", "speculative_retry"});
 }
 
 std::string_view cql_type_of_class(std::string_view class_name) {

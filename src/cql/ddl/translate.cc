@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cql/ddl/scylla_rules.h"
 #include "cql/ddl/table_options.h"
 #include "cql/language/lexer.h"
 #include "cql/language/parser.h"
@@ -201,7 +202,7 @@ void Work::properties(PropertyOf of, bool required) {
     const auto before = changes().size();
     std::string kept;
     for (const auto& p : all) {
-        const auto translated = translate_property(text_, p, of, to_, options_, changes(), result_.refusal);
+        const auto translated = translate_property(s_, p, of, to_, options_, changes(), result_.refusal);
         if (!translated) continue;
         if (!kept.empty()) kept += " AND ";
         kept += *translated;
@@ -290,11 +291,9 @@ void Work::create_table() {
 
 void Work::create_keyspace() {
     properties(PropertyOf::keyspace);
-    if (!options_.tablets_off || !to_.scylla) return;
-    for (const auto& p : s_.schema->properties) {
-        if (p.name == "tablets") return;
-    }
-    report("tablets = {'enabled': false} added", "asked for by configuration");
+    auto why = why_without_tablets(s_, to_, options_);
+    if (why.empty()) return;
+    report("tablets = {'enabled': false} added", std::move(why));
     const auto at_end = end(size() - 1);
     const std::string_view joint = s_.schema->properties.empty() ? " WITH " : " AND ";
     edits_.push_back({{at_end, at_end}, fmt::format("{}tablets = {{'enabled': false}}", joint)});
@@ -327,8 +326,18 @@ void Work::create_index() {
         if (is_custom) replace_tokens(custom, custom + 1, "");
         leave_out(close, size(), std::move(why));
     };
+    const auto* table = table_of(s_, options_);
+    const auto* indexed = table && is_name(name + 1) ? table->column(decoded(name + 1)) : nullptr;
+    const bool on_vector = indexed && indexed->type->kind == TypeKind::vector;
     if (to_.scylla) {
-        if (sai || bare == "legacy_local_table") {
+        if ((bare == "vector_index" || (sai && on_vector)) && to_.lacks(feature::kVectorIndexes)) {
+            refuse("vector indexes require ScyllaDB 2025.4");
+        } else if (sai && on_vector) {
+            if (!is_custom) replace_tokens(1, 2, "CUSTOM INDEX");
+            report(fmt::format("{} became USING 'vector_index'", text(close, size())),
+                   "ScyllaDB searches vectors in its Vector Store service, which must be running");
+            replace_tokens(close, size(), "USING 'vector_index'" + shared_vector_options(s_));
+        } else if (sai || bare == "legacy_local_table") {
             make_plain(sai ? "ScyllaDB has no storage-attached indexes: a secondary index serves equality alone"
                            : "ScyllaDB has one kind of secondary index");
         } else if (bare != "vector_index" && bare != "fulltext_index") {
@@ -338,10 +347,16 @@ void Work::create_index() {
         if (to_.cassandra_since(5, 0)) {
             if (is_custom) replace_tokens(custom, custom + 1, "");
             report("USING 'vector_index' became USING 'sai'", "how Cassandra indexes vectors");
-            replace_tokens(close, size(), "USING 'sai'");
+            replace_tokens(close, size(), "USING 'sai'" + shared_vector_options(s_));
+            const auto listed = close <= size() ? parts(name + 1, close - 1) : parts(0, 0);
+            const std::size_t wanted = is(name + 1, TokenKind::open_paren) ? 2 : 1;
+            if (listed.size() > wanted)
+                leave_out(listed[wanted - 1].second, close - 1, "Cassandra filters by an index on each of them");
         } else {
             refuse(fmt::format("{} has no vectors", to_string(to_)));
         }
+    } else if (bare == "fulltext_index") {
+        refuse("Cassandra has no full-text index");
     } else if (!to_.cassandra_since(5, 0) && (sai || bare == "legacy_local_table")) {
         make_plain(
             fmt::format("{} has no storage-attached indexes: a secondary index serves equality alone", to_string(to_)));
@@ -403,6 +418,10 @@ void Work::alter_table(std::size_t from) {
         properties(PropertyOf::table, true);
     } else if (is(from, "add")) {
         alter_columns(from + 1);
+    } else if (is(from, "ttl") && (to_.is_cassandra() || to_.lacks(feature::kRowTtl))) {
+        report(fmt::format("{} left out", text(from, size())),
+               "per-row TTL requires ScyllaDB 2026.2: rows do not expire by that column there");
+        nothing_left_ = true;
     } else if (is(from, "drop") && is(from + 1, "compact") && is(from + 2, "storage")) {
         if (to_.scylla) refuse("ScyllaDB cannot take COMPACT STORAGE from a table");
     } else if (is(from, "drop")) {

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "cql/ddl/dialect.h"
 #include "cql/language/statement.h"
+#include "cql/schema/schema.h"
 
 namespace penumbra::cql::ddl {
 
@@ -20,6 +22,13 @@ struct Options {
     /// CREATE KEYSPACE on ScyllaDB gets `tablets = {'enabled': false}`: tablets lack counters and, before 2025.4, CDC
     /// and lightweight transactions. Only ScyllaDB 6.0 and later know the property.
     bool tablets_off = false;
+    /// The racks of each data centre of the other cluster. Empty: not known.
+    std::map<std::string, std::set<std::string>> racks = {};
+    /// Has the table that an ALTER or a CREATE INDEX names. May be null.
+    SchemaPtr tables = nullptr;
+    /// The other cluster's schema. May be null.
+    SchemaPtr there = nullptr;
+    std::string keyspace = {};  ///< completes the names in the statement
 };
 
 /// One difference between what was asked and what the other cluster is sent.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "cql/schema/index_columns.h"
+
 namespace penumbra::cql {
 
 namespace {
@@ -40,14 +42,7 @@ void compare_indexes(const Table& left, const Table& right, std::vector<std::str
 }  // namespace
 
 std::string index_target(std::string_view stored) {
-    // A local index of ScyllaDB: {"pk":["k"],"ck":["v"]}
-    if (stored.starts_with('{')) {
-        const auto column = stored.find("\"ck\":[\"");
-        if (column != std::string_view::npos) {
-            stored.remove_prefix(column + 7);
-            return std::string(stored.substr(0, stored.find('"')));
-        }
-    }
+    if (const auto several = parse_index_columns(stored)) return several->columns.front();
     // Of a frozen collection as a whole: ScyllaDB names the column alone.
     if (stored.starts_with("full(") && stored.ends_with(')')) stored = stored.substr(5, stored.size() - 6);
     std::string target;
@@ -134,6 +129,18 @@ bool Schema::is_servers_own(const Table& table) const {
             return true;
     }
     return table.keyspace == "audit" && name == "audit_log" && table.column("event_time") && table.column("category");
+}
+
+const OptionValues& Schema::keyspace_options(std::string_view keyspace) const {
+    static const OptionValues kNone;
+    const auto found = keyspace_options_.find(keyspace);
+    return found == keyspace_options_.end() ? kNone : found->second;
+}
+
+const Table* Schema::base_of_cdc_log(const Table& log) const {
+    constexpr std::string_view kSuffix = "_scylla_cdc_log";
+    if (!log.name.ends_with(kSuffix) || !is_scylla()) return nullptr;
+    return table(log.keyspace, std::string_view(log.name).substr(0, log.name.size() - kSuffix.size()));
 }
 
 void Schema::add_table(Table table) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cql/schema/scylla_features.h"
 #include "cql/types/type.h"
 #include "cql/types/uuid.h"
 
@@ -42,10 +43,15 @@ struct Index {
     std::string target;      ///< "v", "keys(m)": see index_target()
     std::string class_name;  ///< of a custom one; empty: the server's own
     std::map<std::string, std::string> options;
+    /// ScyllaDB feeds such an index from the table's CDC log, which the index turns on.
+    bool needs_cdc() const { return class_name == "vector_index" || class_name == "fulltext_index"; }
     bool operator==(const Index&) const = default;
 };
 /// The target of an index in one spelling, from how a server keeps it: `"V"`, `full(f)`, `{"pk":["k"],"ck":["v"]}`.
 std::string index_target(std::string_view stored);
+
+/// What follows WITH: the CQL literal of each option by its name.
+using OptionValues = std::map<std::string, std::string, std::less<>>;
 
 /// One table (or materialized view) as a cluster has it, with the columns that CQL shows.
 struct Table {
@@ -66,6 +72,12 @@ struct Table {
     /// When columns of these names were dropped, as the server counts: older values of theirs are gone for good.
     std::map<std::string, std::int64_t> dropped;
     std::string tombstone_gc;  ///< ScyllaDB: the mode; empty where the server does not say
+    bool has_cdc_log = false;  ///< ScyllaDB: the option `cdc` is on
+    OptionValues options;
+    std::map<std::string, std::string> masks;  ///< the masking function of each column that has one, for any user
+    std::string row_ttl_column;                ///< ScyllaDB: the column that says when its row expires
+    std::vector<std::string> triggers;
+    std::vector<std::string> unknown;  ///< what no statement can set, such as "the extension x"
     // Of a view:
     std::string base;
     std::string where_clause;
@@ -106,8 +118,15 @@ class Schema {
     bool is_scylla() const { return table("system_schema", "scylla_tables") != nullptr; }
     /// ScyllaDB before 2025.4 refuses conditional writes to tables of a keyspace that uses tablets.
     bool refuses_conditions(std::string_view keyspace) const {
-        return !conditions_on_tablets_ && tablet_keyspaces_.contains(keyspace);
+        return !features_.contains(feature::kConditionsWithTablets) && uses_tablets(keyspace);
     }
+    bool uses_tablets(std::string_view keyspace) const { return keyspace_options(keyspace).contains("tablets"); }
+    /// Without the replication, and without options that have their default.
+    const OptionValues& keyspace_options(std::string_view keyspace) const;
+    /// Empty for Cassandra.
+    const Features& features() const { return features_; }
+    /// The table whose changes this one logs. Null if it is no CDC log.
+    const Table* base_of_cdc_log(const Table& log) const;
 
     // Building.
     void add_keyspace(std::string name, std::string replication) {
@@ -116,16 +135,16 @@ class Schema {
     void add_table(Table table);
     void add_udt(TypePtr type);
     void add_function(Function function) { functions_.push_back(std::move(function)); }
-    void add_tablet_keyspace(std::string keyspace) { tablet_keyspaces_.insert(std::move(keyspace)); }
-    void set_conditions_on_tablets(bool known) { conditions_on_tablets_ = known; }
+    OptionValues& edit_keyspace_options(const std::string& keyspace) { return keyspace_options_[keyspace]; }
+    void set_features(Features features) { features_ = std::move(features); }
 
   private:
     std::map<std::string, std::string> keyspaces_;  // name -> replication, as text
     std::map<std::string, std::map<std::string, Table, std::less<>>, std::less<>> tables_;
     std::map<std::string, std::map<std::string, TypePtr, std::less<>>, std::less<>> udts_;
     std::vector<Function> functions_;
-    std::set<std::string, std::less<>> tablet_keyspaces_;
-    bool conditions_on_tablets_ = false;
+    std::map<std::string, OptionValues, std::less<>> keyspace_options_;
+    Features features_;
 };
 using SchemaPtr = std::shared_ptr<const Schema>;
 

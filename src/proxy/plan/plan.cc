@@ -100,6 +100,11 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     part.shape = shape_hash(statement, part.keyspace);
     part.routes = &plan.router->table(part.keyspace, part.table);
     const auto* table = plan.router->schema() ? plan.router->schema()->table(part.keyspace, part.table) : nullptr;
+    if (const auto* base = table && plan.is_select ? plan.router->schema()->base_of_cdc_log(*table) : nullptr) {
+        // A log is read where its stream ids come from, whatever the patterns of a migration say of its name.
+        part.routes = &plan.router->table("system_distributed", {});
+        plan.cdc_base = base->name;
+    }
     plan.mirroring = std::max(plan.mirroring, mirroring_of(statement, table));
     if (plan.kind == Plan::Kind::write) {
         const auto times = server_times_of(statement, table);

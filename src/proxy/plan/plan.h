@@ -118,6 +118,8 @@ struct Plan {
     bool not_understood = false;
     /// INSERT JSON .. IF NOT EXISTS: every ScyllaDB so far takes it and passes over the condition.
     bool has_json_condition = false;
+    /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
+    std::string cdc_base;
     std::vector<JsonSource> json;
     RepeatedNamesPtr repeated_names;  ///< null as a rule
     /// Null unless all that keeps the write from being sent to both is what can become a value.

@@ -10,6 +10,7 @@
 #include "cql/protocol/frame_edit.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
+#include "proxy/plan/cdc_read.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/conditional_write.h"
 #include "proxy/request/usage_report.h"
@@ -374,7 +375,7 @@ void Exchange::adopt(const LegResult& sent) {
 
 void Exchange::dispatch() {
     find_token();
-    if (refuse_lost_condition()) return;
+    if (refuse_lost_condition() || refuse_cdc_read()) return;
     mirrored_ = kind_ == Plan::Kind::write && routing::is_shadowed(phase_);
     if (mirrored_ && mirroring_ == Mirroring::resync && !subrequest_ && !evaluate_volatiles()) return;
     if (mirrored_ && binds_json_ && mirroring_ != Mirroring::resync && binds_server_time())
@@ -437,6 +438,17 @@ routing::Phase Exchange::preparing_phase(const Plan& plan) const {
     return is_replaced || (is_down && shard_.context().cluster(routing::other(side)).is_connected())
                ? routing::only(routing::other(side))
                : phase;
+}
+
+bool Exchange::refuse_cdc_read() {
+    if (kind_ != Plan::Kind::read || pieces_.empty() || pieces_.front().plan->cdc_base.empty()) return false;
+    const auto& plan = *pieces_.front().plan;
+    const auto why = cdc_read_refusal(*shard_.router(), plan.parts.front().keyspace, plan.cdc_base);
+    if (why.empty()) return false;
+    reply_error(cql::ErrorCode::invalid, why);
+    note_answered();
+    finish();
+    return true;
 }
 
 bool Exchange::refuse_lost_condition() {

@@ -81,7 +81,15 @@ bool rules_out_all(const Error& error) {
            (is_server_error(error, {cql::ErrorCode::invalid}) && error.what.find("Guardrail") != std::string::npos);
 }
 
+bool is_too_old_for_cdc(const Error& error) {
+    // cdc/metadata.cc: an invalid request with vnodes, and a server error with tablets.
+    const auto says = [&](std::string_view text) { return error.what.find(text) != std::string::npos; };
+    return error.code == Errc::server &&
+           (says("cdc: attempted to get a stream \"from the past\"") || says("could not find any CDC stream"));
+}
+
 Failure classify(const Error& error) {
+    if (is_too_old_for_cdc(error)) return Failure::refused;
     switch (error.code) {
         case Errc::unavailable:
         case Errc::timeout:
@@ -240,8 +248,8 @@ Task<Status> Requester::write(Write write) {
         write.values[*write.ttl_at] = sooner;
     }
     auto done = co_await attempt(std::move(write.text), std::move(write.values), std::move(options));
-    if (!done) co_return fail(std::move(done.error()));
-    co_return ok();
+    if (done || ((write.is_checked || options_.under_hold) && is_too_old_for_cdc(done.error()))) co_return ok();
+    co_return fail(std::move(done.error()));
 }
 
 Task<Status> Requester::write_once(Write write, cql::WriteKind kind) {

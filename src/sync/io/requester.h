@@ -30,6 +30,8 @@ bool replicas_fail(const Error& error);
 bool is_late(const Error& error);
 /// A read at ALL failed because a replica is down or a guardrail forbids that level.
 bool rules_out_all(const Error& error);
+/// ScyllaDB refuses the timestamp, because the table has CDC and no stream is that old.
+bool is_too_old_for_cdc(const Error& error);
 /// The server says that it did nothing: even what must not happen twice may be sent again. `kind`: counter, or plain.
 bool surely_not_done(const Error& error, cql::WriteKind kind, const cluster::Session& by);
 

@@ -57,7 +57,7 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
     CO_TRY(std::move(known));
     const auto from = work.pair.from.schema();
     const auto to = work.pair.to.schema();
-    const auto problems = check_schema(*from, *to, work.pair.scope, work.pair.tenant_column);
+    const auto problems = check_schema(*from, *to, work.pair.scope, work.pair.tenant_column, Derived::ignored);
     if (!problems.empty())
         co_return fail(Errc::conflict, fmt::format("the schemas do not agree: {}", fmt::join(problems, "; ")));
 

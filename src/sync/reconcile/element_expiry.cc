@@ -6,6 +6,7 @@
 
 #include "cql/types/elements.h"
 #include "sync/io/neighbours.h"
+#include "sync/rows/element_lookup.h"
 #include "sync/rows/expiry.h"
 
 namespace penumbra::sync {
@@ -142,6 +143,43 @@ Task<Status> probe_expiries(Work* work, ShapePtr shape, std::span<const RowRef> 
     co_return ok();
 }
 
+Task<Status> look_up_elements(Work* work, ShapePtr shape, RowRef row) {
+    std::vector<CellImage*> elements;
+    for (auto& cell : row.image->cells) {
+        if (cell.is_element) elements.push_back(&cell);
+    }
+    const Bytes first_page;
+    for (std::span<CellImage* const> left(elements); !left.empty();) {
+        const auto some = left.first(elements_per_lookup(left));
+        auto lookup = plan_element_lookup(*shape, *row.key, some);
+        auto read = co_await work->from.read(std::move(lookup.text), std::move(lookup.values), first_page, 0);
+        CO_TRY(const auto answer, std::move(read));
+        auto taken = take_element_lookup(*shape, answer, work->wall_seconds(), some);
+        CO_TRY(std::move(taken));
+        left = left.subspan(some.size());
+    }
+    co_return ok();
+}
+
+Task<Status> look_up_rows(Work* work, ShapePtr shape, std::span<const RowRef> rows) {
+    while (!rows.empty()) {
+        const auto some = rows.first(std::min(rows.size(), kRowsPerProbe));
+        std::vector<Task<Status>> lookups;
+        for (const auto& row : some) lookups.push_back(look_up_elements(work, shape, row));
+        auto results = co_await when_all(std::move(lookups));
+        for (auto& result : results) {
+            CO_TRY(std::move(result));
+        }
+        rows = rows.subspan(some.size());
+    }
+    co_return ok();
+}
+
+bool shows_single_elements(const cluster::Session& session) {
+    const auto schema = session.schema();
+    return schema && schema->features().contains(cql::feature::kElementTimes);
+}
+
 /// The server lacks protocol v5, forbids the consistency level, or has a replica down.
 bool prevents_probe(const Error& error) {
     const auto code = static_cast<cql::ErrorCode>(error.detail);
@@ -160,7 +198,8 @@ std::int64_t expiry_by_rule(const TtlRule& rule, const cql::Table& table, const 
     return last == 0 && table.default_ttl > 0 ? now + table.default_ttl : last;
 }
 
-Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, std::span<const RowRef> rows) {
+Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, std::span<const RowRef> rows,
+                                    bool lists_only) {
     const auto& evidence = work.options.evidence;
     const auto& table = shape.table();
     if (const auto rule = evidence.ttl_rules->find(table.keyspace, table.name)) {
@@ -168,7 +207,9 @@ Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, s
         for (const auto& row : rows) {
             const auto expires = expiry_by_rule(*rule, table, *row.image, work.wall_seconds());
             TRY(const auto elements, hidden_elements(shape, *row.image));
-            for (const auto& element : elements) *element.expires = expires;
+            for (const auto& element : elements) {
+                if (!lists_only || shape.is_whole(std::get<0>(element.id))) *element.expires = expires;
+            }
         }
         return ExpirySource::rule;
     }
@@ -188,6 +229,13 @@ Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std
     std::erase_if(rows, [](const RowRef& row) {
         return row.image->wholes.empty() && std::ranges::none_of(row.image->cells, &CellImage::is_element);
     });
+    const bool looks_up = shows_single_elements(work->pair.from);
+    if (looks_up) {
+        auto found = co_await look_up_rows(work, shape, rows);
+        CO_TRY(std::move(found));
+        // No SELECT shows the times of list elements.
+        std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
+    }
     std::span<const RowRef> left(rows);
     while (work->options.evidence.probes_ttls && !work->pair.from.is_scylla() && !left.empty()) {
         const auto count = std::min(left.size(), kRowsPerProbe);
@@ -197,7 +245,7 @@ Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std
         left = left.subspan(count);
     }
     if (left.empty()) co_return ExpirySource::server;
-    co_return infer_expiries(*work, *shape, left);
+    co_return infer_expiries(*work, *shape, left, looks_up);
 }
 
 std::int64_t last_list_expiry(const RowImage& row) {

@@ -575,7 +575,10 @@ Task<Status> Equalizer::repair_gently(ShapePtr shape, Suspects suspects) {
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& suspect : *suspects) {
         const auto& key = suspect.key;
-        const auto add = [&](Write write) { writes->push_back({shape, key, std::move(write)}); };
+        const auto add = [&](Write write) {
+            write.is_checked = true;
+            writes->push_back({shape, key, std::move(write)});
+        };
         auto own_times = times(*shape, key);
         if (suspect.primary && own_times.key_only_expires == 0)
             own_times.key_only_expires = last_list_expiry(*suspect.primary);
@@ -760,7 +763,9 @@ Task<Status> Equalizer::force(ShapePtr shape, Suspect* suspect, std::int64_t now
             }
             case DifferenceKind::write_time:
                 // The same value, and the shadow's is the later write of it: no way back for the shadow.
-                if (work_.options.raise_primary == RaisePrimary::yes) {
+                if (!difference.is_conflict()) {
+                    raise(*difference.primary, now);  // a table with CDC has refused the primary's own time
+                } else if (work_.options.raise_primary == RaisePrimary::yes) {
                     auto at_shadows = times(*shape, key);
                     at_shadows.all = difference.shadow->written;
                     for (auto& one : plan_writes(*shape, key, {difference.primary}, Marker::none, at_shadows).writes)

@@ -19,6 +19,9 @@ struct Write {
     std::vector<cql::Cell> values;
     std::optional<std::int64_t> timestamp;
     std::optional<std::size_t> ttl_at = {};  ///< which of the values is its TTL
+    /// The writer reads the row again, and writes what still differs at a later time. A table with CDC may then refuse
+    /// this write as too old, with the same result as if a tombstone had hidden it.
+    bool is_checked = false;
 };
 
 /// Whether a row is made to exist by an INSERT or only its cells are written.

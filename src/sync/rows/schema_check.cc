@@ -1,6 +1,7 @@
 #include "sync/rows/schema_check.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include <fmt/format.h>
@@ -36,15 +37,6 @@ std::string compact_problem(const cql::Table& table, const cql::Table* twin) {
         table.cql_name());
 }
 
-/// A tombstone that is gone before the copy is over lets what the copy brings live again.
-void check_tombstones(const cql::Table& table, std::vector<std::string>& problems) {
-    if (table.tombstone_gc != "repair" && table.tombstone_gc != "immediate") return;
-    problems.push_back(fmt::format(
-        "{0} has tombstone_gc = '{1}', so that gc_grace_seconds does not keep its tombstones while rows are copied: "
-        "ALTER TABLE {0} WITH tombstone_gc = {{'mode': 'timeout'}}, and back when the migration is complete",
-        table.cql_name(), table.tombstone_gc));
-}
-
 /// What is derived from the tables is read by the applications as they are.
 void check_views(const cql::Schema& from, const cql::Schema& to, const cql::Table& base,
                  std::vector<std::string>& problems) {
@@ -74,7 +66,7 @@ void check_functions(const cql::Schema& from, const cql::Schema& to, const std::
 }  // namespace
 
 std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema& to, const routing::Scope& scope,
-                                      std::string_view tenant_column) {
+                                      std::string_view tenant_column, Derived derived) {
     std::vector<std::string> problems;
     if (!scope.all_tenants() && tenant_column.empty())
         problems.push_back("the scope names tenants, and there is no tenant column");
@@ -89,7 +81,9 @@ std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema
         }
         keyspaces.insert(table->keyspace);
         const auto* twin = to.table(table->keyspace, table->name);
-        for (auto& problem : cql::differences(*table, twin)) problems.push_back(std::move(problem));
+        auto wanted = derived == Derived::required ? std::nullopt : std::optional(*table);
+        if (wanted) wanted->indexes.clear();
+        for (auto& problem : cql::differences(wanted ? *wanted : *table, twin)) problems.push_back(std::move(problem));
         for (const auto* one : {table, twin}) {
             if (one == nullptr) continue;
             if (auto problem = cql::mask_problem(*one); !problem.empty()) problems.push_back(std::move(problem));
@@ -102,8 +96,7 @@ std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema
                     problems.push_back(fmt::format("{} has a column {} that is not on the other cluster",
                                                    twin->cql_name(), column.name));
             }
-            check_tombstones(*twin, problems);
-            check_views(from, to, *table, problems);
+            if (derived == Derived::required) check_views(from, to, *table, problems);
         }
         if (const auto* column = scope.all_tenants() ? nullptr : table->column(tenant_column)) {
             for (const auto& tenant : scope.tenants) {

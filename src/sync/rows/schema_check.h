@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -13,11 +14,13 @@ namespace penumbra::sync {
 std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const routing::Scope& scope,
                                                std::string_view tenant_column);
 
+/// Whether indexes and views count. They may be suspended during a copy.
+enum class Derived : std::uint8_t { required, ignored };
+
 /// What stops rows of the scope from being kept on both clusters, or `to` from answering as `from` does, a sentence
 /// each: a keyspace, table, column, index, view or function that is missing, a column that only `to` has, another type,
-/// key or lifetime, tombstones that `to` may drop too soon, a tenant that is no value of the tenant column. Empty:
-/// nothing does.
+/// key or lifetime, a tenant that is no value of the tenant column. Empty: nothing does.
 std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema& to, const routing::Scope& scope,
-                                      std::string_view tenant_column);
+                                      std::string_view tenant_column, Derived derived = Derived::required);
 
 }  // namespace penumbra::sync

@@ -47,6 +47,22 @@ TEST_F(MissingGrants, AnIndexRequiresTheListOfBuilds) {
     EXPECT_THAT(of(with({}), schema), ::testing::Contains("GRANT SELECT ON TABLE system.\"IndexInfo\" TO svc"));
 }
 
+TEST_F(MissingGrants, SystemTablesMasksAndFunctions) {
+    auto there = *schema;
+    auto table = *there.table("shop", "orders");
+    table.masked = {"total"};
+    there.add_table(table);
+    table.keyspace = "system_schema";
+    table.name = "scylla_tables";
+    there.add_table(table);
+    const auto grants = missing_other_grants(with({{"SELECT", "<table system.clients>"}}), there, tables,
+                                             {{"shop", "f(int)", "int", false}});
+    EXPECT_THAT(grants, ::testing::IsSupersetOf({"GRANT SELECT ON TABLE system.truncated TO svc",
+                                                 "GRANT UNMASK ON TABLE shop.orders TO svc",
+                                                 "GRANT CREATE ON ALL FUNCTIONS IN KEYSPACE shop TO svc"}));
+    EXPECT_THAT(grants, ::testing::Not(::testing::Contains(::testing::HasSubstr("clients"))));
+}
+
 TEST_F(MissingGrants, AUserWhoMustBeQuotedIs) {
     EXPECT_EQ(of(with({}, "Penumbra-1"), schema).front(), "GRANT SELECT ON KEYSPACE shop TO \"Penumbra-1\"");
 }

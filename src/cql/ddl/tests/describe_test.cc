@@ -23,6 +23,7 @@ Schema full() {
     table.keyspace = "ks";
     table.name = "t";
     table.default_ttl = 20;
+    table.options = {{"comment", "'it''s'"}, {"default_time_to_live", "20"}};
     table.columns = {{"k", kInt, ColumnKind::partition_key, 0},
                      {"c", kInt, ColumnKind::clustering, 0, true},
                      {"s", kText, ColumnKind::static_},
@@ -48,7 +49,6 @@ Schema full() {
 
 TEST(Describe, GivesEverythingInAnOrderInWhichItCanBeMade) {
     SchemaDetails details;
-    details.options[{"ks", "t"}] = {"comment = 'it''s'", "default_time_to_live = 20"};
     details.functions = {{{"ks", "f(int)"}, "CREATE FUNCTION ks.f …"},
                          {{"other", "g(int)"}, "CREATE FUNCTION other.g …"}};
     const Texts wanted{

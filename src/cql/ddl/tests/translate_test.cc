@@ -127,7 +127,7 @@ TEST(Translate, table_options) {
              {kScylla, "caching = {'enabled': true}", "="},
              {kScylla, "cdc = true", ""},
              {kScylla, "cdc = false", "cdc = {'enabled': false}"},
-             {kScylla, "cdc = {'enabled': true, 'preimage': true}", ""},
+             {kScylla, "cdc = {'enabled': true, 'preimage': true}", "="},
              {kScylla, "cdc = {'enabled': false}", "="},
              {k50, "cdc = {'enabled': true}", ""},
              {k50, "cdc = {'enabled': false}", "cdc = false"},

@@ -184,14 +184,11 @@ TEST(SchemaCheck, WhatAScyllaKeepsForItselfIsNotMissingElsewhere) {
     EXPECT_EQ(check_schema(pair.from, pair.to, everything, ""), Texts{});
 }
 
-TEST(SchemaCheck, TombstonesHaveToOutlastTheCopy) {
+TEST(SchemaCheck, ACopyNeedsNoIndex) {
     Pair pair;
-    pair.twin.tombstone_gc = "timeout";
-    EXPECT_EQ(pair.check(), Texts{});
-    pair.twin.tombstone_gc = "repair";
-    const auto problems = pair.check();
-    ASSERT_EQ(problems.size(), 1U);
-    EXPECT_NE(problems[0].find("ALTER TABLE app.users WITH tombstone_gc = {'mode': 'timeout'}"), std::string::npos);
+    pair.users.indexes.push_back({"by_mail", "mail", "", {}});
+    EXPECT_EQ(pair.check().size(), 1U);
+    EXPECT_EQ(check_schema(pair.from, pair.to, {}, "", Derived::ignored), Texts{});
 }
 
 }  // namespace

@@ -1,0 +1,122 @@
+#include "control/checks/schema_notes.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "sync/rows/schema_check.h"
+
+namespace penumbra::control {
+
+std::string cdc_advice(const std::vector<const cql::Table*>& tables, const cql::Schema& source,
+                       const cql::Schema& target) {
+    const auto has_cdc = [](const cql::Table& table, const cql::Schema& schema) {
+        return schema.is_scylla() ? table.has_cdc_log : table.options.contains("cdc");
+    };
+    std::vector<std::string> kept, lost, target_only;
+    for (const auto* table : tables) {
+        const auto* twin = target.table(table->keyspace, table->name);
+        const bool on_target = twin != nullptr && has_cdc(*twin, target);
+        if (has_cdc(*table, source)) {
+            const bool is_kept = source.is_scylla() == target.is_scylla() && (twin == nullptr || on_target);
+            (is_kept ? kept : lost).push_back(table->cql_name());
+        } else if (on_target) {
+            target_only.push_back(table->cql_name());
+        }
+    }
+    std::vector<std::string> said;
+    if (!kept.empty()) {
+        said.push_back(fmt::format(
+            "CDC is on in {}. The source logs all changes until `complete`. Before that, restart the readers on the "
+            "target without their saved positions, which belong to the source",
+            fmt::join(kept, ", ")));
+    }
+    if (!lost.empty()) {
+        said.push_back(fmt::format(
+            "CDC is on in {}, and the target has no such log. The readers get no changes after `complete`: give them "
+            "another feed before that",
+            fmt::join(lost, ", ")));
+    }
+    if (!target_only.empty())
+        said.push_back(fmt::format("CDC is on in {} on the target", fmt::join(target_only, ", ")));
+    if (target.is_scylla() && !(kept.empty() && target_only.empty()))
+        said.emplace_back("Penumbra suspends CDC on the target during a copy, so copied rows are not in its log");
+    return fmt::format("{}", fmt::join(said, ". "));
+}
+
+WayBack check_way_back(const cql::Schema& source, const cql::Schema& target, const routing::Scope& scope,
+                       std::string_view tenant_column) {
+    WayBack way;
+    auto shared = scope;
+    for (const auto* table : sync::tables_in_scope(target, scope, tenant_column)) {
+        if (source.table(table->keyspace, table->name) != nullptr) continue;
+        way.target_only.push_back(table->cql_name());
+        if (auto pattern = routing::TablePattern::parse(table->keyspace + "." + table->name))
+            shared.deny.push_back(std::move(pattern).value());
+    }
+    way.problems = sync::check_schema(target, source, shared, tenant_column);
+    return way;
+}
+
+void amend_schema_gate(std::vector<GateResult>& gates, const SchemaAdjuster& adjuster, const Migration& migration,
+                       Move move, std::string_view tenant_column) {
+    const auto source = adjuster.whole_schema(routing::Side::source);
+    const auto target = adjuster.whole_schema(routing::Side::target);
+    const bool is_forward = move.from < move.to;
+    auto gate = std::ranges::find(gates, MoveGate::schemas_agree, &GateResult::gate);
+    if (!source || !target || !is_forward || (gate != gates.end() && !gate->passed)) return;
+
+    const auto tables = sync::tables_in_scope(*source, migration.scope, tenant_column);
+    auto problems = adjuster.accepted().problems(tables, *target);
+    std::ranges::move(adjuster.conflicts(migration, move), std::back_inserter(problems));
+    std::vector<std::string> advice;
+    if (move.to != routing::Phase::target_only) {
+        const auto back = check_way_back(*source, *target, migration.scope, tenant_column);
+        for (const auto& problem : back.problems)
+            (move.changes_primary() ? problems : advice)
+                .push_back("`reverse` would be refused: on the source, " + problem);
+        if (!back.target_only.empty())
+            advice.push_back(fmt::format("`reverse` requires {} on the source", fmt::join(back.target_only, ", ")));
+    }
+    if (auto cdc = cdc_advice(tables, *source, *target); !cdc.empty()) advice.push_back(std::move(cdc));
+
+    if (!problems.empty()) {
+        if (gate == gates.end()) gate = gates.emplace(gates.end());
+        const auto more = problems.size() > 1 ? fmt::format(" (and {} more)", problems.size() - 1) : std::string();
+        *gate = {MoveGate::schemas_agree, false, problems.front() + more};
+    } else if (gate != gates.end() && !advice.empty()) {
+        gate->detail += fmt::format(". {}", fmt::join(advice, ". "));
+    }
+}
+
+std::vector<Finding> schema_findings(const SchemaAdjuster& adjuster, const std::vector<const cql::Table*>& tables) {
+    std::vector<Finding> findings;
+    const auto add = [&](const char* about, Verdict verdict, const std::vector<std::string>& items, const char* intro) {
+        if (!items.empty()) findings.push_back({about, verdict, fmt::format("{}{}", intro, fmt::join(items, "; "))});
+    };
+    const auto source = adjuster.whole_schema(routing::Side::source);
+    const auto target = adjuster.whole_schema(routing::Side::target);
+    if (source && target) {
+        std::vector<const cql::Table*> moving;
+        for (const auto* table : tables) {
+            const auto* whole = source->table(table->keyspace, table->name);
+            if (whole != nullptr && !source->is_servers_own(*whole)) moving.push_back(whole);
+        }
+        add("schema_losses", Verdict::problem, adjuster.accepted().problems(moving, *target), "");
+        add("way_back", Verdict::advice, check_way_back(*source, *target, {}, {}).problems,
+            "`reverse` would be refused, so the switch will be too. On the source: ");
+        if (auto cdc = cdc_advice(moving, *source, *target); !cdc.empty())
+            findings.push_back({"cdc", Verdict::advice, std::move(cdc)});
+    }
+    std::vector<std::string> suspended;
+    for (const auto& [key, adjustment] : adjuster.recorded()) suspended.push_back(to_string(adjustment));
+    const bool is_stuck = !adjuster.last_error().empty();
+    if (is_stuck) suspended.push_back(adjuster.last_error());
+    add("suspended", is_stuck ? Verdict::problem : Verdict::good, suspended, "Penumbra restores after the move: ");
+    return findings;
+}
+
+}  // namespace penumbra::control

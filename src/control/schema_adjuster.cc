@@ -1,0 +1,158 @@
+#include "control/schema_adjuster.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace penumbra::control {
+
+using routing::Side;
+
+namespace {
+
+ScopeUse intended_use(const routing::Scope& scope, Move move) {
+    return {&scope, move.to, move.begins_shadowing()};
+}
+
+}  // namespace
+
+SchemaAdjuster::Intent::Intent(SchemaAdjuster& adjuster, const Migration& migration, Move move)
+    : adjuster_(adjuster), scope_(migration.scope), use_(intended_use(scope_, move)) {
+    adjuster_.intents_.push_back(this);
+}
+
+SchemaAdjuster::Intent::Intent(SchemaAdjuster& adjuster, const Migration& migration, JobKind kind)
+    : adjuster_(adjuster),
+      scope_(migration.scope),
+      use_{&scope_, migration.phase, kind == JobKind::copy, kind == JobKind::verify} {
+    adjuster_.intents_.push_back(this);
+}
+
+SchemaAdjuster::SchemaAdjuster(Book& book, const Surroundings& surroundings, routing::Phase default_phase,
+                               std::string tenant_column)
+    : book_(book), surroundings_(surroundings) {
+    settings_.default_phase = default_phase;
+    settings_.tenant_column = std::move(tenant_column);
+}
+
+void SchemaAdjuster::configure(bool defer_indexes, schema::AcceptedLosses accepted) {
+    settings_.defer_indexes = defer_indexes;
+    settings_.accepted = std::move(accepted);
+}
+
+Task<Status> SchemaAdjuster::load() {
+    auto reading = book_.on_store([](StateStore& store) { return store.adjustments(); });
+    auto read = co_await std::move(reading);
+    CO_TRY(recorded_, std::move(read));
+    co_return ok();
+}
+
+Task<void> SchemaAdjuster::watch(SchemaAdjuster* self, StopSignal* stop) {
+    constexpr Nanos kPollInterval = Seconds(1), kRetryInterval = Seconds(15);
+    for (;;) {
+        const auto pause = self->last_error_.empty() ? kPollInterval : kRetryInterval;
+        co_await sleep(pause, stop);
+        if (stop->requested()) co_return;
+        const auto adjusted = co_await self->adjust(nullptr, nullptr);
+        self->last_error_ = adjusted ? std::string() : adjusted.error().what;
+        if (!adjusted) self->log_.warn("a schema cannot be adjusted; retry in 15 s", {kv("error", adjusted.error())});
+    }
+}
+
+Task<Result<bool>> SchemaAdjuster::prepare(const Intent* intent) {
+    auto adjusted = co_await adjust(&intent->scope_, &intent->use_);
+    co_return adjusted;
+}
+
+Task<void> SchemaAdjuster::release(routing::Scope scope) {
+    const auto adjusted = co_await adjust(&scope, nullptr);
+    if (!adjusted) log_.warn("a schema is not restored yet; retry follows", {kv("error", adjusted.error())});
+}
+
+cql::SchemaPtr SchemaAdjuster::whole_schema(Side side) const {
+    auto schema = surroundings_.cluster(side).schema();
+    const auto other = surroundings_.cluster(routing::other(side)).schema();
+    return schema && other ? with_suspended_parts(schema, *other, side, recorded_) : schema;
+}
+
+std::vector<std::string> SchemaAdjuster::conflicts(const Migration& migration, Move move) const {
+    const auto use = intended_use(migration.scope, move);
+    return plan(&migration.scope, &use).conflicts;
+}
+
+AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
+    auto facts = settings_;
+    facts.schemas = {surroundings_.source.schema(), surroundings_.target.schema()};
+    facts.uses = scope_uses(book_.all());
+    for (const auto* other : intents_) {
+        if (&other->use_ != intent) facts.uses.push_back(other->use_);
+    }
+    if (intent != nullptr) facts.intent = *intent;
+    return facts;
+}
+
+AdjustmentPlan SchemaAdjuster::plan(const routing::Scope* only, const ScopeUse* intent) const {
+    auto planned = plan_adjustments(facts(intent), recorded_, only);
+    std::erase_if(planned.steps, [this](const AdjustmentStep& step) {
+        return !surroundings_.cluster(step.adjustment.side).is_up() || book_.cluster(step.adjustment.side).is_retired;
+    });
+    return planned;
+}
+
+Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const ScopeUse* intent) {
+    constexpr Nanos kSchemaPatience = Seconds(10);
+    const auto turn = co_await turns_.take(SIZE_MAX);
+    auto planned = plan(only, intent);
+    std::vector<Side> sides;
+    for (const auto side : routing::kSides) {
+        if (!planned.steps.empty() && surroundings_.cluster(side).is_up()) sides.push_back(side);
+    }
+    // A stale schema could show a suspended part as present, and its record would then be dropped.
+    for (const auto side : sides) {
+        const auto by = Deadline::in(Shard::here().clock(), kSchemaPatience);
+        auto seen = co_await surroundings_.cluster(side).see_schema(by);
+        CO_TRY(std::move(seen));
+    }
+    if (!sides.empty()) planned = plan(only, intent);
+    if (!planned.conflicts.empty()) co_return fail(Errc::conflict, planned.conflicts.front());
+
+    // One table that refuses does not hold up the others.
+    Status all = ok();
+    for (const auto& step : planned.steps) {
+        auto done = co_await carry_out(step);
+        if (!done && all) all = std::move(done);
+    }
+    for (const auto side : sides) {
+        const auto by = Deadline::in(Shard::here().clock(), kSchemaPatience);
+        auto seen = co_await surroundings_.cluster(side).see_schema(by);
+        if (!seen && all) all = std::move(seen);
+    }
+    CO_TRY(std::move(all));
+    co_return !planned.steps.empty();
+}
+
+Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
+    const auto& adjustment = step.adjustment;
+    const auto what = to_string(adjustment);
+    if (step.suspends) {
+        auto storing = book_.on_store([adjustment](StateStore& store) { return store.put_adjustment(adjustment); });
+        auto stored = co_await std::move(storing);
+        CO_TRY(std::move(stored));
+        recorded_.insert_or_assign(adjustment.key(), adjustment);
+    }
+    if (!step.statement.empty()) {
+        const std::string_view verb = step.suspends ? "suspended" : "restored";
+        auto altered = co_await surroundings_.alter_schema(adjustment.side, step.statement);
+        if (!altered) co_return fail(std::move(altered).error().in(fmt::format("{} cannot be {}", what, verb)));
+        log_.info(fmt::format("a part of a schema was {}", verb), {kv("part", what)});
+    }
+    if (step.suspends) co_return ok();
+    auto removing = book_.on_store([adjustment](StateStore& store) { return store.remove_adjustment(adjustment); });
+    auto removed = co_await std::move(removing);
+    CO_TRY(std::move(removed));
+    recorded_.erase(adjustment.key());
+    co_return ok();
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,68 @@
+#include "control/store/adjustment_rows.h"
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+#include <string_view>
+#include <utility>
+
+#include <boost/json.hpp>
+
+#include "control/store/row_json.h"
+
+namespace penumbra::control {
+
+namespace {
+
+constexpr std::string_view kAdjustmentNotes = "notes/suspended:";
+/// By Adjustment::Kind.
+constexpr auto kAdjustmentKinds =
+    std::to_array<std::string_view>({"tombstone_gc", "cdc", "vector_index", "index", "view"});
+
+std::string adjustment_note(const Adjustment& adjustment) {
+    return std::string(kAdjustmentNotes) + adjustment.key();
+}
+
+Adjustment decode_adjustment(const boost::json::object& in) {
+    const auto kind = std::ranges::find(kAdjustmentKinds, text_column(in, "kind")) - kAdjustmentKinds.begin();
+    if (kind == std::ssize(kAdjustmentKinds)) throw std::invalid_argument("its kind is unknown");
+    return {in.at("on_target").as_bool() ? routing::Side::target : routing::Side::source,
+            text_column(in, "keyspace"),
+            text_column(in, "table"),
+            static_cast<Adjustment::Kind>(kind),
+            text_column(in, "name"),
+            text_column(in, "target"),
+            text_column(in, "restore"),
+            in.at("mirrored").as_bool()};
+}
+
+}  // namespace
+
+RowChange adjustment_change(const Adjustment& adjustment) {
+    const boost::json::object out{{"on_target", adjustment.side == routing::Side::target},
+                                  {"keyspace", adjustment.keyspace},
+                                  {"table", adjustment.table},
+                                  {"kind", kAdjustmentKinds[static_cast<std::size_t>(adjustment.kind)]},
+                                  {"name", adjustment.name},
+                                  {"target", adjustment.target},
+                                  {"restore", adjustment.restore},
+                                  {"mirrored", adjustment.is_mirrored}};
+    return note_change(adjustment_note(adjustment), boost::json::serialize(out));
+}
+
+RowChange adjustment_removal(const Adjustment& adjustment) {
+    return note_change(adjustment_note(adjustment), "");
+}
+
+Result<Adjustments> adjustments_in(const Rows& rows) {
+    Adjustments found;
+    for (auto at = rows.lower_bound(kAdjustmentNotes); at != rows.end() && at->first.starts_with(kAdjustmentNotes);
+         ++at) {
+        TRY(const auto text, read_note(rows, at->first));
+        TRY(const auto adjustment, decode_row<Adjustment>(at->first, text, decode_adjustment));
+        found.emplace(adjustment.key(), adjustment);
+    }
+    return found;
+}
+
+}  // namespace penumbra::control

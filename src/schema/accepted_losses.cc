@@ -1,0 +1,55 @@
+#include "schema/accepted_losses.h"
+
+#include <algorithm>
+#include <array>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cql/ddl/losses.h"
+
+namespace penumbra::schema {
+
+Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
+    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kCdc, kVectorIndex};
+    AcceptedLosses accepted;
+    for (const std::string_view text : texts) {
+        const auto equals = text.rfind('=');
+        if (equals == std::string_view::npos || std::ranges::find(kKinds, text.substr(equals + 1)) == kKinds.end()) {
+            return fail(Errc::invalid_argument, fmt::format("'{}' is not KEYSPACE.TABLE=KIND, where KIND is one of {}",
+                                                            text, fmt::join(kKinds, ", ")));
+        }
+        TRY(auto tables, routing::TablePattern::parse(text.substr(0, equals)));
+        accepted.rules_.emplace_back(std::move(tables), text.substr(equals + 1));
+    }
+    return accepted;
+}
+
+bool AcceptedLosses::contains(const cql::Table& table, std::string_view kind) const {
+    return std::ranges::any_of(rules_, [&](const auto& rule) {
+        return rule.second == kind && rule.first.matches(table.keyspace, table.name);
+    });
+}
+
+std::string AcceptedLosses::remedy(const cql::Table& table, std::string_view kind) {
+    return fmt::format("To accept that, add {}.{}={} to the setting accept-schema-loss", table.keyspace, table.name,
+                       kind);
+}
+
+std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::Table*>& tables,
+                                                  const cql::Schema& to) const {
+    using Kind = cql::ddl::Loss::Kind;
+    std::vector<std::string> found;
+    for (const auto* table : tables) {
+        const auto* twin = to.table(table->keyspace, table->name);
+        if (twin == nullptr) continue;
+        for (const auto& loss : cql::ddl::lost_protections(*table, *twin)) {
+            const auto kind = loss.kind == Kind::masks ? kMasks : loss.kind == Kind::encryption ? kEncryption : kRowTtl;
+            if (!contains(*table, kind))
+                found.push_back(fmt::format("{}: {}. {}", table->cql_name(), loss.what, remedy(*table, kind)));
+        }
+    }
+    return found;
+}
+
+}  // namespace penumbra::schema

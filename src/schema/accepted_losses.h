@@ -1,0 +1,34 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+#include "cql/schema/schema.h"
+#include "routing/scope.h"
+
+namespace penumbra::schema {
+
+/// The setting `accept-schema-loss`: what the operator gives up, by table.
+class AcceptedLosses {
+  public:
+    static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
+                                      kVectorIndex = "vector-index";
+
+    /// From texts such as "shop.*=masks".
+    static Result<AcceptedLosses> parse(std::span<const std::string> texts);
+    bool contains(const cql::Table& table, std::string_view kind) const;
+    /// The sentence that tells the operator how to accept a loss.
+    static std::string remedy(const cql::Table& table, std::string_view kind);
+
+    /// A sentence for each protection or expiry of these tables that `to` lacks and that is not accepted.
+    std::vector<std::string> problems(const std::vector<const cql::Table*>& tables, const cql::Schema& to) const;
+
+  private:
+    std::vector<std::pair<routing::TablePattern, std::string>> rules_;
+};
+
+}  // namespace penumbra::schema
