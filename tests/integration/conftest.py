@@ -5,6 +5,7 @@ PENUMBRA_KEEP_CLUSTERS  if set, source and target stay up after the run; the nex
 
 --source-kind scylla, --target-kind scylla    that cluster has the manners of ScyllaDB 5.2 (tests/scylla_shim); also as
                                               PENUMBRA_SOURCE_KIND, PENUMBRA_TARGET_KIND
+--source-cluster HOST[:PORT], --target-cluster HOST[:PORT]    a cluster of your own: see docs/scylladb.md
 """
 
 from __future__ import annotations
@@ -38,6 +39,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         parser.addoption(f"--{side}-kind", choices=_KINDS,
                          default=os.environ.get(f"PENUMBRA_{side.upper()}_KIND", "cassandra"),
                          help=f"what the {side} cluster is, or has the manners of")
+        parser.addoption(f"--{side}-cluster", metavar="HOST[:PORT]",
+                         help=f"use this running cluster as the {side}; tests create and drop keyspaces in it")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -46,6 +49,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     kinds = {config.getoption("--source-kind"), config.getoption("--target-kind")}
+    for side in ("source", "target"):
+        if (given := config.getoption(f"--{side}-cluster")) and CassandraCluster.of_user(given).is_scylla:
+            kinds.add("scylla")
     for item in items:
         for mark in item.iter_markers("cassandra_only"):
             if kinds != {"cassandra"}:
@@ -65,12 +71,18 @@ def _shared(name: str, version: str, address: str, kind: str, shim_address: str)
 
 @pytest.fixture(scope="session")
 def source(request: pytest.FixtureRequest) -> Iterator[CassandraCluster]:
+    if given := request.config.getoption("--source-cluster"):
+        yield CassandraCluster.of_user(given)
+        return
     yield from _shared(support.SOURCE_NAME, "4.1", support.SOURCE_ADDRESS, request.config.getoption("--source-kind"),
                        support.SOURCE_SHIM_ADDRESS)
 
 
 @pytest.fixture(scope="session")
 def target(request: pytest.FixtureRequest) -> Iterator[CassandraCluster]:
+    if given := request.config.getoption("--target-cluster"):
+        yield CassandraCluster.of_user(given)
+        return
     yield from _shared(support.TARGET_NAME, "5.0", support.TARGET_ADDRESS, request.config.getoption("--target-kind"),
                        support.TARGET_SHIM_ADDRESS)
 

@@ -44,6 +44,7 @@ TARGET_ADDRESS = f"{NET}.2"
 SOURCE_SHIM_ADDRESS = f"{NET}.3"
 TARGET_SHIM_ADDRESS = f"{NET}.4"
 SPARE_SHIM_ADDRESS = f"{NET}.5"
+SECOND_SPARE_SHIM_ADDRESS = f"{NET}.6"
 PEER_PENUMBRA_ADDRESS = f"{NET}.7"
 SHARED_PENUMBRA_ADDRESS = f"{NET}.8"
 PENUMBRA_ADDRESS = f"{NET}.9"
@@ -76,10 +77,26 @@ class CassandraCluster:
     auth: dict | None = None
     tls: dict | None = None
     behind: str | None = None  # the Cassandra's own contact point, when contact_point is that of a "ScyllaDB" before it
+    is_users: bool = False     # given by --source-cluster or --target-cluster, and not managed by tools/cluster
 
     @property
     def is_scylla(self) -> bool:
         return self.behind is not None
+
+    @staticmethod
+    def of_user(contact_point: str) -> CassandraCluster:
+        contact_point = contact_point if ":" in contact_point else f"{contact_point}:9042"
+        session = connect(contact_point)
+        try:
+            local = session.execute("SELECT * FROM system.local WHERE key = 'local'").one()
+        finally:
+            session.cluster.shutdown()
+        behind = contact_point if hasattr(local, "supported_features") else None
+        return CassandraCluster(local.cluster_name, local.release_version, contact_point, behind=behind, is_users=True)
+
+    def _require_managed(self) -> None:
+        if self.is_users:
+            pytest.skip("the test stops or inspects the processes of a cluster")
 
     @property
     def inside(self) -> str:
@@ -92,19 +109,24 @@ class CassandraCluster:
         return CassandraCluster(told["name"], told["version"], told["contact_point"], told["auth"], told["tls"])
 
     def status(self) -> dict:
+        self._require_managed()
         return json.loads(run_tool("status", self.name, "-o", "json").stdout)
 
     def do(self, verb: str, *arguments: str) -> None:
         """kill, restart, pause, resume, stop: `cluster.do("pause", "--node", "1")`."""
+        self._require_managed()
         run_tool(verb, self.name, *arguments)
 
     def down(self) -> None:
+        self._require_managed()
         run_tool("down", self.name)
 
 
 @contextlib.contextmanager
 def scylla_shim(cluster: CassandraCluster, address: str, *flags: str) -> Iterator[CassandraCluster]:
     """The cluster with the manners of ScyllaDB 5.2: two shards, short pages and empty ones, answers in any order."""
+    if cluster.is_users and cluster.is_scylla:
+        pytest.skip("the shim needs a Cassandra behind it")
     chosen = flags or ("--shards", "2", "--shard-aware-port", "19042", "--page-rows", "97", "--empty-pages", "7")
     process = subprocess.Popen(
         [sys.executable, "-m", "scylla_shim", "--listen", f"{address}:9042", "--backend", cluster.inside, *chosen],

@@ -166,7 +166,8 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
         assert found[f"{side}_rights"]["verdict"] == "problem", found
         grants = re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]["detail"])
         assert grants == [f"GRANT {right} ON KEYSPACE {KEYSPACE} TO mover;"
-                          for right in ("MODIFY", "ALTER", "DROP", "CREATE")]
+                          for right in ("MODIFY", "ALTER", "DROP", "CREATE")] + [
+            "GRANT SELECT ON TABLE system_views.clients TO mover;", "GRANT CREATE ON ALL KEYSPACES TO mover;"]
         for grant in grants:
             session.execute(grant)
     found = {one["check"]: one for one in process.cli("check", "-o", "json")["checks"]}
@@ -232,6 +233,51 @@ def test_roles_follow_their_tenants(penumbra, guarded, logins, connect) -> None:
     for session in (source, target):
         for statement in ("DROP KEYSPACE moving", 'DROP ROLE "App"', "DROP ROLE readers"):
             session.execute(statement, timeout=60)
+
+
+@pytest.mark.parametrize("scylla", ["source", "target"])
+def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, connect, tmp_path, scylla) -> None:
+    user, tenant = f"exact_{scylla}", "77777777-7777-4777-8777-777777777777"
+    clusters = dict(zip(("source", "target"), guarded, strict=True))
+    flags = ("--profile", "2026", "--disable-feature", "WRITETIME_TTL_INDIVIDUAL_ELEMENT")
+    with support.scylla_shim(clusters[scylla], support.SPARE_SHIM_ADDRESS, *flags) as clusters[scylla]:
+        admins = {side: connect(cluster, auth_provider=SUPERUSER) for side, cluster in clusters.items()}
+        for admin in admins.values():
+            admin.execute(f"CREATE ROLE {user} WITH PASSWORD = 'e' AND LOGIN = true")
+        for statement in (
+            f"CREATE KEYSPACE {user} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
+            f"CREATE TABLE {user}.locks (system_domain_id uuid, k int, PRIMARY KEY (system_domain_id, k))",
+            f"INSERT INTO {user}.locks (system_domain_id, k) VALUES ({tenant}, 1)",
+        ):
+            admins["source"].execute(statement, timeout=60)
+        process = penumbra("--source-user", user, "--source-password", "e", "--target-user", user,
+                           "--target-password", "e", **clusters)
+        with pytest.raises(support.CommandFailed) as refused:
+            process.cli("check", "-o", "json")
+        found = {one["check"]: one["detail"] for one in refused.value.json["checks"]}
+        assert "system.truncated" in found[f"{scylla}_rights"]
+        for side, admin in admins.items():
+            for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]):
+                admin.execute(grant)
+        process.cli("schema", "copy")
+
+        def rights_are_in_effect() -> bool:  # the servers cache permissions
+            checks = {one["check"]: one for one in process.http("GET", "/v1/check")[1]["checks"]}
+            return "unknown on the" not in checks["other_clients"]["detail"] and all(
+                checks[f"{side}_rights"]["verdict"] == "good" for side in admins)
+        support.eventually(rights_are_in_effect, "the grants are in effect", interval=0.5)
+        assert "ScyllaDB 2026.2.0" in process.cli("status")
+        (tmp_path / "password").write_text("e")
+        process.cli("rehearse", "--user", user, "--password-file", str(tmp_path / "password"), "--dwell", "100ms",
+                    "--rate", "50")
+        process.cli("migration", "create", "acme", "--tenant", tenant, "--table", f"{user}.*")
+        for command in ("run", "verify", "reverse", "run", "complete"):
+            process.cli(command, "acme")
+        assert [row.k for row in admins["target"].execute(f"SELECT k FROM {user}.locks")] == [1]
+        process.stop()
+        assert not re.search(r"has no \w+ permission", process.log.read_text())
+        for admin in admins.values():
+            admin.execute(f"DROP KEYSPACE {user}", timeout=60)
 
 
 @either_cluster

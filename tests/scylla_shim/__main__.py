@@ -28,7 +28,8 @@ async def _run(arguments: argparse.Namespace) -> None:
     host, port = arguments.listen
     shim = Shim(Manners(arguments.backend, arguments.shards, arguments.shard_aware_port, arguments.page_rows,
                         arguments.empty_pages, not arguments.in_order, arguments.seed,
-                        {arguments.backend[0]: host, **dict(arguments.peer)}))
+                        {arguments.backend[0]: host, **dict(arguments.peer)},
+                        profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature)))
     await shim.listen(host, port)
     if arguments.shard_aware_port is not None and not arguments.closed_shard_port:
         await shim.listen(host, arguments.shard_aware_port)
@@ -44,6 +45,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="scylla_shim", description="A Cassandra node with the manners of ScyllaDB 5.2.")
     parser.add_argument("--listen", type=_address, required=True, metavar="ADDRESS:PORT")
     parser.add_argument("--backend", type=_address, required=True, metavar="ADDRESS:PORT", help="the Cassandra node")
+    parser.add_argument("--profile", choices=("5.2", "2026"), default="5.2", help="the release of ScyllaDB")
+    parser.add_argument("--disable-feature", action="append", default=[], metavar="NAME",
+                        help="a feature that the profile 2026 does not announce")
     parser.add_argument("--shards", type=int, default=1)
     parser.add_argument("--shard-aware-port", type=int, help="a port where the source port chooses the shard")
     parser.add_argument("--closed-shard-port", action="store_true",

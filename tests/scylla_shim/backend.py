@@ -119,11 +119,11 @@ class Catalog:
     def __init__(self) -> None:
         self._tables: dict[tuple[str, str], Table | None] = {}
         self._system: dict[str, set[str]] = {}
-        self._changes = 0
+        self.changes = 0
 
     def forget(self) -> None:
         self._tables.clear()
-        self._changes += 1
+        self.changes += 1
 
     async def table(self, backend: Backend, keyspace: str | None, name: str) -> Table | None:
         if not keyspace:
@@ -131,7 +131,7 @@ class Catalog:
         key = (keyspace, name)
         if key in self._tables:
             return self._tables[key]
-        changes = self._changes
+        changes = self.changes
         prepared = await backend.ask(wire.PREPARE, wire.long_string(
             f'SELECT * FROM "{keyspace}"."{name}"'))
         found = await backend.query(
@@ -144,7 +144,7 @@ class Catalog:
                      for row in Rows.read(found.message).decoded()}
             if all(c.name in known for c in columns):
                 table = Table(keyspace, name, [TableColumn(c.name, *known[c.name], c) for c in columns])
-        if changes == self._changes:
+        if changes == self.changes:
             self._tables[key] = table
         return table
 

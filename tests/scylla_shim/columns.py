@@ -87,6 +87,9 @@ TABLES: dict[str, dict[str, str]] = {
         "keyspace_name": "text", "table_name": "text", "range_start": "text", "range_end": "text",
         "mean_partition_size": "bigint", "partitions_count": "bigint",
     },
+    "system.IndexInfo": {
+        "table_name": "text", "index_name": "text",
+    },
     "system.built_views": {
         "keyspace_name": "text", "view_name": "text",
     },

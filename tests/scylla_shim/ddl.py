@@ -36,16 +36,16 @@ def _syntax(at: int) -> Refused:
     return Refused(SYNTAX_ERROR, f"line 1:{at}  : syntax error...\n")
 
 
-def _literal(token: Token) -> str:
+def literal(token: Token) -> str:
     return token.text[1:-1].replace("''", "'") if token.kind == "string" else token.text
 
 
-def _map(tokens: list[Token]) -> dict[str, str] | None:
+def text_map(tokens: list[Token]) -> dict[str, str] | None:
     """{'a': 'b', 'c': 1} as text, None for anything else."""
     if not tokens or tokens[0].text != "{" or tokens[-1].text != "}":
         return None
     inner = [t for t in tokens[1:-1] if t.text not in (":", ",")]
-    return {_literal(k): _literal(v) for k, v in zip(inner[::2], inner[1::2])}
+    return {literal(k): literal(v) for k, v in zip(inner[::2], inner[1::2])}
 
 
 def _map_text(items: dict[str, str]) -> str:
@@ -87,14 +87,14 @@ def _grammar(statement: Statement) -> None:
     if verb == "create index" and "using" in words:
         raise Refused(INVALID, "Cannot specify index class for a non-CUSTOM index")
     if verb == "create custom" and "using" in words:
-        given = _literal(tokens[words.index("using") + 1])
+        given = literal(tokens[words.index("using") + 1])
         raise Refused(INVALID, f"Unsupported CUSTOM INDEX class {given}. Note that currently, Scylla does not support "
                                "SASI or any other CUSTOM INDEX class.")
 
 
 def _table_option(name: str, tokens: list[Token], is_view: bool) -> str | None:
     """The option for Cassandra, None when it has no such thing."""
-    given = _map(tokens)
+    given = text_map(tokens)
     if name == "compression":
         if given and "sstable_compression" not in given:
             raise Refused(CONFIG_ERROR, "Missing sub-option 'sstable_compression' for the 'compression' option.")
@@ -123,7 +123,7 @@ def _table_option(name: str, tokens: list[Token], is_view: bool) -> str | None:
         return "caching = " + _map_text(kept) if kept else None
     if name == "cdc" and given is None:
         raise Refused(SERVER_ERROR, "Cannot create cdc info from string")
-    if name == "speculative_retry" and not _SPECULATIVE.fullmatch(_literal(tokens[0])):
+    if name == "speculative_retry" and not _SPECULATIVE.fullmatch(literal(tokens[0])):
         raise Refused(SERVER_ERROR, "sstring out of range")
     if name == "tombstone_gc" and given and given.get("mode") == "repair":
         raise Refused(CONFIG_ERROR, "tombstone_gc option with mode = repair not supported for table with RF one or "
@@ -134,6 +134,36 @@ def _table_option(name: str, tokens: list[Token], is_view: bool) -> str | None:
     if name in _DROPPED:
         return None
     return name + " = " + " ".join(t.text for t in tokens)
+
+
+def split_options(statement: Statement) -> tuple[str, dict[str, list[Token]]]:
+    """The text before WITH, and the value of each option. A clause such as CLUSTERING ORDER is a name without value."""
+    tokens = statement.tokens
+    begin = next((i for i, token in enumerate(tokens) if token.word == "with"), None)
+    if begin is None:
+        return statement.text[:tokens[-1].end], {}
+    options: dict[str, list[Token]] = {}
+    ends = [i for i in range(begin, len(tokens)) if tokens[i].word == "and"] + [len(tokens)]
+    for first, last in zip([begin, *ends], ends):
+        option = tokens[first + 1:last]
+        if len(option) >= 3 and option[1].text == "=":
+            options[option[0].name] = option[2:]
+        else:
+            options[" ".join(token.text for token in option)] = []
+    return statement.text[:tokens[begin].start], options
+
+
+def option_text(name: str, value: list[Token]) -> str:
+    return name + " = " + " ".join(token.text for token in value) if value else name
+
+
+def table_options(options: dict[str, list[Token]]) -> list[str]:
+    """The options of a table for Cassandra."""
+    for name, value in options.items():
+        if value and name not in _TABLE_OPTIONS:
+            raise Refused(SYNTAX_ERROR, f"Unknown property '{name}'")
+    made = (_table_option(name, value, False) if value else name for name, value in options.items())
+    return [text for text in made if text]
 
 
 def behind(statement: Statement) -> str:

@@ -5,17 +5,20 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import struct
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from . import counters, ddl, lwt, system, wire
+from . import counters, ddl, lwt, profile_2026, system, wire
 from .backend import Answer, Backend
 from .cql import Mutation, Statement, Term, Token, parse
+from .elements import ElementSelect
 from .wire import (BATCH, EXECUTE, INVALID, PREPARE, PROTOCOL_ERROR, QUERY, RESULT, SERVER_ERROR, SYNTAX_ERROR, UNPREPARED,
                    Column, In, Options, PreparedAnswer, Refused, Rows)
 
 if TYPE_CHECKING:
     from .server import Shim
+
+Shown = system.SystemSelect | profile_2026.FixedSelect | ElementSelect
 
 _THREE_DAYS = 3 * 24 * 3600 * 1_000_000   # microseconds
 _MOST_RESTRICTIONS = 100
@@ -43,7 +46,7 @@ class Prepared:
     answer: PreparedAnswer                     # as the client saw it
     slots: list[int]
     lwt: lwt.Plan | None = None
-    system: system.SystemSelect | None = None
+    system: Shown | None = None
     names: list[str] = field(default_factory=list)
     shards: list[int] = field(default_factory=list)
 
@@ -137,6 +140,9 @@ class Session:
 
     async def _refuse_select(self, statement: Statement, keyspace: str | None) -> None:
         for selector in statement.selectors:
+            # cql3/Cql.g of 2026.2: an element or a field, and its WRITETIME or TTL.
+            if self._shim.profile and any(token.text in ("[", ".") for token in selector):
+                continue
             if _beyond_grammar(selector, len(statement.selectors)):
                 raise Refused(SYNTAX_ERROR, f"line 1:{selector[0].start} no viable alternative at input "
                                             f"'{selector[0].text}'")
@@ -199,16 +205,42 @@ class Session:
                 raise Refused(SERVER_ERROR, f"clustering-key cartesian product size {product} is greater than maximum "
                                             f"{_MOST_RESTRICTIONS}")
 
+    async def _refuse_timestamp(self, statement: Statement, keyspace: str | None, values: list[bytes | int | None],
+                                options: Options) -> None:
+        if self._shim.profile is None or not statement.mutations:
+            return
+        timestamp = options.timestamp
+        for term in statement.timestamps:
+            given = values[term.markers[0]] if term.markers else None
+            timestamp = int.from_bytes(given, "big", signed=True) if isinstance(given, bytes) else \
+                timestamp if term.markers else int(term.text)
+        for one in statement.mutations:
+            await self._shim.profile.check_timestamp(self._backend, one.keyspace or keyspace or "", one.table, timestamp)
+
+    async def _schema_change(self, statement: Statement) -> str:
+        if self._shim.profile is None:
+            return ddl.behind(statement)
+        return await self._shim.profile.schema_change(self._backend, statement, self.keyspace)
+
     # --- QUERY ---
 
     async def _query(self, text: str, options: Options, flags: int) -> Answer:
         statement = parse(text)
+        if self._shim.profile and (statement.verb in ("grant", "revoke") or
+                                   (statement.keyspace, statement.table) == ("system", "clients")):
+            text = profile_2026.with_stand_ins(statement)
+            return await self._backend.ask(QUERY, wire.long_string(text) + options.write(), flags)
+        if self._shim.profile and statement.verb == "list":
+            listed = await self._backend.ask(QUERY, wire.long_string(text) + options.write(), flags)
+            if listed.kind == wire.ROWS:
+                listed.message = profile_2026.show_permissions(listed.message)
+            return listed
         keyspace = self.keyspace
         await self._refuse(statement, keyspace)
         values = self._by_name(options, statement.markers)
         behind = statement.behind() if statement.cuts else text
         if statement.verb.startswith(("create ", "alter ", "drop ")):
-            behind = ddl.behind(statement)
+            behind = await self._schema_change(statement)
         elif options.names is None and statement.repeats and values:
             # One value for each name, however often it stands there.
             slots, names = _slots(statement, None)
@@ -218,6 +250,7 @@ class Session:
         elif options.names is not None and statement.verb.startswith("begin"):
             options.names, options.values = None, values
         self._refuse_values(statement, values)
+        await self._refuse_timestamp(statement, keyspace, values, options)
         if statement.timeout_marker is not None and options.names is None:
             options.values = [v for i, v in enumerate(values) if i != statement.timeout_marker]
         shown = None
@@ -238,14 +271,20 @@ class Session:
         return await self._paged(statement, options, shown, None,
                                  lambda: self._backend.ask(QUERY, wire.long_string(behind) + options.write(), flags))
 
-    async def _system_plan(self, statement: Statement, keyspace: str | None) -> system.SystemSelect | None:
+    async def _system_plan(self, statement: Statement, keyspace: str | None) -> Shown | None:
         where = statement.keyspace or keyspace
         if not where or not where.startswith("system"):
             return None
+        profile = self._shim.profile
+        if profile and (fixed := profile.system_select(statement, where)):
+            return fixed
         known = await self._shim.catalog.system_columns(self._backend, f"{where}.{statement.table}")
         if f"{where}.{statement.table}" in system.TABLES and not known:
             raise Refused(INVALID, f"unconfigured table {statement.table}")
-        return system.plan(statement, where, known)
+        plan = system.plan(statement, where, known)
+        if plan and profile:
+            plan.edit = profile.show_row
+        return plan
 
     async def _lwt_plan(self, statement: Statement, keyspace: str | None) -> lwt.Plan | None:
         first = statement.mutations[0]
@@ -254,7 +293,7 @@ class Session:
 
     # --- pages ---
 
-    async def _paged(self, statement: Statement, options: Options, shown: system.SystemSelect | None,
+    async def _paged(self, statement: Statement, options: Options, shown: Shown | None,
                      columns: list[Column] | None, ask: object) -> Answer:
         """Cuts pages shorter than asked for, and puts empty ones between, when the manners say so."""
         manners = self._shim.manners
@@ -333,6 +372,8 @@ class Session:
         if statement.verb.startswith(("create ", "alter ", "drop ")):
             behind = ddl.behind(statement)
         shown = await self._system_plan(statement, keyspace) if statement.verb == "select" else None
+        if shown is None and self._shim.profile:
+            shown = ElementSelect.of(statement)
         if shown is not None:
             behind = shown.text
         plan = await self._lwt_plan(statement, keyspace) if statement.conditional else None
@@ -344,6 +385,9 @@ class Session:
         got = PreparedAnswer.read(answer.message)
         id_behind = got.id
         binds = list(got.binds)
+        if isinstance(shown, ElementSelect) and got.result:
+            binds = shown.markers(got.result[0]) + binds
+            got.keys = [key + len(shown.parts) for key in got.keys]
         for marker in shards:
             binds[marker] = Column(binds[marker].keyspace, binds[marker].table, binds[marker].name, counters.SHARD_LIST)
         if statement.timeout_marker is not None:
@@ -395,6 +439,11 @@ class Session:
         values = self._by_name(options, one.names)
         options.names = None
         options.values = self._spread(one, values)
+        await self._refuse_timestamp(one.statement, one.keyspace, [values[s] for s in one.slots], options)
+        shown = one.system
+        if isinstance(shown, ElementSelect):
+            shown = replace(shown, keys=options.values[:len(shown.parts)])
+            options.values = options.values[len(shown.parts):]
         fresh: set[counters.Shard] = set()
         if one.shards:
             options.values, fresh = counters.increments(one.statement.text, one.shards, options.values, self._shim.shards)
@@ -410,7 +459,7 @@ class Session:
         if one.lwt is not None:
             answer = await self._conditional(one.lwt, [values[s] for s in one.slots], options, ask)
         else:
-            answer = await self._paged(one.statement, options, one.system, one.answer.result, ask)
+            answer = await self._paged(one.statement, options, shown, one.answer.result, ask)
         self._gone(one, answer)
         if answer.error is None:
             self._shim.shards |= fresh
@@ -422,6 +471,7 @@ class Session:
         kind = read.u8()
         count = read.u16()
         items = []
+        parts: list[tuple[Statement, str | None, list[bytes | int | None]]] = []
         body = [struct.pack(">BH", kind if kind <= 2 else 0, count)]
         merged = Statement("", [], "begin", batch=True)
         values: list[bytes | int | None] = []
@@ -449,7 +499,10 @@ class Session:
             body.append(struct.pack(">H", len(asked)) + b"".join(map(wire.value, asked)))
             merged.mutations += [_shifted(m, keyspace, len(values)) for m in statement.mutations]
             values += given
+            parts.append((statement, keyspace, given))
         options = Options.read(read)
+        for part in parts:
+            await self._refuse_timestamp(*part, options)
         body.append(options.write())
 
         def ask() -> asyncio.Future[Answer]:

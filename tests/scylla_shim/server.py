@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from . import wire
 from .backend import Backend, BackendGone, Catalog, start
+from .profile_2026 import Profile2026
 from .requests import Prepared, Session
 from .wire import (EVENT, OPTIONS, PROTOCOL_ERROR, READY, STARTUP, SUPPORTED, In, Refused)
 
@@ -34,6 +35,8 @@ class Manners:
     seed: int = 1
     addresses: dict[str, str] = field(default_factory=dict)  # node behind -> the address that stands for it
     clock: Callable[[], float] = time.time                   # seconds
+    profile: str = "5.2"
+    disabled_features: frozenset[str] = frozenset()          # of the profile 2026
 
 
 class Shim:
@@ -42,6 +45,7 @@ class Shim:
     def __init__(self, manners: Manners) -> None:
         self.manners = manners
         self.catalog = Catalog()
+        self.profile = Profile2026(self.catalog, manners.disabled_features) if manners.profile == "2026" else None
         self.prepared: OrderedDict[bytes, Prepared] = OrderedDict()
         self.partitions: dict[tuple[object, ...], asyncio.Lock] = {}
         self.random = random.Random(manners.seed)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import socket
 import struct
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .columns import TABLES
@@ -27,6 +28,7 @@ _FIXED = {
     "thrift_version": b"20.1.0", "supported_features": _FEATURES.encode(),
     "read_repair_chance": struct.pack(">d", 0.0), "dclocal_read_repair_chance": struct.pack(">d", 0.0),
     "extensions": struct.pack(">i", 0)}
+_COMPOUND = struct.pack(">ii", 1, 8) + b"compound"
 _ADDRESSES = ("broadcast_address", "listen_address", "rpc_address", "peer", "preferred_ip")
 
 
@@ -47,16 +49,24 @@ class SystemSelect:
     sources: list[int | None]      # each one's place in the answer from behind
     names: list[str]               # the column of the table each one is, without alias
     whole: bool = False            # of the whole table
+    edit: Callable[[str, dict[str, bytes | None]], None] | None = None  # of a later release: changes each row
 
     def show(self, rows: Rows, addresses: dict[str, str]) -> Rows:
         out = []
         for row in rows.decoded():
             cells = [self._cell(name, row[at] if at is not None else None, addresses)
                      for name, at in zip(self.names, self.sources)]
+            if self.edit is not None:
+                named = dict(zip(self.names, cells))
+                self.edit(self.table, named)
+                cells = [named[name] for name in self.names]
             if not self._is_of_another_system(cells):
                 out.append(cells)
         if self.table == "system_schema.columns" and self.whole and rows.paging_state is None:
             out += [[cell.get(name) for name in self.names] for cell in _OWN_COLUMNS]
+        if self.table == "system_schema.tables" and self.whole and rows.paging_state is None and self.edit is not None:
+            own = {"keyspace_name": b"system_schema", "table_name": b"scylla_tables", "flags": _COMPOUND}
+            out.append([own.get(name) for name in self.names])
         shown = Rows(self.columns, len(self.columns), rows.paging_state, b"")
         shown.fill(out)
         return shown

@@ -88,6 +88,10 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
     } else if (there.table("system", "peers_v2") != nullptr) {
         read("system_views", "clients");  // both came with Cassandra 4.0
     }
+    // `schema copy` may yet create views. missing_grants() covers those that exist.
+    const auto is_absent = [&](const cql::Table* table) { return !there.table(table->keyspace, table->name); };
+    if (std::ranges::any_of(tables, is_absent) && std::ranges::none_of(there.tables(), &cql::Table::is_view))
+        read("system", "built_views");
     std::set<std::string> keyspaces;
     for (const auto* table : tables) {
         const auto* twin = there.table(table->keyspace, table->name);

@@ -1,0 +1,245 @@
+"""What ScyllaDB 2026.2 does differently from 5.2. Nothing here was recorded: each rule names its file in ScyllaDB's
+branch-2026.2.
+
+The options that Cassandra lacks are kept in the table's comment there, so that they change the schema version.
+"""
+
+from __future__ import annotations
+
+import copy
+import json
+import re
+import struct
+import time
+from dataclasses import dataclass, field
+
+from . import ddl, wire
+from .backend import Backend, Catalog
+from .cql import Statement, Token, quoted
+from .wire import CONFIG_ERROR, INVALID, SERVER_ERROR, Column, Options, Refused, Rows, type_code
+
+Cells = dict[str, bytes | None]
+Extensions = dict[str, dict[str, str]]
+
+VERSION = "2026.2.0"
+# gms/feature_service.hh
+FEATURES = {
+    "CDC",
+    "CDC_WITH_TABLETS",
+    "COUNTERS_WITH_TABLETS",
+    "CQL_ROW_TTL",
+    "EMPTY_REPLICA_MUTATION_PAGES",
+    "HOST_ID_BASED_HINTED_HANDOFF",
+    "LWT",
+    "LWT_WITH_TABLETS",
+    "RACK_LIST_RF",
+    "SSTABLE_COMPRESSION_DICTS",
+    "TABLET_OPTIONS",
+    "TABLETS",
+    "TOMBSTONE_GC_OPTIONS",
+    "VIEWS_WITH_TABLETS",
+    "WORKLOAD_PRIORITIZATION",
+    "WRITETIME_TTL_INDIVIDUAL_ELEMENT",
+}
+# cdc/cdc_options.hh, tombstone_gc_options.cc, db/per_partition_rate_limit_options.cc, ent/encryption/encryption.cc
+_EXTENSION_DEFAULTS: Extensions = {
+    "cdc": {"delta": "full", "postimage": "false", "preimage": "false", "ttl": "86400"},
+    "tombstone_gc": {"propagation_delay_in_seconds": "3600"},
+    "per_partition_rate_limit": {},
+    "scylla_encryption_options": {},
+}
+# compaction/compaction_strategy.cc: validate_options_for_strategy_type
+_REFUSED_COMPACTION = {"only_purge_repaired_tombstones", "provide_overlapping_tombstones", "log_all", "fanout_size"}
+_MAX_WINDOWS = 50  # db/config.cc: twcs_max_window_count
+_CDC_LEEWAY = 5_000_000  # microseconds; cdc/log.cc: a table's first streams begin that long before CDC is turned on
+# service/client_state.cc: these require a GRANT. A table behind stands for each, so that Cassandra checks the right.
+_STAND_INS = {
+    "system.truncated": "system.paxos",
+    "system.versions": "system.batches",
+    "system.clients": "system_views.clients",
+}
+_MARK = " scylla:"
+
+
+@dataclass
+class FixedSelect:
+    """A table that Cassandra lacks. `text` is asked behind, with the same markers."""
+
+    text: str
+    columns: list[Column]
+    rows: list[list[bytes | None]]
+
+    def show(self, _rows: Rows, _addresses: dict[str, str]) -> Rows:
+        shown = Rows(self.columns, len(self.columns), None, b"")
+        shown.fill(self.rows)
+        return shown
+
+
+@dataclass
+class _Own:
+    """What ScyllaDB keeps of one table and Cassandra does not."""
+
+    comment: str = ""
+    extensions: Extensions = field(default_factory=dict)
+    cdc_since: int = 0
+
+    @staticmethod
+    def read(stored: str) -> _Own:
+        comment, _, rest = stored.partition(_MARK)
+        return _Own(comment, *json.loads(rest)) if rest else _Own(comment)
+
+    def option(self) -> str:
+        stored = self.comment + _MARK + json.dumps([self.extensions, self.cdc_since])
+        return "comment = '" + stored.replace("'", "''") + "'"
+
+    @property
+    def has_cdc(self) -> bool:
+        return self.extensions.get("cdc", {}).get("enabled") == "true"
+
+
+def _serialized(pairs: dict[str, str]) -> bytes:
+    """serializer.hh: little-endian lengths."""
+    texts = [text.encode() for pair in sorted(pairs.items()) for text in pair]
+    return struct.pack("<i", len(pairs)) + b"".join(struct.pack("<i", len(text)) + text for text in texts)
+
+
+def _object_name(tokens: list[Token], keyspace: str | None) -> tuple[str, str, int]:
+    """The keyspace and name that a CREATE or ALTER is about, and the index of the token after them."""
+    at = 2 + (3 if [token.word for token in tokens[2:4]] == ["if", "not"] else 0)
+    if at + 2 < len(tokens) and tokens[at + 1].text == ".":
+        return tokens[at].name, tokens[at + 2].name, at + 3
+    return keyspace or "", tokens[at].name, at + 1
+
+
+def _check_compaction(options: dict[str, list[Token]]) -> None:
+    compaction = ddl.text_map(options.get("compaction", [])) or {}
+    if refused := sorted(_REFUSED_COMPACTION & set(compaction)):
+        raise Refused(CONFIG_ERROR, f"Invalid compaction strategy options {refused} for chosen strategy type")
+    # cql3/statements/create_table_statement.cc: check_restricted_table_properties
+    if compaction.get("class", "").endswith("TimeWindowCompactionStrategy") and "default_time_to_live" in options:
+        unit = {"MINUTES": 60, "HOURS": 3600, "DAYS": 86400}[compaction.get("compaction_window_unit", "DAYS")]
+        window = unit * int(compaction.get("compaction_window_size", "1"))
+        if (count := int(options["default_time_to_live"][0].text) // window) > _MAX_WINDOWS:
+            raise Refused(CONFIG_ERROR, f"{count} windows are more than allowed by twcs_max_window_count")
+
+
+class Profile2026:
+    """One for each node."""
+
+    def __init__(self, catalog: Catalog, disabled: frozenset[str]) -> None:
+        self.features = FEATURES - disabled
+        self._catalog = catalog
+        self._tablets: set[str] = set()
+        self._tables: dict[tuple[str, str], _Own] = {}
+        self._seen_changes = -1
+
+    async def _own(self, backend: Backend, keyspace: str, table: str) -> _Own:
+        changes = self._catalog.changes
+        if changes != self._seen_changes:
+            self._tables, self._seen_changes = {}, changes
+        if (own := self._tables.get((keyspace, table))) is None:
+            answer = await backend.query(
+                "SELECT comment FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?",
+                Options(values=[keyspace.encode(), table.encode()]),
+            )
+            rows = Rows.read(answer.message).decoded() if answer.kind == wire.ROWS else []
+            own = _Own.read((rows[0][0] or b"").decode() if rows else "")
+            if changes == self._catalog.changes:
+                self._tables[keyspace, table] = own
+        return own
+
+    async def schema_change(self, backend: Backend, statement: Statement, keyspace: str | None) -> str:
+        """The statement for Cassandra."""
+        if statement.verb == "create keyspace":
+            return self._create_keyspace(statement)
+        if statement.verb not in ("create table", "alter table"):
+            return ddl.behind(statement)
+        where, table, after = _object_name(statement.tokens, keyspace)
+        creates, action = statement.verb == "create table", statement.tokens[after].word
+        if not creates and action not in ("with", "ttl"):
+            return ddl.behind(statement)
+        own = _Own() if creates else copy.deepcopy(await self._own(backend, where, table))
+        if creates:  # tombstone_gc.cc: get_default_tombstone_gc_mode
+            own.extensions["tombstone_gc"] = {**_EXTENSION_DEFAULTS["tombstone_gc"], "mode": "repair"}
+        if action == "ttl":  # cql3/statements/alter_table_statement.cc, alternator/ttl_tag.hh
+            own.extensions["scylla_tags"] = {"system:ttl_attribute": statement.tokens[after + 1].name}
+            return f"ALTER TABLE {quoted(where)}.{quoted(table)} WITH {own.option()}"
+        head, options = ddl.split_options(statement)
+        _check_compaction(options)
+        had_cdc = own.has_cdc
+        for name in _EXTENSION_DEFAULTS.keys() & options.keys():
+            own.extensions[name] = {**_EXTENSION_DEFAULTS[name], **(ddl.text_map(options.pop(name)) or {})}
+        if "comment" in options:
+            own.comment = ddl.literal(options.pop("comment")[0])
+        if own.has_cdc and not had_cdc:
+            own.cdc_since = int(time.time() * 1e6) - _CDC_LEEWAY
+            await backend.query(  # cdc/log.cc: create_log_schema. It gets no rows here.
+                f'CREATE TABLE IF NOT EXISTS {quoted(where)}.{quoted(table + "_scylla_cdc_log")} '
+                '("cdc$stream_id" blob, "cdc$time" timeuuid, PRIMARY KEY ("cdc$stream_id", "cdc$time"))'
+            )
+        return f"{head} WITH " + " AND ".join([*ddl.table_options(options), own.option()])
+
+    def _create_keyspace(self, statement: Statement) -> str:
+        """cql3/statements/ks_prop_defs.cc: as_ks_metadata gives every strategy tablets by default."""
+        _, name, _ = _object_name(statement.tokens, None)
+        head, options = ddl.split_options(statement)
+        has_tablets = (ddl.text_map(options.pop("tablets", [])) or {}).get("enabled") != "false"
+        replication = " ".join(token.text for token in options["replication"])
+        if has_tablets and "SimpleStrategy" in replication:
+            raise Refused(CONFIG_ERROR, "SimpleStrategy doesn't support tablet replication")
+        (self._tablets.add if has_tablets else self._tablets.discard)(name)
+        return f"{head} WITH " + " AND ".join(ddl.option_text(*option) for option in options.items())
+
+    async def check_timestamp(self, backend: Backend, keyspace: str, table: str, timestamp: int | None) -> None:
+        """cdc/metadata.cc: get_tablet_stream_set and get_vnode_stream. A generation begins with the table's CDC."""
+        own = await self._own(backend, keyspace, table)
+        if timestamp is None or not own.has_cdc or timestamp >= own.cdc_since:
+            return
+        if keyspace in self._tablets:
+            raise Refused(SERVER_ERROR, f"cdc::metadata::get_stream: could not find any CDC streams for table {table}.")
+        raise Refused(INVALID, f'cdc: attempted to get a stream "from the past" ({timestamp}).')
+
+    def system_select(self, statement: Statement, keyspace: str) -> FixedSelect | None:
+        """db/virtual_tables.cc, db/system_keyspace.cc and db/schema_tables.cc, as far as Penumbra reads them."""
+        name = f"{keyspace}.{statement.table}"
+
+        def fixed(text: str, columns: dict[str, str], rows: list[list[bytes | None]]) -> FixedSelect:
+            shown = [Column(keyspace, statement.table, column, type_code(kind)) for column, kind in columns.items()]
+            return FixedSelect(text, shown, rows)
+
+        if name == "system.versions":
+            return fixed(f"SELECT id FROM {_STAND_INS[name]} LIMIT 1", {"version": "text"}, [[VERSION.encode()]])
+        if name == "system.truncated":
+            text = f"SELECT cf_id FROM {_STAND_INS[name]} WHERE cf_id = ? LIMIT 1 ALLOW FILTERING"
+            return fixed(text, {"truncated_at": "timestamp"}, [])
+        if name == "system_schema.scylla_keyspaces":
+            rows: list[list[bytes | None]] = [[one.encode(), struct.pack(">i", 0)] for one in sorted(self._tablets)]
+            return fixed("SELECT key FROM system.local", {"keyspace_name": "text", "initial_tablets": "int"}, rows)
+        return None
+
+    def show_row(self, table: str, cells: Cells) -> None:
+        """Edits a row of a system table that Cassandra has."""
+        if "supported_features" in cells:
+            cells["supported_features"] = ",".join(sorted(self.features)).encode()
+        if table == "system_schema.tables" and "comment" in cells:
+            own = _Own.read((cells["comment"] or b"").decode())
+            cells["comment"] = own.comment.encode()
+            if "extensions" in cells:
+                pairs = [(name.encode(), _serialized(own.extensions[name])) for name in sorted(own.extensions)]
+                cells["extensions"] = struct.pack(">i", len(pairs)) + b"".join(
+                    wire.value(part) for pair in pairs for part in pair
+                )
+
+
+def with_stand_ins(statement: Statement) -> str:
+    """A GRANT, a REVOKE or a read of system.clients for Cassandra."""
+    names = _STAND_INS if statement.verb in ("grant", "revoke") else {"system.clients": _STAND_INS["system.clients"]}
+    return re.sub(r"\bsystem\.\w+", lambda found: names.get(found.group(), found.group()), statement.text)
+
+
+def show_permissions(message: bytes) -> bytes:
+    """The answer to LIST PERMISSIONS, with ScyllaDB's tables."""
+    names: dict[bytes | None, bytes] = {f"<table {b}>".encode(): f"<table {a}>".encode() for a, b in _STAND_INS.items()}
+    rows = Rows.read(message)
+    rows.fill([[names.get(cell, cell) for cell in row] for row in rows.decoded()])
+    return rows.write()
