@@ -105,7 +105,7 @@ void Answers::prepare(Bytes& out, const cql::ResponseHead& head, std::string_vie
     }
     if (!scan && key.size() == names.size()) prepared.metadata.pk_indices = key;
     if (scan) {
-        prepared.result_metadata = small_rows_->metadata();
+        prepared.result_metadata = small_rows_->metadata(*scan);
     } else if (reads) {
         prepared.result_metadata = result_columns();
     }

@@ -65,22 +65,24 @@ SmallRows::SmallRows(std::string keyspace, std::size_t rows, std::size_t rows_in
 }
 
 std::optional<SmallRows::Scan> SmallRows::scan_of(std::string_view text) {
-    if (!text.starts_with("SELECT ") || text.find(kTable) == text.npos || text.find("WRITETIME(") == text.npos)
-        return std::nullopt;
+    const bool only_keys = text.starts_with("SELECT DISTINCT ");
+    const bool has_times = text.starts_with("SELECT ") && text.find("WRITETIME(") != text.npos;
+    if ((!only_keys && !has_times) || text.find(kTable) == text.npos) return std::nullopt;
     const auto where = text.find(" WHERE ");
-    if (where == text.npos) return Scan{};
+    if (where == text.npos) return Scan{.only_keys = only_keys};
     const auto conditions = text.substr(where);
     if (!conditions.starts_with(" WHERE token(")) return std::nullopt;
-    return Scan{conditions.find(" > ?") != text.npos, conditions.find(" <= ?") != text.npos};
+    return Scan{conditions.find(" > ?") != text.npos, conditions.find(" <= ?") != text.npos, only_keys};
 }
 
-cql::RowsMetadata SmallRows::metadata() const {
+cql::RowsMetadata SmallRows::metadata(Scan scan) const {
     static const std::string times = "writetime(…)", ttls = "ttl(…)";
     cql::RowsMetadata metadata;
     metadata.flags = cql::metadata_flag::kGlobalTable;
     metadata.global = {keyspace_, kTable};
     for (const auto& column : columns()) {
         metadata.columns.push_back({keyspace_, kTable, column.name, cql::scalar(column.type)});
+        if (scan.only_keys) break;
         if (column.kind != cql::ColumnKind::regular) continue;
         metadata.columns.push_back({keyspace_, kTable, times, cql::scalar(cql::TypeKind::bigint)});
         metadata.columns.push_back({keyspace_, kTable, ttls, cql::scalar(cql::TypeKind::int_)});
@@ -111,8 +113,9 @@ Status SmallRows::answer(Bytes& out, const cql::ResponseHead& head, Scan scan,
         TRY(const auto behind, cql::decode_bigint(parameters.paging_state->bytes()));
         first = std::clamp(static_cast<std::size_t>(behind), first, last);
     }
+    if (scan.only_keys) return answer_keys(out, head, first, last, parameters);
     const auto count = std::min(last - first, static_cast<std::size_t>(parameters.page_size.value_or(INT32_MAX)));
-    auto columns = metadata();
+    auto columns = metadata(scan);
     const auto next = cql::encode_bigint(static_cast<std::int64_t>(first + count));
     if (first + count < last) columns.paging_state = cql::CellView(next);
     if (parameters.has(cql::query_flag::kSkipMetadata)) {
@@ -121,6 +124,22 @@ Status SmallRows::answer(Bytes& out, const cql::ResponseHead& head, Scan scan,
     }
     const auto cells = BytesView(cells_).subspan(begins_[first], begins_[first + count] - begins_[first]);
     cql::encode_rows(out, head, {std::move(columns), static_cast<std::int32_t>(count), cells});
+    return ok();
+}
+
+Status SmallRows::answer_keys(Bytes& out, const cql::ResponseHead& head, std::size_t first, std::size_t last,
+                              const cql::ParametersView& parameters) const {
+    constexpr std::size_t kKeyCellSize = sizeof(std::int32_t) + sizeof(std::int64_t);
+    Bytes cells;
+    std::int32_t count = 0;
+    for (; first < last && count < parameters.page_size.value_or(INT32_MAX); ++count) {
+        Writer(cells).raw(BytesView(cells_).subspan(begins_[first], kKeyCellSize));
+        first = static_cast<std::size_t>(std::ranges::upper_bound(tokens_, tokens_[first]) - tokens_.begin());
+    }
+    auto columns = metadata({.only_keys = true});
+    const auto next = cql::encode_bigint(static_cast<std::int64_t>(first));
+    if (first < last) columns.paging_state = cql::CellView(next);
+    cql::encode_rows(out, head, {std::move(columns), count, cells});
     return ok();
 }
 

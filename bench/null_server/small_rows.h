@@ -36,15 +36,19 @@ class SmallRows {
     struct Scan {
         bool from = false;
         bool to = false;
+        bool only_keys = false;  ///< SELECT DISTINCT
     };
     static std::optional<Scan> scan_of(std::string_view text);
 
     /// The page that this request asks for: rows of the range behind its paging state.
     Status answer(Bytes& out, const cql::ResponseHead& head, Scan scan, const cql::ParametersView& parameters) const;
     /// What a SELECT gives: the key, and for each other column the value, its write time and its TTL.
-    cql::RowsMetadata metadata() const;
+    cql::RowsMetadata metadata(Scan scan) const;
 
   private:
+    Status answer_keys(Bytes& out, const cql::ResponseHead& head, std::size_t first, std::size_t last,
+                       const cql::ParametersView& parameters) const;
+
     std::string keyspace_;
     Bytes cells_;
     std::vector<std::size_t> begins_;  ///< of each row in `cells_`, and the end

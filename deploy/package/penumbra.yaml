@@ -375,9 +375,27 @@ state: /var/lib/penumbra
 # Allowed: at least 1ms, at most 1m; live
 #background.allowed-p99: 30ms
 
-# Bound on a copy's or verify's speed; 0 is none.
+# Most rows that one copy or verify reads from each cluster; 0 is no limit.
 # Allowed: live
 #copy.rows-per-second: 0
+
+# Most rows and partition keys that all background work together reads from each cluster; 0 is no limit.
+# Allowed: live
+#background.rows-per-second: 0
+
+# The same limit in bytes; 0 is none.
+# Allowed: live
+#background.bytes-per-second: 0B
+
+# Most rows that the search for expired rows and the continuous verify read from each cluster, for all
+# migrations together.
+# Allowed: at least 1; live
+#background.idle-rows-per-second: 5000
+
+# Compare each copied migration once in this time, as far as background.idle-rows-per-second allows. 0s turns it
+# off.
+# Allowed: live
+#verify.continuous: 0s
 
 # --- State in etcd ---
 

@@ -22,6 +22,8 @@ Task<void> Workflow::open_background() {
     }
     const auto make_work = [this] {
         auto made = std::make_unique<Background>();
+        made->scanner = std::make_shared<sync::Scanner>(
+            [times = context_.answer_times](routing::Side side) { return times->sum(side); }, budget_);
         const auto awaits_schema = [pending = context_.owed_schema](routing::Side side) {
             const auto changes = pending->list(side);
             return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
@@ -42,6 +44,9 @@ void Workflow::apply_settings() {
     copy_parallelism_ = settings_.copy_parallelism();
     copy_rate_ = settings_.copy_rate();
     allowed_p99_ = settings_.allowed_p99();
+    continuous_verify_ = settings_.continuous_verify();
+    budget_->set_limits(settings_.background_rows(), settings_.background_bytes().bytes);
+    idle_budget_->set_limits(settings_.idle_rows(), 0);
     if (!coordinator_) return;
     using Reads = control::UnmergeableReads;
     const auto& name = settings_.unmergeable_reads();
@@ -109,16 +114,16 @@ control::MakeMover Workflow::movers() {
     return [this](control::MoverOrder order) {
         sync::WorkOptions options;
         options.evidence = with_.evidence;
-        options.parallelism = copy_parallelism_;
-        options.rows_per_second = copy_rate_;
-        options.allowed_p99 = allowed_p99_;
-        options.answers = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
+        options.replayed = work_->replayed;
+        const sync::ScanOptions scan{
+            .scanner = work_->scanner, .parallelism = copy_parallelism_, .allowed_p99 = allowed_p99_};
+        order.pace->set_default_rate(copy_rate_);
         std::vector<control::MoverShard> shards;
         shards.reserve(sessions_.size());
         for (std::size_t i = 0; i < sessions_.size(); ++i)
             shards.push_back({with_.background[i], sessions_[i].source.get(), sessions_[i].target.get()});
-        return control::sync_movers(std::move(shards), with_.proxy, work_->transit, with_.owed,
-                                    options)(std::move(order));
+        return control::sync_movers(std::move(shards), with_.proxy, work_->range_lock, with_.owed, options,
+                                    scan)(std::move(order));
     };
 }
 
@@ -132,8 +137,10 @@ Task<Status> Workflow::start() {
     if (settings_.force()) options.force_reason = settings_.reason();
     options.journal_quota = settings_.journal_quota().bytes;
     options.disk_is_low = [this](bool low) { context_.range_orders->set_disk_low(low); };
-    options.copied = [reads = context_.reads](std::set<routing::ScopeId> scopes) {
-        reads->set_copied(std::move(scopes));
+    options.copied = [this](std::set<routing::ScopeId> scopes) {
+        context_.reads->set_copied(scopes);
+        const std::lock_guard lock(copied_mutex_);
+        copied_ = std::move(scopes);
     };
     control::Surroundings surroundings{
         *store_,         with_.proxy,
@@ -178,6 +185,7 @@ Task<Status> Workflow::start_upkeep() {
 
     const auto start = [this] {
         start_replay();
+        start_watch();
         return Unit{};
     };
     co_await call_on(*with_.background[0], start);
@@ -210,33 +218,51 @@ void Workflow::start_replay() {
     replay.range_orders = context_.range_orders;
     replay.late = context_.late_writes.get();
     replay.evidence = with_.evidence;
+    replay.scanner = work_->scanner;
+    replay.replayed = work_->replayed;
     replay.owes_schema = [owed = context_.owed_schema](routing::Side to, const std::string& keyspace,
                                                        const std::string& table) {
         return owed->concerns(to, keyspace, table);
     };
     replay.stream = control::stream_of(routing::Side::target);
     work_->to_target = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].target, *sessions_[0].source,
-                                                        with_.proxy, work_->transit, replay);
+                                                        with_.proxy, work_->range_lock, replay);
     replay.stream = control::stream_of(routing::Side::source);
     work_->to_source = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].source, *sessions_[0].target,
-                                                        with_.proxy, work_->transit, replay);
+                                                        with_.proxy, work_->range_lock, replay);
     work_->to_target->start();
     work_->to_source->start();
-    sync::MarkerWatchOptions watch;
+}
+
+void Workflow::start_watch() {
+    sync::RowWatchOptions watch;
     watch.scopes = [this] {
         auto scopes = coordinator_->replay_scopes();
         if (fleet_) std::erase_if(scopes, [this](const auto& one) { return !fleet_->may_resync(one.first); });
         return scopes;
     };
-    watch.oldest_owed = [this](routing::ScopeId scope) {
-        return with_.owed.of(routing::Side::source, scope).oldest_waiting_at;
+    watch.ask_journal = [this](routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
+        control::ask_journal(with_.owed, scope, shadow, options);
+        options.replayed = work_->replayed;
     };
+    watch.requests = [times = context_.answer_times] { return times->sum(routing::Side::target).count; };
     watch.ended = [this](routing::ScopeId scope, const std::string& table) {
         coordinator_->ended_rows().note(scope, table, Shard::here().clock().wall_micros());
     };
-    work_->markers = std::make_unique<sync::MarkerWatch>(*sessions_[0].source, *sessions_[0].target, with_.proxy,
-                                                         work_->transit, std::move(watch));
-    work_->markers->start();
+    watch.verify_period = [this] { return continuous_verify_.load(); };
+    watch.is_copied = [this](routing::ScopeId scope) {
+        const std::lock_guard lock(copied_mutex_);
+        return copied_.contains(scope);
+    };
+    watch.differs = [this](routing::ScopeId scope, const std::string& table, std::uint64_t count) {
+        continuous_differences_ += count;
+        control_.post([this, scope, table, count] { coordinator_->note_differences(scope, table, count); });
+    };
+    watch.scanner = work_->scanner;
+    watch.budget = idle_budget_;
+    const sync::WatchedClusters clusters{*sessions_[0].source, *sessions_[0].target, with_.proxy, work_->range_lock};
+    work_->watch = std::make_unique<sync::RowWatch>(clusters, std::move(watch));
+    work_->watch->start();
 }
 
 void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
@@ -288,7 +314,17 @@ void Workflow::collect(metrics::MetricWriter& out) const {
                   cluster);
         out.gauge("penumbra_replay_per_second", "Pending writes replayed per second, over the last seconds.",
                   counts.per_second, cluster);
+        const auto at = static_cast<std::size_t>(side);
+        out.counter("penumbra_background_rows_read_total", "Rows and partition keys that background work has read.",
+                    budget_->counts().rows[at], cluster);
+        out.counter("penumbra_background_bytes_read_total", "Bytes that background work has read.",
+                    budget_->counts().bytes[at], cluster);
+        out.counter("penumbra_background_idle_rows_read_total",
+                    "Rows and partition keys that the search for expired rows and the continuous verify have read.",
+                    idle_budget_->counts().rows[at], cluster);
     }
+    out.counter("penumbra_continuous_verify_differences_total", "Differences that the continuous verify has found.",
+                continuous_differences_);
 }
 
 Task<void> Workflow::stop_commands() {
@@ -311,7 +347,7 @@ Task<void> Workflow::stop_commands() {
 }
 
 Task<Unit> Workflow::stop_replay() {
-    if (work_->markers) co_await work_->markers->stop();
+    if (work_->watch) co_await work_->watch->stop();
     for (auto* replayer : {work_->to_target.get(), work_->to_source.get()}) {
         if (replayer) co_await replayer->stop();
     }

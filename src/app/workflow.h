@@ -2,6 +2,8 @@
 
 #include <array>
 #include <atomic>
+#include <mutex>
+#include <set>
 
 #include "admin/server.h"
 #include "app/cluster_roles.h"
@@ -14,8 +16,8 @@
 #include "proxy/proxy.h"
 #include "schema/schema_copy.h"
 #include "schema/schema_keeper.h"
-#include "sync/jobs/marker_watch.h"
-#include "sync/locks/transit.h"
+#include "sync/jobs/row_watch.h"
+#include "sync/locks/range_lock.h"
 #include "sync/replay/replayer.h"
 
 namespace penumbra::app {
@@ -71,14 +73,17 @@ class Workflow {
     };
     /// The same on the first background shard.
     struct Background {
-        sync::Transit transit;
+        sync::RangeLock range_lock;
+        std::shared_ptr<sync::Scanner> scanner;
+        std::shared_ptr<sync::Notifier> replayed = std::make_shared<sync::Notifier>();
         std::unique_ptr<sync::Replayer> to_source, to_target;
-        std::unique_ptr<sync::MarkerWatch> markers;
+        std::unique_ptr<sync::RowWatch> watch;
         std::unique_ptr<sync::Promoter> promoter;
     };
 
     Task<void> open_background();
     void start_replay();
+    void start_watch();
     Task<Unit> stop_replay();
     control::MakeMover movers();
     /// See control::Surroundings.
@@ -114,6 +119,15 @@ class Workflow {
     std::atomic<std::size_t> copy_parallelism_{0};
     std::atomic<std::uint64_t> copy_rate_{0};
     std::atomic<Nanos> allowed_p99_{Nanos{0}};
+
+    // Of background reads. Any thread.
+    const std::shared_ptr<sync::ReadBudget> budget_ = std::make_shared<sync::ReadBudget>();
+    const std::shared_ptr<sync::ReadBudget> idle_budget_ = std::make_shared<sync::ReadBudget>();
+    std::atomic<Nanos> continuous_verify_{Nanos{0}};
+    std::atomic<std::uint64_t> continuous_differences_{0};
+    std::mutex copied_mutex_;
+    std::set<routing::ScopeId> copied_;
+    Shard& control_ = Shard::here();
 };
 
 }  // namespace penumbra::app

@@ -145,7 +145,8 @@ class Coordinator {
     /// A change to target_only first compares the clusters, unless it is forced.
     Task<ChangeReport> change(ChangeOrder order);
     Task<Result<JobView>> start_job(std::string migration, JobKind kind, bool repair, PaceChange pace = {},
-                                    std::string by = {}, NewerValues newer = NewerValues::keep);
+                                    std::string by = {}, NewerValues newer = NewerValues::keep,
+                                    VerifyExtent extent = {});
     Task<Result<JobView>> job(JobId id) { return jobs_.view(id); }
     /// Pauses it, lets it go on, or sets how fast it may go.
     Task<Result<JobView>> change_pace(JobId id, PaceChange change, std::string by = {});
@@ -200,7 +201,9 @@ class Coordinator {
     /// For replayers; any thread.
     std::optional<sync::ReplayScope> replay_scope(routing::ScopeId scope) const { return replay_scopes_.find(scope); }
     std::map<routing::ScopeId, sync::ReplayScope> replay_scopes() const { return replay_scopes_.all(); }
-    /// Told by sync::MarkerWatch; any thread.
+    /// The continuous verify has found differences. The migration's last verify no longer counts.
+    void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count);
+    /// Told by sync::RowWatch; any thread.
     EndedRows& ended_rows() { return ended_rows_; }
     /// Its own, the journal's and the data plane's numbers.
     void collect(metrics::MetricWriter& out) const;

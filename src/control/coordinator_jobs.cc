@@ -47,7 +47,7 @@ Task<Result<JobView>> Coordinator::change_pace(JobId id, PaceChange change, std:
 }
 
 Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, bool repair, PaceChange pace,
-                                             std::string by, NewerValues newer) {
+                                             std::string by, NewerValues newer, VerifyExtent extent) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
     auto turn = co_await changes_.take();
@@ -73,7 +73,7 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
         co_return fail(Errc::conflict, fmt::format("{}: {} {} is under way; one at a time", migration.name,
                                                    to_string(running->kind), running->id.value()));
     }
-    auto started = co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, newer);
+    auto started = co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, newer, extent);
     CO_TRY(auto view, std::move(started));
     AuditEntry entry;
     entry.at = view.record.started_at;
@@ -83,6 +83,7 @@ Task<Result<JobView>> Coordinator::start_job(std::string name, JobKind kind, boo
     entry.from = migration.phase;
     entry.reason = fmt::format("job {}{}", view.record.id.value(), repair ? ", repairs" : "");
     if (newer == NewerValues::discard) entry.reason += ", discards newer values";
+    if (extent.sample < 1) entry.reason += fmt::format(", a sample of {:g} %", 100 * extent.sample);
     entry.outcome = "done";
     co_await record(std::move(entry));
     co_return view;

@@ -19,6 +19,11 @@ bool may_cover(const routing::Scope& scope, std::string_view keyspace, std::stri
     return !routing::is_system_keyspace(keyspace) && (scope.allow.empty() || std::ranges::any_of(scope.allow, meets));
 }
 
+Task<void> log_failure(Task<Status> outdating, Log* log) {
+    const auto stored = co_await std::move(outdating);
+    if (!stored) log->error("cannot store that a verify is outdated", {kv("error", stored.error())});
+}
+
 }  // namespace
 
 Task<void> Coordinator::watch(Coordinator* self) {
@@ -105,6 +110,15 @@ Task<Status> Coordinator::outdate_one(ScopeId scope, JobKind kind, std::string w
         book_.on_store([scope, kind, why](StateStore& store) { return store.outdate(scope, kind, why); });
     auto stored = co_await std::move(stored_task);
     co_return stored;
+}
+
+void Coordinator::note_differences(ScopeId scope, const std::string& table, std::uint64_t count) {
+    const auto* migration = book_.find(scope);
+    if (!migration) return;
+    log_.warn("the continuous verify found differences; `penumbra verify` lists them",
+              {kv("migration", migration->name), kv("table", table), kv("differences", count)});
+    const auto why = "the continuous verify found differences in " + table;
+    gate_.spawn(log_failure(outdate_one(scope, JobKind::verify, why), &log_));
 }
 
 Task<Status> Coordinator::outdate(Outdated what) {

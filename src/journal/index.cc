@@ -297,6 +297,29 @@ std::vector<EntryInfo> Index::owed_by_scope(std::uint8_t stream, std::uint32_t s
     return out;
 }
 
+std::vector<EntryInfo> Index::entries_after(std::uint8_t stream, std::uint32_t scope,
+                                            std::optional<EntryId> after) const {
+    std::vector<EntryInfo> out;
+    {
+        const std::lock_guard lock(mutex_);
+        const auto* ledger = find_ledger(stream, scope);
+        if (!ledger) return out;
+        for (const auto* entry = ledger->last; entry && entry->id > after; entry = entry->before)
+            out.push_back(info_of(*entry));
+        const auto& set_aside = ledger->set_aside;
+        for (auto at = after ? set_aside.upper_bound(*after) : set_aside.begin(); at != set_aside.end(); ++at)
+            out.push_back(info_of(*find(at->first)));
+    }
+    std::ranges::sort(out, {}, &EntryInfo::id);
+    return out;
+}
+
+std::optional<EntryInfo> Index::released(EntryId id) const {
+    const std::lock_guard lock(mutex_);
+    const auto* entry = find(id);
+    return entry && entry->state == EntryState::released ? std::optional(info_of(*entry)) : std::nullopt;
+}
+
 std::optional<EntryId> Index::first_owed(std::uint8_t stream, std::uint32_t scope) const {
     const std::lock_guard lock(mutex_);
     const auto* ledger = find_ledger(stream, scope);

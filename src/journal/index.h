@@ -150,6 +150,8 @@ class Index {
     std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit,
                                 const std::vector<std::uint32_t>& skip_scopes) const;
     std::vector<EntryInfo> owed_by_scope(std::uint8_t stream, std::uint32_t scope) const;
+    std::vector<EntryInfo> entries_after(std::uint8_t stream, std::uint32_t scope, std::optional<EntryId> after) const;
+    std::optional<EntryInfo> released(EntryId id) const;
     /// The oldest pending entry of the scope, or next_id(). Nothing if the scope never had an entry.
     std::optional<EntryId> first_owed(std::uint8_t stream, std::uint32_t scope) const;
     std::optional<Place> place(EntryId id) const;

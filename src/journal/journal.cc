@@ -242,6 +242,15 @@ std::vector<EntryInfo> Journal::owed_by_scope(std::uint8_t stream, std::uint32_t
     return state_->index->owed_by_scope(stream, scope);
 }
 
+std::vector<EntryInfo> Journal::entries_after(std::uint8_t stream, std::uint32_t scope,
+                                              std::optional<EntryId> after) const {
+    return state_->index->entries_after(stream, scope, after);
+}
+
+std::optional<EntryInfo> Journal::released(EntryId id) const {
+    return state_->index->released(id);
+}
+
 std::vector<SetAsideEntry> Journal::set_aside_entries(std::optional<std::uint32_t> scope, std::size_t limit) const {
     return state_->index->set_aside_entries(scope, limit);
 }

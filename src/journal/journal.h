@@ -139,6 +139,10 @@ class Journal {
                                 const std::vector<std::uint32_t>& skip_scopes) const;
     /// All released entries of one scope, oldest first.
     std::vector<EntryInfo> owed_by_scope(std::uint8_t stream, std::uint32_t scope) const;
+    /// The scope's entries with a higher id than `after` (all if empty), in any state and oldest first.
+    std::vector<EntryInfo> entries_after(std::uint8_t stream, std::uint32_t scope, std::optional<EntryId> after) const;
+    /// The entry, if it is offered for replay.
+    std::optional<EntryInfo> released(EntryId id) const;
     /// The payload; checksum verified. Blocks on the disk: call it on a Worker or a background shard.
     Result<Bytes> read(EntryId id) const;
 

@@ -6,16 +6,19 @@
 
 namespace penumbra {
 
+void StopSignal::on_request(const OneShot<Unit>& wake) {
+    if (requested_) return wake.set(Unit{});
+    // Those of sleeps that ended by themselves are dropped here, so a long life does not collect them.
+    std::erase_if(waiters_, [](const auto& waiter) { return waiter.is_set(); });
+    waiters_.push_back(wake);
+}
+
 Task<void> sleep(Nanos duration, StopSignal* stop) {
-    if (stop && stop->requested_) co_return;
+    if (stop && stop->requested()) co_return;
     const OneShot<Unit> wake;
     auto& shard = Shard::here();
     const auto timer = shard.call_in(duration, [wake] { wake.set(Unit{}); });
-    if (stop) {
-        // Those of sleeps that ended by themselves are dropped here, so a long life does not collect them.
-        std::erase_if(stop->waiters_, [](const auto& waiter) { return waiter.is_set(); });
-        stop->waiters_.push_back(wake);
-    }
+    if (stop) stop->on_request(wake);
     co_await wake;
     shard.cancel(timer);
 }

@@ -57,9 +57,10 @@ class StopSignal {
         requested_ = true;
         for (auto& waiter : std::exchange(waiters_, {})) waiter.set(Unit{});
     }
+    /// Sets `wake` when the stop is requested. The signal forgets it once it is set otherwise.
+    void on_request(const OneShot<Unit>& wake);
 
   private:
-    friend Task<void> sleep(Nanos, StopSignal*);
     bool requested_ = false;
     std::vector<OneShot<Unit>> waiters_;
 };

@@ -19,6 +19,7 @@ export function shadowOf(phase: Phase): Side | null {
 /** From 0 to 1, by rows: ranges of tokens differ too much in size. */
 export function shareOf(job: Job): number {
   const { rows, rows_expected, done, total } = job.progress;
+  if (job.progress.share !== undefined) return job.progress.share ?? 0;
   const share = rows_expected ? rows / rows_expected : total > 0 ? done / total : 0;
   return Math.min(1, Math.max(0, share));
 }
@@ -26,6 +27,7 @@ export function shareOf(job: Job): number {
 export function copied(migration: Migration): string {
   const { state } = migration.copy;
   if (state === "done" || migration.phase === "target_only") return "100 %";
+  if (migration.job?.kind === "copy" && migration.job.progress.share === null) return "running";
   if (migration.job?.kind === "copy") return `${Math.floor(shareOf(migration.job) * 100)} %`;
   return state === "none" ? "–" : state;
 }

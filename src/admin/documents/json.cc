@@ -1,6 +1,7 @@
 #include "admin/documents/json.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
@@ -51,6 +52,44 @@ json::array gates_json(const std::vector<control::GateResult>& gates) {
                                      {"detail", as_json(gate.detail)}});
     }
     return array;
+}
+
+json::object read_json(const sync::ReadCounts& read) {
+    json::object out;
+    for (const auto side : routing::kSides) {
+        const auto at = static_cast<std::size_t>(side);
+        out[as_json(routing::to_string(side))] = json::object{{"rows", read.rows[at]}, {"bytes", read.bytes[at]}};
+    }
+    return out;
+}
+
+json::object table_json(const sync::TableProgress& table) {
+    const auto rows = table.rows_before + table.rows;
+    json::array ranges;
+    // A token does not fit into a JavaScript number.
+    for (const auto& range : table.ranges) ranges.emplace_back(sync::to_string(range));
+    json::object out{{"table", table.table},
+                     {"finished", table.is_done},
+                     {"rows", rows},
+                     {"rows_resumed", table.rows_before},
+                     {"rows_expected", nullptr},
+                     {"rows_per_second", table.rows_per_second},
+                     {"bytes_read", table.bytes_read},
+                     {"bytes_per_second", table.bytes_per_second},
+                     {"differences", table.differences},
+                     {"repaired", table.repaired},
+                     {"ranges", std::move(ranges)}};
+    if (table.rows_left) out["rows_expected"] = rows + static_cast<std::uint64_t>(std::llround(*table.rows_left));
+    return out;
+}
+
+json::object differences_by_kind(const sync::Report& report) {
+    json::object out;
+    for (std::size_t kind = 0; kind < report.by_kind.size(); ++kind) {
+        if (report.by_kind[kind] > 0)
+            out[as_json(sync::to_string(static_cast<sync::DifferenceKind>(kind)))] = report.by_kind[kind];
+    }
+    return out;
 }
 
 }  // namespace
@@ -154,7 +193,18 @@ json::object to_json(const control::JobView& job) {
         progress["waits"] = job.progress.waits;
     }
     progress["rows_expected"] = optional_number(job.progress.rows_expected);
+    progress["share"] = job.progress.share ? json::value(*job.progress.share) : json::value();
+    progress["read"] = read_json(job.progress.read);
+    progress["rows_read_per_second"] = job.progress.rows_read_per_second;
+    progress["bytes_per_second"] = job.progress.bytes_per_second;
     out["progress"] = std::move(progress);
+    if (!job.progress.tables.empty()) {
+        auto& tables = out["tables"].emplace_array();
+        for (const auto& table : job.progress.tables) tables.push_back(table_json(table));
+    }
+    out["started_at"] = control::to_iso(job.record.started_at);
+    out["finished_at"] = optional_time(job.record.finished_at);
+    out["sample_percent"] = std::lround(100 * job.record.report.sample);
     out["repair"] = job.record.repair;
     out["paused"] = job.pace.paused;
     out["pace"] = json::object{{"rows_per_second", optional_number(job.pace.rows_per_second)},
@@ -171,8 +221,10 @@ json::object to_json(const control::JobView& job) {
     }
     out["result"] = json::object{{"rows", job.record.report.rows},
                                  {"differences", job.record.report.differences},
+                                 {"by_kind", differences_by_kind(job.record.report)},
                                  {"repaired", job.record.report.repaired},
                                  {"unread", job.record.report.unread},
+                                 {"uncertain", job.record.report.unknown_fate},
                                  {"rejected", job.record.report.refused},
                                  {"newer_on_shadow", job.record.report.newer_on_shadow},
                                  {"saved_for_undo", job.record.report.saved_for_undo},

@@ -23,6 +23,16 @@ Result<control::PaceChange> pace_of(Body& body) {
     return change;
 }
 
+Result<control::VerifyExtent> extent_of(Body& body) {
+    control::VerifyExtent extent;
+    TRY(extent.restarts, body.boolean("restart"));
+    TRY(const auto percent, body.number("sample_percent"));
+    if (percent && (*percent < 1 || *percent > 100))
+        return fail(Errc::invalid_argument, "\"sample_percent\" is a whole number from 1 to 100");
+    extent.sample = static_cast<double>(percent.value_or(100)) / 100;
+    return extent;
+}
+
 }  // namespace
 
 Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
@@ -30,6 +40,7 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
     CO_TRY(auto members, std::move(parsed));
     bool repair = false;
     auto newer = control::NewerValues::keep;
+    control::VerifyExtent extent;
     if (kind == JobKind::verify) {
         auto asked = members.boolean("repair");
         CO_TRY(repair, std::move(asked));
@@ -37,12 +48,14 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
         CO_TRY(const bool discards, std::move(chosen));
         if (discards) newer = control::NewerValues::discard;
         repair |= discards;
+        auto read = extent_of(members);
+        CO_TRY(extent, std::move(read));
     }
     auto pace = pace_of(members);
     CO_TRY(const auto change, std::move(pace));
     auto finished = members.finish();
     CO_TRY(std::move(finished));
-    auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer);
+    auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer, extent);
     CO_TRY(const auto view, std::move(started));
     co_return http::json_response(to_json(view), 202);
 }

@@ -395,7 +395,28 @@ struct Settings {
                                        30ms,
                                        {.min = 1ms, .max = 60s, .live = true}};
     config::Setting<std::uint64_t> copy_rate{
-        registry, "copy.rows-per-second", "Bound on a copy's or verify's speed; 0 is none.", 0, {.live = true}};
+        registry, "copy.rows-per-second", "Most rows that one copy or verify reads from each cluster; 0 is no limit.",
+        0, {.live = true}};
+    config::Setting<std::uint64_t> background_rows{registry,
+                                                   "background.rows-per-second",
+                                                   "Most rows and partition keys that all background work together "
+                                                   "reads from each cluster; 0 is no limit.",
+                                                   0,
+                                                   {.live = true}};
+    config::Setting<config::Size> background_bytes{
+        registry, "background.bytes-per-second", "The same limit in bytes; 0 is none.", config::Size{}, {.live = true}};
+    config::Setting<std::uint64_t> idle_rows{registry,
+                                             "background.idle-rows-per-second",
+                                             "Most rows that the search for expired rows and the continuous verify "
+                                             "read from each cluster, for all migrations together.",
+                                             5000,
+                                             {.min = 1, .live = true}};
+    config::Setting<Nanos> continuous_verify{registry,
+                                             "verify.continuous",
+                                             "Compare each copied migration once in this time, as far as "
+                                             "background.idle-rows-per-second allows. 0s turns it off.",
+                                             0s,
+                                             {.live = true}};
 
   private:
     Group state_in_etcd_{registry, "State in etcd"};

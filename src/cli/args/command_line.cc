@@ -184,6 +184,8 @@ class Parser {
             command_.all != command_.entries.empty())
             return complain("give either --entry ID or --all");
         command_.repair |= command_.discard_newer;
+        if (command_.detach && !command_.report_file.empty())
+            return complain("--report is written when the verify ends, so it does not work with --detach");
         if (command_.verb == Verb::set_aside_drop && command_.entries.empty() && !command_.all)
             return complain("which: --entry ID names one, --all means all of them");
         if (command_.verb == Verb::set_aside_drop && command_.confirm.empty() && !command_.dry_run)
@@ -505,6 +507,7 @@ class Parser {
             }
             case Verb::verify:
                 add_repair(app);
+                add_extent(app);
                 [[fallthrough]];
             case Verb::copy:
                 app.add_flag("--detach", command_.detach, "Start it and do not wait for its end");
@@ -611,8 +614,17 @@ class Parser {
         app.add_flag("--discard-newer", command_.discard_newer,
                      "Repair, and also remove values that are newer on the shadow");
     }
+    void add_extent(CLI::App& app) {
+        app.add_option("--sample", command_.sample_percent, "Compare a random share of the partitions; opens no gate")
+            ->option_text("PERCENT")
+            ->check(whole_number)
+            ->check(CLI::Range(1, 100));
+        app.add_flag("--restart", command_.restart, "Start over instead of resuming an interrupted verify");
+        app.add_option("--report", command_.report_file, "Write the result as JSON, and as an HTML page beside it")
+            ->option_text("FILE");
+    }
     void add_pace(CLI::App& app) {
-        app.add_option("--rate", command_.rate, "Most rows a second; 0: no bound (default: the server's)")
+        app.add_option("--rate", command_.rate, "Most rows read a second; 0: no bound (default: the server's)")
             ->option_text("ROWS")
             ->check(whole_number);
         app.add_option("--parallelism", command_.parallelism,

@@ -113,6 +113,9 @@ struct Command {
     bool repair = false;
     bool discard_newer = false;
     bool overwrite_passwords = false;
+    bool restart = false;
+    std::uint64_t sample_percent = 100;
+    std::string report_file;
     bool detach = false;
     std::optional<std::uint64_t> rate;  ///< rows per second, of a copy or verify; 0: no bound
     std::optional<std::uint64_t> parallelism;

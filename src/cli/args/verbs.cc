@@ -145,8 +145,8 @@ constexpr VerbHelp kVerbs[] = {
     {Verb::verify, "verify", "NAME", "Compare both clusters, cell by cell",
      "Runs on the server: ended by Ctrl-C, this command stops watching and the comparison goes on.\n"
      "Exit status 0: no difference is left; 1: some are, or it failed.\n\n"
-     "Examples:\n  penumbra verify acme\n  penumbra verify acme --repair\n  penumbra verify acme -o json | jq "
-     ".result.samples"},
+     "Examples:\n  penumbra verify acme\n  penumbra verify acme --repair\n  penumbra verify acme --sample 5\n"
+     "  penumbra verify acme --report acme.json\n  penumbra verify acme -o json | jq .result.samples"},
     {Verb::jobs, "jobs", "", "The last copy or verify of each migration, and how it goes",
      "Examples:\n  penumbra jobs\n  penumbra jobs -o json | jq '.jobs[] | select(.state == \"failed\").error'"},
     {Verb::job_watch, "job watch", "NAME", "Show how the copy or verify goes, until it ends",
@@ -157,7 +157,7 @@ constexpr VerbHelp kVerbs[] = {
      "What is under way ends first, which takes a moment. Nothing is lost.\n\nExample:\n  penumbra job pause acme"},
     {Verb::job_resume, "job resume", "NAME", "Let it go on", "Example:\n  penumbra job resume acme"},
     {Verb::job_stop, "job stop", "NAME", "End it early",
-     "`penumbra copy` goes on later where it ended; a verify begins anew.\n\nExample:\n  penumbra job stop acme"},
+     "The next `penumbra copy` or `penumbra verify` goes on where it ended.\n\nExample:\n  penumbra job stop acme"},
     {Verb::job_pace, "job pace", "NAME", "Make it faster or slower while it runs",
      "Examples:\n  penumbra job pace acme --rate 5000\n  penumbra job pace acme --rate 0 --parallelism 4"},
     {Verb::switch_, "switch", "NAME", "Move to the next phase, or one back",

@@ -222,11 +222,7 @@ Exit Session::run() {
     if (is_rollout_verb(command_.verb)) return run_rollout_verb(command_, send, out_);
     if (command_.verb == Verb::rehearse) return rehearse();
     if (command_.verb == Verb::top) return top();
-    if (command_.verb == Verb::copy || command_.verb == Verb::verify) {
-        auto job = start_job(command_.verb == Verb::copy ? "copy" : "verify");
-        if (const auto* end = std::get_if<Exit>(&job)) return *end;
-        return follow(std::get<Reply>(std::move(job)));
-    }
+    if (command_.verb == Verb::copy || command_.verb == Verb::verify) return copy_or_verify();
     if (is_undo(command_.verb)) return run_undo(command_, send, out_);
     if (command_.verb == Verb::failover) return run_failover(command_, send, around_.terminal, out_);
     if (is_roles_verb(command_.verb)) return run_roles(command_, send, out_);

@@ -96,6 +96,7 @@ class Session {
     Exit top();
 
     // session_jobs.cc
+    Exit copy_or_verify();
     /// The running job, at the pace that was asked for. Empty unless it does what the command asks.
     std::optional<std::variant<Reply, Exit>> join_running(std::string_view kind);
     /// watch, pause, resume, stop, pace.

@@ -3,8 +3,10 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/report_files.h"
 #include "cli/commands/session.h"
 #include "cli/render/progress.h"
+#include "cli/render/verify_report.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -36,8 +38,7 @@ std::string after_order(const json::value& job, Verb verb) {
     const auto kind = text(job, "kind");
     if (text(job, "state") != "running") {
         if (text(job, "state") != "cancelled") return render_job(job);
-        return fmt::format("{}: {} stopped; `penumbra {} {}` {}\n", name, kind, kind, name,
-                           kind == "copy" ? "goes on where it ended" : "begins anew");
+        return fmt::format("{}: {} stopped; `penumbra {} {}` goes on where it ended\n", name, kind, kind, name);
     }
     if (truth(job, "paused"))
         return fmt::format("{}: {} paused; `penumbra job resume {}` lets it go on\n", name, kind, name);
@@ -76,12 +77,35 @@ std::optional<std::variant<Reply, Exit>> Session::join_running(std::string_view 
     if (!job || text(*job, "kind") != kind) return std::nullopt;
     // One that only looks would leave the differences that were to be repaired.
     if (command_.discard_newer || (command_.repair && !truth(*job, "repair"))) return std::nullopt;
+    const auto sample = find(*job, "sample_percent") ? count(*job, "sample_percent") : 100;
+    if (command_.verb != Verb::job_watch && (command_.restart || sample < command_.sample_percent)) return std::nullopt;
     err_ << fmt::format("penumbra: {} {} runs already, as job {}\n", text(*job, "kind"), text(*job, "migration"),
                         count(*job, "id"));
     if (auto pace = pace_of(command_); !pace.empty()) {
         return ask({Method::post, fmt::format("/v1/jobs/{}/pace", count(*job, "id")), std::move(pace)});
     }
     return as_reply(*job);
+}
+
+Exit Session::copy_or_verify() {
+    const bool has_report = !command_.report_file.empty();
+    const auto unwritable = [this](const Error& error) { return refuse("io", error.what, "Choose another --report."); };
+    if (const auto checked = has_report ? check_report_path(command_.report_file) : ok(); !checked)
+        return unwritable(checked.error());
+    auto started = start_job(command_.verb == Verb::copy ? "copy" : "verify");
+    if (const auto* end = std::get_if<Exit>(&started)) return *end;
+    if (!has_report) return follow(std::get<Reply>(std::move(started)));
+
+    const auto job = watch_to_the_end(std::get<Reply>(std::move(started)));
+    if (const auto* end = std::get_if<Exit>(&job)) return *end;
+    const auto migration = ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
+    if (const auto* end = std::get_if<Exit>(&migration)) return *end;
+    const auto status = ask({Method::get, "/v1/status"});
+    if (const auto* end = std::get_if<Exit>(&status)) return *end;
+    const auto report = verify_report(std::get<Reply>(job).document, std::get<Reply>(migration).document,
+                                      std::get<Reply>(status).document);
+    const auto written = write_report_files(command_.report_file, report, err_);
+    return written ? ended(std::get<Reply>(job)) : unwritable(written.error());
 }
 
 Exit Session::order_job() {
@@ -131,8 +155,8 @@ std::string render_jobs(const json::value& document) {
                          : error && error->is_object() ? text(*error, "message")
                                                        : text(job, "error");
         table.add({text(job, "id"), text(job, "migration"), text(job, "kind"),
-                   truth(job, "paused") ? "paused" : text(job, "state"),
-                   runs ? fmt::format("{:.0f} %", job_share(job) * 100) : "-", grouped(count(job, "progress/rows")),
+                   truth(job, "paused") ? "paused" : text(job, "state"), runs ? job_percent(job) : "-",
+                   grouped(count(job, "progress/rows")),
                    runs && left && left->is_number() ? duration(number(job, "progress/seconds_left")) : "-",
                    why == "-" ? "" : why});
     }

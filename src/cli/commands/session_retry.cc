@@ -54,6 +54,8 @@ std::variant<Reply, Exit> Session::start_job(std::string_view kind) {
     auto body = pace_of(command_);
     if (kind == "verify") body["repair"] = command_.repair;
     if (kind == "verify" && command_.discard_newer) body["discard_newer"] = true;
+    if (command_.restart) body["restart"] = true;
+    if (command_.sample_percent < 100) body["sample_percent"] = command_.sample_percent;
     const Request request{Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body};
     // A migration runs one job at a time, so a repeated request gets 409 and joins the job.
     auto reply = command_.discard_newer ? client_.send(request) : send_patiently(request);
@@ -72,6 +74,7 @@ std::variant<Reply, Exit> Session::watch_to_the_end(Reply reply) {
         // A lost journal leaves newer values that the operator has not seen. Discarding them needs a new command.
         if (!job || !was_cut_off(job->document) || command_.discard_newer) return watched;
         err_ << fmt::format("penumbra: a restart or a change of leader ended job {}\n", count(job->document, "id"));
+        command_.restart = false;
         // `job watch` changes nothing: it only follows a verify that the server or another command has started.
         auto next = command_.verb == Verb::job_watch ? join_running("verify") : std::optional(start_job("verify"));
         if (!next) return watched;

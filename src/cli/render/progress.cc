@@ -21,6 +21,13 @@ std::string title(const json::value& job) {
     return fmt::format("{} {}", text(job, "kind"), text(job, "migration"));
 }
 
+/// Older servers have no `share`, and always an estimate.
+bool lacks_estimate(const json::value& job) {
+    const auto* progress = find(job, "progress");
+    const auto* share = progress && progress->is_object() ? progress->get_object().if_contains("share") : nullptr;
+    return share && share->is_null();
+}
+
 std::string numbers(const json::value& job) {
     const auto total = count(job, "progress/total");
     std::string out = total ? fmt::format("{}/{} ranges", grouped(count(job, "progress/done")), grouped(total))
@@ -30,9 +37,13 @@ std::string numbers(const json::value& job) {
     if (expected > 0) {
         out = fmt::format("{} of about {}  {}/s", grouped(rows), counted(expected, "row"),
                           counted(count(job, "progress/rows_per_second"), "row"));
+    } else if (total && lacks_estimate(job)) {
+        out = fmt::format("{}  {}/s", counted(rows, "row"), counted(count(job, "progress/rows_per_second"), "row"));
     } else if (rows > 0) {
         out += fmt::format("  {}  {}/s", counted(rows, "row"), counted(count(job, "progress/rows_per_second"), "row"));
     }
+    if (const auto bytes = number(job, "progress/bytes_per_second"); bytes > 0)
+        out += fmt::format("  {:.1f} MiB/s read", bytes / (1 << 20));
     const auto* left = find(job, "progress/seconds_left");
     if (left && left->is_number()) out += fmt::format("  {} left", duration(number(job, "progress/seconds_left")));
     const auto* waits = find(job, "progress/waits");
@@ -43,15 +54,21 @@ std::string numbers(const json::value& job) {
 }  // namespace
 
 double job_share(const json::value& job) {
+    if (lacks_estimate(job)) return 0;
+    if (find(job, "progress/share")) return std::clamp(number(job, "progress/share"), 0.0, 1.0);
     const auto rows = number(job, "progress/rows_expected");
     if (rows > 0) return std::clamp(number(job, "progress/rows") / rows, 0.0, 1.0);
     const auto total = number(job, "progress/total");
     return total > 0 ? std::clamp(number(job, "progress/done") / total, 0.0, 1.0) : 0.0;
 }
 
+std::string job_percent(const json::value& job) {
+    return lacks_estimate(job) ? "-" : fmt::format("{:.0f} %", job_share(job) * 100);
+}
+
 std::string progress_line(const json::value& job) {
     const auto total = count(job, "progress/total");
-    const auto percent = total ? fmt::format("{:.0f} %  ", job_share(job) * 100) : "";
+    const auto percent = total && !lacks_estimate(job) ? job_percent(job) + "  " : "";
     return fmt::format("{}: {}{}", title(job), percent, numbers(job));
 }
 

@@ -18,6 +18,8 @@ std::string progress_line(const boost::json::value& job);
 
 /// How much of it is done, from 0 to 1: by rows, as soon as the server can tell how many there are.
 double job_share(const boost::json::value& job);
+/// "42 %", or a dash while the server has no estimate.
+std::string job_percent(const boost::json::value& job);
 
 /// Shows a job while it runs: a bar that redraws itself on a terminal, otherwise a line now and then. Silent during the
 /// first second, so that short work leaves no trace. The bar is gone when it is destroyed or clear() was called.

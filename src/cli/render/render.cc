@@ -407,6 +407,8 @@ std::string render_job(const json::value& job) {
     const auto found = count(job, "result/differences");
     const auto repaired = count(job, "result/repaired");
     auto verdict = found == 0 ? "no difference" : counted(found, "difference");
+    if (const auto sample = count(job, "sample_percent"); sample > 0 && sample < 100)
+        verdict += fmt::format(" in a sample of {} %", sample);
     if (repaired > 0)
         verdict += fmt::format(", {} repaired, {} left", grouped(repaired), grouped(differences_left(job)));
     return fmt::format("{}: {} compared, {}\n{}{}", name, rows, verdict, render_other_counts(job),

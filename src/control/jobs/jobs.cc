@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "control/jobs/checkpoint_rows.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -32,8 +34,57 @@ std::string why_incomplete(const JobRecord& record) {
 /// What the store knows of a job that begins.
 struct Begun {
     JobId id;
-    std::vector<sync::Portion> done;  ///< by the one that it goes on from
+    CheckpointRows rows;
+    std::uint64_t rows_before = 0;
+    VerifyRecord verify;
 };
+
+bool is_complete_result(JobKind kind, const Result<sync::Report>& result) {
+    return result && (kind == JobKind::verify || (result.value().unread == 0 && result.value().refused == 0));
+}
+
+/// Whether the ranges that an interrupted verify found equal still count.
+bool may_resume_verify(const Migration& migration, WallMicros now) {
+    constexpr WallMicros kMaxInterruption = Micros(std::chrono::hours(24)).count();
+    const auto& verify = migration.verify;
+    return verify.state == VerifyState::failed && verify.outdated.empty() &&
+           verify.finished_at.value_or(0) + kMaxInterruption > now && verify.started_at >= migration.copy.finished_at &&
+           (migration.sync.doubt.empty() || verify.started_at >= migration.sync.doubt_since) &&
+           (!migration.last_switch || verify.started_at >= migration.last_switch->at);
+}
+
+/// Earlier releases stored only the job's total, `otherwise`.
+std::uint64_t rows_in(const sync::Checkpoint::Tables& tables, std::uint64_t otherwise) {
+    std::uint64_t rows = 0;
+    for (const auto& [name, table] : tables) rows += table.rows;
+    return rows > 0 || tables.empty() ? rows : otherwise;
+}
+
+/// Stores the job. `before` is the migration as it was, if the job may resume from its checkpoint.
+Result<Begun> begin_in_store(StateStore& store, JobRecord record, Migration migration,
+                             const std::optional<Migration>& before, const sync::PaceOrder& pace) {
+    const bool is_copy = record.kind == JobKind::copy;
+    Begun begun;
+    std::vector<CheckpointRow> stored;
+    if (is_copy && !before) {
+        TRY(store.forget_portions(migration.id));
+    } else if (record.report.sample == 1) {
+        TRY(stored, store.portions(migration.id));
+    }
+    begun.rows = CheckpointRows(record.kind, (before ? *before : migration).verify.started_at, stored);
+    const auto tables = begun.rows.decode();
+    record.report.rows = begun.rows_before = rows_in(tables, is_copy && before ? before->copy.rows : 0);
+    if (is_copy) {
+        migration.copy.rows = begun.rows_before;
+    } else if (before && !tables.empty()) {
+        migration.verify.started_at = before->verify.started_at;  // the gates go by the oldest comparison
+    } else {
+        begun.rows.restart_verify(record.started_at);
+    }
+    begun.verify = migration.verify;
+    TRY(begun.id, store.begin_job(record, migration, pace));
+    return begun;
+}
 
 /// What happened to the tables meanwhile voids the record that takes the place of another, too.
 template <class Record>
@@ -48,6 +99,8 @@ struct Jobs::Running {
     // Of the control shard.
     JobRecord record;
     std::uint64_t rows_before = 0;  // of the runs that this one goes on from
+    sync::ReadCounts read_before;   // before a restart
+    CheckpointRows stored;
     NewerValues newer = NewerValues::keep;
     bool stop_requested = false;
     bool is_abandoned = false;
@@ -58,6 +111,7 @@ struct Jobs::Running {
     std::vector<OneShot<Unit>> waiting_for_end;
 
     std::shared_ptr<sync::JobPace> pace = std::make_shared<sync::JobPace>();  // any thread
+    std::shared_ptr<sync::Checkpoint> checkpoint;                             // the same
 
     // Of the background shard.
     StopSignal stop;
@@ -65,7 +119,6 @@ struct Jobs::Running {
     mutable std::mutex mutex;  // guards what both shards touch
     const Mover* mover = nullptr;
     sync::Progress last;
-    std::vector<sync::Portion> finished;
 };
 
 std::string to_text(const sync::PaceOrder& order) {
@@ -104,6 +157,10 @@ sync::Progress Jobs::progress(const Running& job) {
     auto progress = job.mover ? job.mover->snapshot() : job.last;
     progress.rows += job.rows_before;
     if (progress.rows_expected) *progress.rows_expected += job.rows_before;
+    for (std::size_t side = 0; side < progress.read.rows.size(); ++side) {
+        progress.read.rows[side] += job.read_before.rows[side];
+        progress.read.bytes[side] += job.read_before.bytes[side];
+    }
     if (job.pace->now().paused) {
         progress.waits = fmt::format("paused; `penumbra job resume {}` lets it go on", job.record.migration);
         progress.seconds_left.reset();
@@ -112,7 +169,9 @@ sync::Progress Jobs::progress(const Running& job) {
 }
 
 JobView Jobs::view_of(const Running& job) {
-    return {job.record, progress(job), job.pace->now()};
+    JobView view{job.record, progress(job), job.pace->now()};
+    view.progress.tables.clear();
+    return view;
 }
 
 Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
@@ -138,12 +197,14 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
     co_return view_of(*job);
 }
 
-Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace, NewerValues newer) {
+Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace, NewerValues newer,
+                                  VerifyExtent extent) {
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
     auto job = std::make_shared<Running>();
     auto& record = job->record;
     record.kind = kind;
     record.repair = repair;
+    record.report.sample = extent.sample;
     job->newer = newer;
     record.scope = migration.id;
     record.migration = migration.name;
@@ -153,28 +214,22 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     job->pace->set(order);
     const bool is_copy = kind == JobKind::copy;
     // A copy that was cut short goes on; one that had finished, or that is outdated, is done all over.
-    const bool goes_on = is_copy && migration.copy.state == CopyState::failed && migration.copy.outdated.empty();
+    const bool is_full_verify = !is_copy && extent.sample == 1;
+    const bool goes_on =
+        is_copy ? migration.copy.state == CopyState::failed && migration.copy.outdated.empty()
+                : is_full_verify && !extent.restarts && may_resume_verify(migration, record.started_at);
     const auto before = migration;
     migration.copy = is_copy ? CopyRecord{CopyState::running, 0, std::nullopt, {}} : migration.copy;
-    migration.verify =
-        is_copy ? migration.verify : VerifyRecord{VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
+    if (is_full_verify) migration.verify = {VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
     // In memory first: what happens to its tables from here on voids this record, and not the one before.
     if (auto* kept = book_.find(migration.id)) {
         kept->copy = migration.copy;
         kept->verify = migration.verify;
     }
-    auto begun_task = book_.on_store([record, migration, order, is_copy, goes_on,
-                                      rows = before.copy.rows](StateStore& store) mutable -> Result<Begun> {
-        Begun begun;
-        if (goes_on) {
-            TRY(begun.done, store.portions(migration.id));
-        } else if (is_copy) {
-            TRY(store.forget_portions(migration.id));
-        }
-        if (!begun.done.empty()) record.report.rows = migration.copy.rows = rows;
-        TRY(begun.id, store.begin_job(record, migration, order));
-        return begun;
-    });
+    auto begun_task = book_.on_store(
+        [record, migration, order, resumed = goes_on ? std::optional(before) : std::nullopt](StateStore& store) {
+            return begin_in_store(store, record, migration, resumed, order);
+        });
     auto stored = co_await std::move(begun_task);
     auto* kept = book_.find(migration.id);
     if (!stored) {
@@ -186,13 +241,13 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     }
     auto& begun = stored.value();
     record.id = begun.id;
-    if (!begun.done.empty()) {
-        job->rows_before = record.report.rows = migration.copy.rows = before.copy.rows;
-        if (kept) kept->copy.rows = before.copy.rows;
-    }
+    job->stored = std::move(begun.rows);
+    job->rows_before = record.report.rows = begun.rows_before;
+    if (kept && is_copy) kept->copy.rows = begun.rows_before;
+    if (kept && is_full_verify) kept->verify.started_at = migration.verify.started_at = begun.verify.started_at;
     JobView view{record, {}, order};
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
-    launch(std::move(job), std::move(migration), std::move(begun.done));
+    launch(std::move(job), std::move(migration));
     co_return view;
 }
 
@@ -206,32 +261,28 @@ Task<Status> Jobs::resume(JobRecord record) {
         co_return fail(Errc::not_found, fmt::format("job {} is of a migration that is gone", record.id.value()));
     auto job = std::make_shared<Running>();
     job->pace->set(order);
-    // Rows of portions that were begun and not finished are counted again: the count is for people.
     job->rows_before = record.report.rows;
+    job->read_before = record.report.read;
     job->resumes = true;
     job->last.done = record.done;
     job->last.total = record.total;
     job->record = std::move(record);
     log_.info("copy goes on after a restart",
-              {kv("job", job->record.id), kv("migration", migration->name), kv("portions_done", job->record.done)});
-    launch(std::move(job), *migration, {});
+              {kv("job", job->record.id), kv("migration", migration->name), kv("rows", job->rows_before)});
+    launch(std::move(job), *migration);
     co_return ok();
 }
 
-void Jobs::launch(RunningPtr job, Migration migration, std::vector<sync::Portion> done) {
+void Jobs::launch(RunningPtr job, Migration migration) {
     running_.emplace(migration.id, job);
     MoverOrder order{job->record.kind,
                      job->record.repair,
                      std::move(migration),
                      tenant_column_,
-                     std::move(done),
-                     {},
+                     nullptr,
                      job->pace,
-                     job->newer == NewerValues::discard};
-    order.finished = [job](const sync::Portion& portion) {
-        const std::lock_guard lock(job->mutex);
-        job->finished.push_back(portion);
-    };
+                     job->newer == NewerValues::discard,
+                     job->record.report.sample};
     log_.info("job started", {kv("job", job->record.id), kv("kind", to_string(job->record.kind)),
                               kv("migration", job->record.migration)});
     gate_.spawn(flush_loop(this, job));
@@ -239,25 +290,6 @@ void Jobs::launch(RunningPtr job, Migration migration, std::vector<sync::Portion
 }
 
 Task<Result<sync::Report>> Jobs::drive(RunningPtr job, MakeMover make, MoverOrder order) {
-    auto looking = order;
-    looking.repair = false;
-    auto run = co_await drive_once(job, make, std::move(order));
-    CO_TRY(auto report, std::move(run));
-    if (report.repaired == 0) co_return report;
-    // What was repaired counts as equal once it was read again.
-    auto second = co_await drive_once(job, make, std::move(looking));
-    CO_TRY(const auto seen, std::move(second));
-    report.differences = std::max(report.differences, seen.differences);
-    report.repaired = report.differences - seen.differences;
-    report.unknown_fate = seen.unknown_fate;
-    report.unread = seen.unread;
-    for (const auto& sample : seen.samples) {
-        if (sample.kind == sync::DifferenceKind::unread) report.add_sample(sample);
-    }
-    co_return report;
-}
-
-Task<Result<sync::Report>> Jobs::drive_once(RunningPtr job, MakeMover make, MoverOrder order) {
     auto mover = make(std::move(order));
     {
         const std::lock_guard lock(job->mutex);
@@ -282,13 +314,23 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     // A verify that has waited begins after the doubts that came up meanwhile.
     if (auto* kept = book_.find(scope);
         kept && !std::exchange(job->last.waits, {}).empty() && order->kind == JobKind::verify) {
-        kept->verify.started_at = Shard::here().clock().wall_micros();
+        const auto now = Shard::here().clock().wall_micros();
+        if (order->sample == 1) kept->verify.started_at = now;
+        job->stored.restart_verify(now);
+        job->rows_before = 0;
         order->migration = *kept;
     }
-    if (!job->resumes) co_return ok();
+    if (!job->resumes) {
+        order->checkpoint = job->checkpoint = std::make_shared<sync::Checkpoint>(job->stored.decode());
+        co_return ok();
+    }
     auto reading = book_.on_store([scope](StateStore& store) { return store.portions(scope); });
     auto portions = co_await std::move(reading);
-    CO_TRY(order->done, std::move(portions));
+    CO_TRY(const auto stored, std::move(portions));
+    job->stored = CheckpointRows(JobKind::copy, std::nullopt, stored);
+    auto tables = job->stored.decode();
+    job->rows_before = rows_in(tables, job->rows_before);
+    order->checkpoint = job->checkpoint = std::make_shared<sync::Checkpoint>(std::move(tables));
     co_return ok();
 }
 
@@ -307,7 +349,10 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     job->over = true;
     job->wake_flusher.request();
     co_await job->flusher_ended;
-    co_await self->flush(job);
+    co_await self->flush(job, is_complete_result(job->record.kind, report));
+    constexpr std::size_t kJobsWithTables = 64;
+    self->ended_tables_.emplace_front(job->record.id, progress(*job).tables);
+    if (self->ended_tables_.size() > kJobsWithTables) self->ended_tables_.pop_back();
     co_await self->finish(job, std::move(report));
     self->running_.erase(job->record.scope);
     for (auto& waiting : job->waiting_for_end) waiting.set(Unit{});
@@ -316,45 +361,48 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
 Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
     while (!job->over) {
         co_await sleep(kFlushInterval, &job->wake_flusher);
-        if (!job->over) co_await self->flush(job);
+        if (!job->over) co_await self->flush(job, false);
     }
     job->flusher_ended.set(Unit{});
 }
 
-Task<void> Jobs::flush(RunningPtr job) {
-    if (job->is_abandoned) co_return;
-    std::vector<sync::Portion> finished;
+Task<void> Jobs::flush(RunningPtr job, bool is_complete) {
+    if (job->is_abandoned || !job->checkpoint) co_return;
     const auto now = progress(*job);
-    {
-        const std::lock_guard lock(job->mutex);
-        finished.swap(job->finished);
-    }
+    auto& record = job->record;
+    CheckpointRows::Changes changes;
+    if (!is_complete && record.report.sample == 1) changes = job->stored.changes_for(job->checkpoint->tables());
+    record.report.read = now.read;
     // A job that is paused or waits must not fill etcd.
-    if (finished.empty() && job->record.total == now.total && job->record.report.rows == now.rows) co_return;
-    job->record.done = now.done;
-    job->record.total = now.total;
-    job->record.report.rows = now.rows;
-    // Only a copy is taken up again: what a verify found is not known by portion.
-    if (job->record.kind != JobKind::copy) finished.clear();
+    if (changes.empty() && record.done == now.done && record.total == now.total && record.report.rows == now.rows)
+        co_return;
+    record.done = now.done;
+    record.total = now.total;
+    record.report.rows = now.rows;
     auto stored_task = book_.on_store(
-        [finished, record = job->record](StateStore& store) { return store.add_portions(finished, record); });
+        [changes, record](StateStore& store) { return store.add_portions(changes.added, record, changes.obsolete); });
     auto stored = co_await std::move(stored_task);
-    if (stored) co_return;
-    log_.error("progress of a job cannot be stored", {kv("job", job->record.id), kv("error", stored.error())});
-    const std::lock_guard lock(job->mutex);
-    job->finished.insert(job->finished.end(), finished.begin(), finished.end());
+    if (stored) {
+        job->stored.mark_stored(changes);
+    } else {
+        log_.error("progress of a job cannot be stored", {kv("job", record.id), kv("error", stored.error())});
+    }
 }
 
 Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
     if (shutting_down_ && !result) co_return;  // marked or taken up by the next start
     // A copy until all is stored: whoever sees the job done must see its migration copied.
     auto record = job->record;
+    CheckpointRows::Changes cleanup;
+    if (is_complete_result(record.kind, result)) cleanup = job->stored.changes_for({});
     const auto now = Shard::here().clock().wall_micros();
     record.finished_at = now;
     if (result) {
         const auto rows = result.value().rows + job->rows_before;
         record.report = std::move(result).value();
         record.report.rows = rows;
+        record.report.read = job->record.report.read;
+        record.report.sample = job->record.report.sample;
         record.state = JobState::done;
     } else {
         const bool stopped = job->stop_requested && result.error().code == Errc::cancelled;
@@ -375,6 +423,12 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
             break;
         case JobKind::verify: {
             const auto& report = record.report;
+            if (report.sample < 1) {
+                auto& verify = changed.verify;
+                if (report.differences > 0 && verify.state != VerifyState::none && verify.outdated.empty())
+                    verify.outdated = fmt::format("a sampled verify found {} differences", report.differences);
+                break;
+            }
             const auto left = report.differences - std::min(report.differences, report.repaired);
             // A counter whose settling has no known end may be right or wrong: not clean until another look says so.
             const auto unknown = report.unknown_fate + report.unread;
@@ -401,12 +455,12 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
         failure->outcome = "failed";
         failure->error = record.error;
     }
-    auto stored_task = book_.on_store([record, changed, failure](StateStore& store) -> Status {
+    auto stored_task = book_.on_store([record, changed, failure, cleanup](StateStore& store) -> Status {
         TRY(store.end_job(record, changed));
         if (failure) {
             TRY(store.begin_audit(*failure));
         }
-        return ok();
+        return cleanup.empty() ? ok() : store.add_portions({}, record, cleanup.obsolete);
     });
     auto stored = co_await std::move(stored_task);
     if (!stored) log_.error("the end of a job cannot be stored", {kv("job", record.id), kv("error", stored.error())});
@@ -444,13 +498,17 @@ Task<std::string> Jobs::left_by_copy(routing::ScopeId scope) {
 
 Task<Result<JobView>> Jobs::view(JobId id) {
     for (const auto& [scope, job] : running_) {
-        if (job->record.id == id) co_return view_of(*job);
+        if (job->record.id == id) co_return JobView{job->record, progress(*job), job->pace->now()};
     }
     auto read_task = book_.on_store([id](StateStore& store) { return store.job(id); });
     auto read = co_await std::move(read_task);
     CO_TRY(auto record, std::move(read));
     if (!record) co_return fail(Errc::not_found, fmt::format("there is no job {}", id.value()));
-    co_return view_of(std::move(*record));
+    auto view = view_of(std::move(*record));
+    for (const auto& [ended, tables] : ended_tables_) {
+        if (ended == id) view.progress.tables = tables;
+    }
+    co_return view;
 }
 
 Task<Result<std::vector<JobView>>> Jobs::latest(std::size_t limit) {
@@ -471,9 +529,16 @@ JobView Jobs::view_of(JobRecord ended) {
     view.progress.done = view.record.done;
     view.progress.total = view.record.total;
     view.progress.rows = view.record.report.rows;
+    view.progress.read = view.record.report.read;
     if (view.record.finished_at) {
         const auto seconds = static_cast<double>(*view.record.finished_at - view.record.started_at) / 1e6;
-        if (seconds > 0) view.progress.rows_per_second = static_cast<double>(view.progress.rows) / seconds;
+        const auto rate = [seconds](std::uint64_t total) {
+            return seconds > 0 ? static_cast<double>(total) / seconds : 0;
+        };
+        view.progress.rows_per_second = rate(view.progress.rows);
+        view.progress.rows_read_per_second = rate(view.progress.read.total_rows());
+        view.progress.bytes_per_second = rate(view.progress.read.total_bytes());
+        if (view.record.state == JobState::done) view.progress.share = 1;
         view.progress.seconds_left = 0;
     }
     return view;

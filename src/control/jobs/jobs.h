@@ -1,10 +1,12 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -34,11 +36,19 @@ struct PaceChange {
 /// What a repair does with a value that is newer on the shadow.
 enum class NewerValues : std::uint8_t { keep, discard };
 
+/// How much a verify reads.
+struct VerifyExtent {
+    /// Below 1, only this share of the partitions is compared. Such a verify opens no gate.
+    double sample = 1;
+    bool restarts = false;  ///< ignores the checkpoint of an interrupted verify
+};
+
 /// "running, at most 500 rows a second": for the log and the audit.
 std::string to_text(const sync::PaceOrder& order);
 
 /// Copies and verifies: at most one per migration, each a Mover on the background shard. Lives on the control shard;
-/// what they finish is stored twice a second, so that a copy goes on after a restart where it was.
+/// their checkpoints are stored twice a second. A copy resumes after a restart. The next copy or verify resumes one
+/// that failed or was stopped.
 class Jobs {
   public:
     /// `on_copied` is called when a copy has ended, before the job is seen to be done.
@@ -49,12 +59,13 @@ class Jobs {
 
     /// The caller has checked that the phase has room for it and that none is running.
     Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {},
-                                NewerValues newer = NewerValues::keep);
+                                NewerValues newer = NewerValues::keep, VerifyExtent extent = {});
     /// A copy that a dead process left running.
     Task<Status> resume(JobRecord record);
     /// Takes effect within a moment, and outlives a restart. Errc::conflict: it does not run.
     Task<Result<JobView>> change_pace(JobId id, PaceChange change);
     std::optional<JobRecord> running(routing::ScopeId scope) const;
+    /// The only view with Progress::tables. They are kept in memory for the last jobs that ended.
     Task<Result<JobView>> view(JobId id);
     /// The last of each migration, newest first.
     Task<Result<std::vector<JobView>>> latest(std::size_t limit);
@@ -76,14 +87,14 @@ class Jobs {
     using RunningPtr = std::shared_ptr<Running>;
 
     static Task<Result<sync::Report>> drive(RunningPtr job, MakeMover make, MoverOrder order);
-    static Task<Result<sync::Report>> drive_once(RunningPtr job, MakeMover make, MoverOrder order);
     /// Waits until the job may write, and loads the checkpoints of one that resumes.
     Task<Status> prepare(RunningPtr job, MoverOrder* order);
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
-    Task<void> flush(RunningPtr job);
+    /// Stores the counts, and the checkpoint unless the job is complete.
+    Task<void> flush(RunningPtr job, bool is_complete);
     Task<void> finish(RunningPtr job, Result<sync::Report> report);
-    void launch(RunningPtr job, Migration migration, std::vector<sync::Portion> done);
+    void launch(RunningPtr job, Migration migration);
     void request_stop(const RunningPtr& job);
     static sync::Progress progress(const Running& job);
     static JobView view_of(const Running& job);
@@ -99,6 +110,7 @@ class Jobs {
     Gate gate_;
     bool shutting_down_ = false;
     std::map<routing::ScopeId, RunningPtr> running_;
+    std::deque<std::pair<JobId, std::vector<sync::TableProgress>>> ended_tables_;  ///< newest first
 };
 
 }  // namespace penumbra::control

@@ -13,7 +13,7 @@
 namespace penumbra::control {
 
 /// When a row of a table was last seen to end on the source by a lifetime that no SELECT shows, and was ended on the
-/// target as well (sync::MarkerWatch). In memory only. Any thread.
+/// target as well (sync::RowWatch). In memory only. Any thread.
 class EndedRows {
   public:
     using Tables = std::map<std::string, WallMicros>;

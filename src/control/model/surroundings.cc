@@ -50,7 +50,8 @@ namespace {
 
 class CopyMover final : public Mover {
   public:
-    CopyMover(sync::Pair pair, sync::WorkOptions options) : copy_(std::move(pair), std::move(options)) {}
+    CopyMover(sync::Pair pair, sync::WorkOptions options, sync::ScanOptions scan)
+        : copy_(std::move(pair), std::move(options), std::move(scan)) {}
     Task<Result<sync::Report>> run(StopSignal& stop) override { return copy_.run(stop); }
     sync::Progress snapshot() const override { return copy_.snapshot(); }
 
@@ -70,9 +71,18 @@ class VerifyMover final : public Mover {
 
 }  // namespace
 
-MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::Transit& transit,
-                      const OwedWrites& owed, sync::WorkOptions work) {
-    return [shards = std::move(shards), &traffic, &transit, &owed, work](MoverOrder order) -> std::unique_ptr<Mover> {
+void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
+    options.oldest_owed = [&owed, shadow, scope] { return owed.of(shadow, scope).oldest_waiting_at; };
+    options.owes_resync = [&owed, shadow, scope](const sync::OwedResync& partition) {
+        return owed.owes_resync(shadow, scope, partition);
+    };
+    options.is_undecided = options.owes_resync;
+}
+
+MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
+                      const OwedWrites& owed, sync::WorkOptions work, sync::ScanOptions scan_options) {
+    return [shards = std::move(shards), &traffic, &range_lock, &owed, work,
+            scan_options](MoverOrder order) -> std::unique_ptr<Mover> {
         const auto primary = routing::primary_of(order.migration.phase);
         const bool forward = primary == routing::Side::source;
         std::vector<sync::Helper> helpers;
@@ -83,36 +93,32 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         sync::Pair pair{*own.from,
                         *own.to,
                         traffic,
-                        transit,
+                        range_lock,
                         order.migration.id,
                         order.migration.scope,
                         order.tenant_column,
                         primary,
                         unknown_timestamp(order.migration)};
         auto options = work;
-        options.helpers = std::move(helpers);
-        options.done = std::move(order.done);
-        options.finished = std::move(order.finished);
-        options.live = std::move(order.pace);
+        auto scan = scan_options;
+        scan.helpers = std::move(helpers);
+        scan.checkpoint = order.checkpoint;
+        scan.pace = order.pace;
+        scan.sample = order.sample;
+        const bool is_resumed = !order.checkpoint->tables().empty();
         switch (order.kind) {
             case JobKind::copy:
                 // A copy from the start writes every element again, and reports again what stays unknown.
                 options.evidence.observations->erase_if([&](const sync::Observation& one) {
-                    return options.done.empty() && one.scope == order.migration.id &&
+                    return !is_resumed && one.scope == order.migration.id &&
                            one.kind == sync::Observation::unknown_ttl_on(routing::other(primary));
                 });
-                return std::make_unique<CopyMover>(std::move(pair), std::move(options));
+                return std::make_unique<CopyMover>(std::move(pair), std::move(options), std::move(scan));
             case JobKind::verify: {
                 sync::VerifyOptions verify;
                 verify.work = std::move(options);
-                verify.work.oldest_owed = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
-                    return owed.of(shadow, scope).oldest_waiting_at;
-                };
-                verify.work.owes_resync = [&owed, shadow = routing::other(primary),
-                                           scope = order.migration.id](const sync::OwedResync& partition) {
-                    return owed.owes_resync(shadow, scope, partition);
-                };
-                verify.work.is_undecided = verify.work.owes_resync;
+                verify.scan = std::move(scan);
+                ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
                 verify.work.source_known_until =
                     forward ? std::numeric_limits<std::int64_t>::max() : source_known_until(order.migration);
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.

@@ -22,6 +22,7 @@
 #include "sync/pending/late_writes.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/report.h"
+#include "sync/scan/scan_options.h"
 
 /// What the workflow asks of the rest of the process, as narrow as it needs it, so that a test can play each of them.
 namespace penumbra::control {
@@ -124,10 +125,10 @@ struct MoverOrder {
     bool repair = false;
     Migration migration;
     std::string tenant_column;
-    std::vector<sync::Portion> done;
-    std::function<void(const sync::Portion&)> finished;  ///< called on the background shard
-    std::shared_ptr<const sync::JobPace> pace = nullptr;
+    std::shared_ptr<sync::Checkpoint> checkpoint;
+    std::shared_ptr<sync::JobPace> pace;
     bool discards_newer = false;
+    double sample = 1;  ///< see sync::ScanOptions
 };
 
 /// A copy or verify. Made, run and destroyed on the background shard.
@@ -150,7 +151,10 @@ struct MoverShard {
 
 /// Movers of sync. The sessions and the traffic outlive every mover, as `owed` does. `shards`: the background shard,
 /// where movers are made, and further ones that help it.
-MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::Transit& transit,
-                      const OwedWrites& owed, sync::WorkOptions work);
+MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
+                      const OwedWrites& owed, sync::WorkOptions work, sync::ScanOptions scan);
+
+/// Lets a comparison tell a difference from a write that is pending for `shadow`.
+void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options);
 
 }  // namespace penumbra::control

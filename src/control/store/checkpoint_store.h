@@ -1,18 +1,20 @@
 #pragma once
 
+#include "control/store/checkpoint_row.h"
 #include "control/store/row_store.h"
 #include "routing/scope.h"
-#include "sync/io/options.h"
 
 namespace penumbra::control {
 
-/// The splits that the copies of each scope have finished. They are read only on request and are not cached.
+/// The checkpoints of each scope's jobs. They are read only on request and are not cached.
 class CheckpointStore {
   public:
     explicit CheckpointStore(Backend& backend) : backend_(backend) {}
 
-    Result<std::vector<sync::Portion>> of(routing::ScopeId scope);
-    static void add(Batch& batch, routing::ScopeId scope, const std::vector<sync::Portion>& splits);
+    Result<std::vector<CheckpointRow>> of(routing::ScopeId scope);
+    /// The obsolete rows are removed last, so a batch that is cut off loses no progress.
+    static void replace(Batch& batch, routing::ScopeId scope, const std::vector<CheckpointRow>& obsolete,
+                        const std::vector<CheckpointRow>& added);
     static void forget(Batch& batch, routing::ScopeId scope);
 
   private:

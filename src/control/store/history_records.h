@@ -7,8 +7,8 @@
 
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
-#include "sync/io/options.h"
 #include "sync/rows/report.h"
+#include "sync/throttle/job_pace.h"
 
 namespace penumbra::control {
 

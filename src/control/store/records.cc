@@ -1,6 +1,8 @@
 #include "control/store/records.h"
 
+#include <algorithm>
 #include <array>
+#include <span>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
@@ -84,6 +86,16 @@ json::string_view view(std::string_view text) {
     return {text.data(), text.size()};
 }
 
+/// Earlier releases stored none of these lists.
+void read_counts(const json::object& object, std::string_view key, std::span<std::uint64_t> counts) {
+    const auto* value = object.if_contains(view(key));
+    const auto* list = value ? value->if_array() : nullptr;
+    for (std::size_t i = 0; list && i < std::min(list->size(), counts.size()); ++i) {
+        boost::system::error_code not_a_count;
+        counts[i] = (*list)[i].to_number<std::uint64_t>(not_a_count);
+    }
+}
+
 }  // namespace
 
 std::string encode_texts(const std::vector<std::string>& texts) {
@@ -135,6 +147,10 @@ Result<std::vector<GateResult>> decode_gates(std::string_view text) {
 std::string encode_report(const sync::Report& report) {
     json::object object;
     for (const auto& count : kCounts) object[view(count.name)] = report.*count.field;
+    object["by_kind"] = json::value_from(report.by_kind);
+    object["rows_read"] = json::value_from(report.read.rows);
+    object["bytes_read"] = json::value_from(report.read.bytes);
+    object["sample"] = report.sample;
     json::array samples;
     for (const auto& sample : report.samples) {
         samples.push_back(json::object{{"table", view(sample.table)},
@@ -161,6 +177,11 @@ Result<sync::Report> decode_report(std::string_view text) {
         report.*count.field = number->to_number<std::uint64_t>(error);
         if (error) return damaged("a report");
     }
+    read_counts(*object, "by_kind", report.by_kind);
+    read_counts(*object, "rows_read", report.read.rows);
+    read_counts(*object, "bytes_read", report.read.bytes);
+    if (const auto* share = object->if_contains("sample"); share && share->is_number())
+        report.sample = share->to_number<double>();
     if (const auto* samples = object->if_contains("samples"); samples && samples->is_array()) {
         for (const auto& element : samples->get_array()) {
             const auto* sample = element.if_object();

@@ -75,6 +75,19 @@ Status collect_rows(storage::Database::Query& query, Rows& rows) {
     }
 }
 
+/// The key is "portions/" and the columns. Only the last column may contain a slash.
+Status remove_checkpoint(storage::Database& db, std::string_view key) {
+    auto query = db.query(
+        "DELETE FROM portions WHERE scope = ? AND keyspace = ? AND tbl = ? AND first = ? AND last = ? AND tenant = ?");
+    key.remove_prefix(kCheckpointRows.size());
+    for (int column = 0; column < 5; ++column) {
+        const auto value = key.substr(0, key.find('/'));
+        query.bind(value);
+        key.remove_prefix(std::min(value.size() + 1, key.size()));
+    }
+    return query.bind(key).run();
+}
+
 }  // namespace
 
 bool SqliteBackend::exists(const std::filesystem::path& directory) {
@@ -180,6 +193,7 @@ Status SqliteBackend::apply(const RowChange& change) {
             .run();
     }
     if (change.after) return insert(table->second, change.key, *change.after);
+    if (name == "portions" && !change.is_prefix) return remove_checkpoint(db_, change.key);
     if (id.empty()) return db_.execute(fmt::format("DELETE FROM {}", name));
     return db_.query(fmt::format("DELETE FROM {} WHERE {} = ?", name, table->second.columns.front())).bind(id).run();
 }

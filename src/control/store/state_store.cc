@@ -420,15 +420,16 @@ Status StateStore::outdate(ScopeId id, JobKind kind, std::string_view why) {
         id, [&](Migration& stored) { (kind == JobKind::copy ? stored.copy.outdated : stored.verify.outdated) = why; });
 }
 
-Status StateStore::add_portions(const std::vector<sync::Portion>& portions, const JobRecord& counts) {
+Status StateStore::add_portions(const std::vector<CheckpointRow>& portions, const JobRecord& counts,
+                                const std::vector<CheckpointRow>& obsolete) {
     // The counts come last, so they never include a checkpoint that is not stored.
     Batch batch;
-    CheckpointStore::add(batch, counts.scope, portions);
+    CheckpointStore::replace(batch, counts.scope, obsolete, portions);
     TRY(state_->update_progress(batch, counts));
     return state_->commit(std::move(batch), RowStore::Write::in_steps);
 }
 
-Result<std::vector<sync::Portion>> StateStore::portions(ScopeId scope) {
+Result<std::vector<CheckpointRow>> StateStore::portions(ScopeId scope) {
     return state_->checkpoints.of(scope);
 }
 

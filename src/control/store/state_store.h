@@ -14,14 +14,15 @@
 #include "control/model/adjustment.h"
 #include "control/model/migration.h"
 #include "control/model/workflow.h"
+#include "control/store/checkpoint_row.h"
 #include "control/store/history_records.h"
 #include "control/store/routing_state.h"
 #include "etcd/options.h"
 #include "storage/disk_room.h"
 #include "storage/state_directory.h"
 #include "sync/evidence/observations.h"
-#include "sync/io/options.h"
 #include "sync/rows/report.h"
+#include "sync/throttle/job_pace.h"
 
 namespace penumbra::control {
 
@@ -134,10 +135,11 @@ class StateStore {
     Status end_job(const JobRecord& job, const Migration& migration);
     /// The migration's copy or verify counts no longer, for this reason, until another one begins.
     Status outdate(routing::ScopeId id, JobKind kind, std::string_view why);
-    /// Portions that have ended since the last call, with the counts so far.
-    Status add_portions(const std::vector<sync::Portion>& portions, const JobRecord& counts);
-    /// What a copy of this scope has behind it, whichever job did it.
-    Result<std::vector<sync::Portion>> portions(routing::ScopeId scope);
+    /// The changes of a job's checkpoint, with the counts so far.
+    Status add_portions(const std::vector<CheckpointRow>& portions, const JobRecord& counts,
+                        const std::vector<CheckpointRow>& obsolete = {});
+    /// The checkpoints of the scope's copy and verify.
+    Result<std::vector<CheckpointRow>> portions(routing::ScopeId scope);
     Status forget_portions(routing::ScopeId scope);
     Result<std::optional<JobRecord>> job(JobId id);
     /// The newest of that kind.

@@ -486,6 +486,49 @@ TEST(Coordinator, JobsTellHowTheyEnded) {
     });
 }
 
+TEST(Coordinator, AVerifyResumesUnlessItIsOutdated) {
+    in_world([](World& w) -> Task<void> {
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        EXPECT_TRUE(ready);
+        for (const bool is_outdated : {false, true}) {
+            w.work.fails = true;
+            auto failed = co_await w.finish_job("acme", JobKind::verify);
+            const auto first_start = w.migration("acme").verify.started_at;
+            if (is_outdated) w.coordinator->note_differences(failed.value().record.scope, "shop.orders", 1);
+            w.work.fails = false;
+            w.work.portions_skipped = 0;
+            auto verified = co_await w.finish_job("acme", JobKind::verify);
+            EXPECT_EQ(verified.value().record.report.rows, 40u);
+            EXPECT_EQ(w.work.portions_skipped, is_outdated ? 0u : 2u);
+            EXPECT_EQ(w.migration("acme").verify.started_at == first_start, !is_outdated);
+            EXPECT_EQ(w.migration("acme").verify.state, VerifyState::clean);
+        }
+    });
+}
+
+TEST(Coordinator, ASampleOpensNoGateButClosesOne) {
+    in_world([](World& w) -> Task<void> {
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        auto verified = co_await w.finish_job("acme", JobKind::verify);
+        EXPECT_TRUE(ready && verified);
+        auto expected = w.migration("acme").verify;
+        const PaceChange pace;
+        const VerifyExtent sample{.sample = 0.1};
+        const std::string by;
+        for (const std::uint64_t differences : {0, 1}) {
+            w.work.differences = differences;
+            auto job =
+                co_await w.coordinator->start_job("acme", JobKind::verify, false, pace, by, NewerValues::keep, sample);
+            while (job.value().record.state == JobState::running) {
+                co_await sleep(1ms);
+                job = co_await w.coordinator->job(job.value().record.id);
+            }
+            if (differences > 0) expected.outdated = "a sampled verify found 1 differences";
+            EXPECT_EQ(w.migration("acme").verify, expected);
+        }
+    });
+}
+
 TEST(Coordinator, AFailedJobSaysWhyInTheMigrationAndInTheAudit) {
     in_world([](World& w) -> Task<void> {
         auto ready = co_await w.take_to("acme", Phase::shadow_async);

@@ -43,7 +43,7 @@ TEST_F(EvidenceTest, ACopyWithRejectedRowsIsNotCopied) {
     EXPECT_THAT(refusal_of(Phase::shadow_sync), ::testing::HasSubstr("rejected 2 writes"));
 }
 
-TEST_F(EvidenceTest, ARepairWithAnUnreadSecondPassIsNotClean) {
+TEST_F(EvidenceTest, ARepairWithUnreadRowsIsNotClean) {
     take_to(Phase::shadow_sync);
     world.work.differences = 1;
     world.work.unread = 1;

@@ -201,7 +201,7 @@ struct FakeWork {
     std::atomic<std::uint64_t> differences{0};
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
     std::atomic<std::uint64_t> rejected{0};
-    std::atomic<std::uint64_t> unread{0};  ///< by a pass that does not repair
+    std::atomic<std::uint64_t> unread{0};
     std::atomic<std::uint64_t> started{0};
     std::atomic<std::uint64_t> portions_done{0};
     std::atomic<std::uint64_t> portions_skipped{0};
@@ -212,7 +212,7 @@ class FakeMover final : public Mover {
   public:
     FakeMover(FakeWork& work, MoverOrder order) : work_(work), order_(std::move(order)) {
         ++work_.started;
-        work_.portions_skipped += order_.done.size();
+        work_.portions_skipped += checkpoint_.rows / 10;
         work_.unknown_timestamp = unknown_timestamp(order_.migration);
     }
     Task<Result<sync::Report>> run(StopSignal& stop) override {
@@ -221,11 +221,7 @@ class FakeMover final : public Mover {
         sync::Report report;
         for (int i = 0; i < total; ++i) {
             while (order_.pace->now().paused && !stop.requested()) co_await sleep(Millis(1), &stop);
-            sync::Portion portion;
-            portion.keyspace = "shop";
-            portion.table = "orders";
-            portion.range = {cql::Token(i), cql::Token(i + 1)};
-            if (std::ranges::find(order_.done, portion) == order_.done.end()) {
+            if (!checkpoint_.done.contains(cql::Token(i + 1))) {
                 if (i >= total / 2) {
                     while (work_.waits && !stop.requested()) co_await sleep(Millis(1), &stop);
                     if (work_.fails) co_return fail(Errc::unavailable, "no node of the target is up");
@@ -233,22 +229,24 @@ class FakeMover final : public Mover {
                 if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
                 report.rows += 10;
                 rows_ += 10;
+                checkpoint_.done.add({cql::Token(i), cql::Token(i + 1)});
+                checkpoint_.rows += 10;
+                order_.checkpoint->set({"shop", "orders"}, checkpoint_);
                 ++work_.portions_done;
-                if (order_.finished) order_.finished(portion);
                 co_await yield();
             }
             ++done_;
         }
         report.refused = work_.rejected;
-        if (!order_.repair) report.unread = work_.unread;
+        report.unread = work_.unread;
         if (order_.kind == JobKind::verify) {
             report.differences = work_.differences;
             if (report.differences > 0) {
                 report.samples.push_back({"shop.orders", "id=1", "total", sync::DifferenceKind::value, "1", "2"});
             }
             if (order_.repair) {
-                report.repaired = report.differences;
-                work_.differences = work_.differences_stay ? report.differences : 0;
+                report.repaired = work_.differences_stay ? 0 : report.differences;
+                work_.differences -= report.repaired;
             }
         }
         co_return report;
@@ -266,6 +264,7 @@ class FakeMover final : public Mover {
   private:
     FakeWork& work_;
     MoverOrder order_;
+    sync::TableCheckpoint checkpoint_ = order_.checkpoint->of({"shop", "orders"});
     std::atomic<std::uint64_t> done_{0}, total_{0}, rows_{0};
 };
 

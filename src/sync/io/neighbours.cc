@@ -32,6 +32,7 @@ std::size_t run_length(const TableShape& shape, std::span<const RowKey> keys) {
     const auto follows = [&](std::size_t at) { return std::is_lt(shape.compare(keys[at - 1], keys[at])); };
     std::size_t length = 1;
     if (shape.clustering().empty()) {
+        if (shape.selects_partitions()) return 1;  // other tenants' partitions stand in between
         while (length < keys.size() && follows(length)) ++length;
     } else {
         while (length < keys.size() && follows(length) && shares_all_but_last(shape, keys[0], keys[length])) ++length;

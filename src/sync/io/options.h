@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <compare>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,16 +12,17 @@
 #include "cluster/session.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/permits.h"
 #include "sync/evidence/evidence.h"
 #include "sync/io/all_replicas.h"
 #include "sync/locks/live_traffic.h"
-#include "sync/locks/transit.h"
+#include "sync/locks/range_lock.h"
 #include "sync/pending/owed_lists.h"
 #include "sync/pending/owed_write.h"
 #include "sync/rows/row_image.h"
 #include "sync/rows/token_range.h"
-#include "sync/throttle/felt.h"
-#include "sync/throttle/job_pace.h"
+#include "sync/throttle/notifier.h"
+#include "sync/throttle/read_budget.h"
 #include "sync/throttle/wait_note.h"
 
 namespace penumbra::sync {
@@ -31,10 +31,10 @@ class TableShape;
 
 /// Between whom, and for which rows. The sessions, the traffic and whatever uses the pair live on one shard.
 struct Pair {
-    cluster::Session& from;  ///< the primary: never deleted from
+    cluster::Session& from;  ///< the primary
     cluster::Session& to;    ///< the shadow
     LiveTraffic& traffic;
-    Transit& transit;
+    RangeLock& range_lock;
     routing::ScopeId scope_id;
     routing::Scope scope;
     std::string tenant_column;                      ///< empty: no tenants by column
@@ -46,23 +46,6 @@ struct Pair {
     std::int64_t unknown_timestamp = 0;
 };
 
-/// A shard that takes some of a job's portions, and its own sessions to the two clusters.
-struct Helper {
-    Shard* shard = nullptr;
-    cluster::Session* from = nullptr;
-    cluster::Session* to = nullptr;
-};
-
-/// What one worker takes at a time: a token range of a table, or (`tenant` set) the one partition of a tenant whose
-/// column is the whole partition key. Also what a resumed run skips.
-struct Portion {
-    std::string keyspace;
-    std::string table;
-    TokenRange range;
-    std::string tenant;
-    auto operator<=>(const Portion&) const = default;
-};
-
 /// Repair cannot make the shadow's cell older than it is. Where it won over the primary's by a write that the primary
 /// never took, the primary's value goes to the shadow above that time, and, with `yes`, to the primary at the same: its
 /// value and expiry stay what they were, only the write time rises, under a hold. With `no` such cells keep differing
@@ -70,31 +53,26 @@ struct Portion {
 enum class RaisePrimary : std::uint8_t { no, yes };
 
 struct WorkOptions {
-    std::size_t parallelism = 0;     ///< portions at once, at most; 0: what is best, see Parallelism
-    Nanos allowed_p99 = Millis(30);  ///< of answers to applications: above it a job slows down
-    AnswerTimes answers;
-    std::size_t writes_in_flight = 64;  ///< of each portion
-    std::uint64_t rows_per_second = 0;  ///< over all portions; 0: no bound
-    std::int32_t page_size = 500;       ///< rows at most: see PageSize
-    std::size_t splits = 4;             ///< portions per ring range
+    /// Every read is charged to these, and the pages of a scan wait for them in this order.
+    std::vector<std::shared_ptr<ReadBudget>> budgets;
+    std::size_t writes_in_flight = 64;  ///< of each split
+    std::shared_ptr<Permits> write_bytes;  ///< limits the writes of several runs on one shard; may be null
+    std::int32_t page_size = 500;          ///< rows at most: see PageSize
     Nanos request_timeout = Seconds(10);
     std::size_t attempts = 8;  ///< of a request that may be repeated, with growing pauses
     /// Of a job: told why it waits. With it an outage of a cluster is waited out; without, requests fail by `attempts`.
     WaitNote* note = nullptr;
-    std::shared_ptr<const JobPace> live = nullptr;  ///< of a job: wins over `parallelism` and `rows_per_second`
     /// Applications wait for what is asked under a hold: after so long a request is not tried again. An outage is
-    /// waited out without the hold, see Equalizer::hold().
+    /// waited out without the hold, see HeldRepair.
     Nanos hold_patience = Seconds(2);
     bool under_hold = false;
     PlacePtr hold = nullptr;                         ///< a read fails if it ends after this has expired
-    std::vector<Portion> done;                       ///< not to be done again
-    std::function<void(const Portion&)> finished;    ///< called on the shard of the run
-    std::vector<Helper> helpers;                     ///< of a job: see JobShards
     RaisePrimary raise_primary = RaisePrimary::yes;  ///< repair and resync only; a copy never writes to the primary
     /// When the oldest write that the shadow is still owed was appended (wall clock, microseconds; 0: nothing is owed).
     /// With it, settle() waits for what is owed too, so that a verify does not call a write that is on its way a
     /// difference. Not for who pays what is owed: it would wait for itself.
     std::function<std::int64_t()> oldest_owed;
+    std::shared_ptr<Notifier> replayed;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
     /// Of a verify: whether the shadow is owed a resync of rows of this partition. May be empty.
     std::function<bool(const OwedResync& partition)> owes_resync;
     /// Whether the primary may still get a write to this partition that it did not confirm. What the shadow has of it

@@ -44,12 +44,6 @@ cql::Consistency level_below_all(const cluster::Session& session) {
     return session.is_scylla() ? cql::Consistency::quorum : cql::Consistency::each_quorum;
 }
 
-Result<cql::Rows> if_still_held(Result<cql::Rows> rows, const WorkOptions& options) {
-    if (rows && options.hold && options.hold->is_expired())
-        return fail(Errc::overloaded, "the clusters did not answer within background.max-hold");
-    return rows;
-}
-
 std::size_t size_of(const Write& write) {
     auto size = write.text.size();
     for (const auto& value : write.values) size += value ? value->size() : 0;
@@ -132,6 +126,38 @@ bool surely_not_done(const Error& error, cql::WriteKind kind, const cluster::Ses
     return meaning.fate == cql::WriteError::Fate::refused && meaning.again == cql::WriteError::Again::later;
 }
 
+Task<Status> all_succeed(std::vector<Task<Status>> tasks) {
+    auto results = co_await when_all(std::move(tasks));
+    for (auto& result : results) {
+        if (!result) co_return std::move(result);
+    }
+    co_return ok();
+}
+
+std::uint64_t Requester::max_page_rows() const {
+    std::uint64_t rows = 1 << 20;
+    for (const auto& budget : options_.budgets) {
+        if (const auto rate = budget->rows_per_second(); rate != 0) rows = std::clamp<std::uint64_t>(rate / 4, 1, rows);
+    }
+    return rows;
+}
+
+Task<void> Requester::reserve(std::uint64_t rows) {
+    for (const auto& budget : options_.budgets) co_await budget->reserve(side_, rows, &stop_);
+}
+
+void Requester::release(std::uint64_t rows) {
+    for (const auto& budget : options_.budgets) budget->release(side_, rows);
+}
+
+Result<cql::Rows> Requester::received(Result<cql::Rows> rows) {
+    if (!rows) return rows;
+    for (const auto& budget : options_.budgets) budget->count(side_, rows.value().size(), rows.value().byte_count());
+    if (options_.hold && options_.hold->is_expired())
+        return fail(Errc::overloaded, "the clusters did not answer within background.max-hold");
+    return rows;
+}
+
 Nanos Requester::longest_pause() const {
     return options_.under_hold ? kFirstPause : kLongestPause;
 }
@@ -212,11 +238,11 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
     options.paging_state = std::move(paging_state);
     if (!consistency) {
         auto whole = co_await read_at_all(&text, &values, options);
-        if (whole) co_return if_still_held(std::move(*whole), options_);
+        if (whole) co_return received(std::move(*whole));
     }
     options.consistency = consistency.value_or(default_read_level(session_, options_));
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options));
-    co_return if_still_held(std::move(rows), options_);
+    co_return received(std::move(rows));
 }
 
 Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
@@ -226,11 +252,11 @@ Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::
     options.paging_state = std::move(paging_state);
     if (!consistency) {
         auto whole = co_await read_at_all(&text, &values, options);
-        if (whole) co_return if_still_held(std::move(*whole), options_);
+        if (whole) co_return received(std::move(*whole));
     }
     options.consistency = consistency.value_or(default_read_level(session_, options_));
     auto rows = co_await attempt(std::move(text), std::move(values), std::move(options), TooMuch::tell);
-    co_return if_still_held(std::move(rows), options_);
+    co_return received(std::move(rows));
 }
 
 Task<Status> Requester::write(Write write) {
@@ -320,13 +346,13 @@ Task<Requester::Fate> Requester::write_together(std::span<const KeyedWrite> writ
         if (capped_ttl(one.write, now)) co_return Fate::not_done;
         size += size_of(one.write);
     }
-    co_await bytes_.take(size);
+    co_await write_bytes().take(size);
     const WriteBatch batch(writes);
     cluster::QueryOptions options;
     options.consistency = options_.write_consistency;
     options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
     auto done = co_await session_.batch(batch.statements(), std::move(options));
-    bytes_.give(size);
+    write_bytes().give(size);
     if (!done) {
         ++report_.retries;
         const bool is_refused = classify(done.error()) != Failure::passing ||
@@ -363,10 +389,10 @@ Task<std::vector<Requester::Fate>> Requester::write_all_once(std::shared_ptr<con
 
 Task<Status> Requester::write_keyed(const KeyedWrite* one) {
     const auto size = size_of(one->write);
-    co_await bytes_.take(size);
+    co_await write_bytes().take(size);
     auto copy = one->write;
     auto done = co_await write(std::move(copy));
-    bytes_.give(size);
+    write_bytes().give(size);
     if (done) co_return ok();
     // A job goes on with other rows. Who pays what is owed comes back to it.
     const bool refused = classify(done.error()) == Failure::refused ||
@@ -395,11 +421,8 @@ Task<Status> Requester::write_all(std::shared_ptr<const std::vector<KeyedWrite>>
         together == Together::yes ? options_.writes_in_flight / WriteBatch::kMostPartitions : options_.writes_in_flight;
     const auto count = std::min(std::max<std::size_t>(at_once, 1), lanes->writes->size());
     for (std::size_t i = 0; i < count; ++i) tasks.push_back(lane(this, lanes));
-    auto results = co_await when_all(std::move(tasks));
-    for (auto& result : results) {
-        if (!result) co_return std::move(result);
-    }
-    co_return ok();
+    auto written = co_await all_succeed(std::move(tasks));
+    co_return written;
 }
 
 }  // namespace penumbra::sync

@@ -35,6 +35,9 @@ bool is_too_old_for_cdc(const Error& error);
 /// The server says that it did nothing: even what must not happen twice may be sent again. `kind`: counter, or plain.
 bool surely_not_done(const Error& error, cql::WriteKind kind, const cluster::Session& by);
 
+/// Runs the tasks at once and returns the first error.
+Task<Status> all_succeed(std::vector<Task<Status>> tasks);
+
 /// A write and the row it is for, so that a refusal can be named.
 struct KeyedWrite {
     ShapePtr shape;
@@ -50,6 +53,15 @@ class Requester {
     Requester(cluster::Session& session, routing::Side side, const WorkOptions& options, StopSignal& stop,
               Report& report)
         : session_(session), side_(side), options_(options), stop_(stop), report_(report) {}
+
+    /// What a node holds of them at once, several times over.
+    static constexpr std::size_t kMaxWriteBytes = 8 << 20;
+
+    /// The rows that the budgets allow in a quarter of a second.
+    std::uint64_t max_page_rows() const;
+    /// Waits for the budgets before a page of up to `rows` rows. Call release() after the read.
+    Task<void> reserve(std::uint64_t rows);
+    void release(std::uint64_t rows);
 
     /// At the consistency of the options, unless another one is named. If the cluster has remote writers, the
     /// options' LOCAL_QUORUM becomes a quorum of every data centre.
@@ -80,6 +92,7 @@ class Requester {
     void read_in(std::string datacenter) { datacenter_ = std::move(datacenter); }
 
     cluster::Session& session() { return session_; }
+    Report& report() { return report_; }
     /// How many rows of that table went into the last page: where another page of it begins.
     std::int32_t& page_rows(const std::string& table) { return page_rows_[table]; }
 
@@ -103,6 +116,9 @@ class Requester {
     Nanos longest_pause() const;
     /// Whether a node answers the smallest question there is.
     Task<bool> answers();
+    /// Charges the budgets, and fails a read that outlasted its hold.
+    Result<cql::Rows> received(Result<cql::Rows> rows);
+    Permits& write_bytes() { return options_.write_bytes ? *options_.write_bytes : bytes_; }
 
     cluster::Session& session_;
     routing::Side side_;
@@ -112,12 +128,9 @@ class Requester {
     AllReplicas* all_ = nullptr;
     std::optional<std::int32_t> as_of_;
     std::string datacenter_;
-    Permits bytes_{kMostBytes};   ///< of writes under way
+    Permits bytes_{kMaxWriteBytes}; ///< of writes under way
     std::uint64_t answered_ = 0;  ///< requests, of the whole run
     std::map<std::string, std::int32_t> page_rows_;
-
-    /// What a node holds of them at once, several times over.
-    static constexpr std::size_t kMostBytes = 8 << 20;
 };
 
 }  // namespace penumbra::sync

@@ -18,11 +18,6 @@ std::int64_t wall_seconds() {
     return Shard::here().clock().wall_micros() / 1'000'000;
 }
 
-/// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
-std::string_view scan_suffix(const cluster::Session& session) {
-    return session.is_scylla() ? " BYPASS CACHE" : "";
-}
-
 /// Major and minor release of the oldest node.
 std::pair<int, int> version_of(const cluster::Session& session) {
     const auto text = session.release_version();
@@ -45,6 +40,10 @@ const Error kStaticsBehindTombstones(Errc::unsupported,
                                      "none but too many tombstones");
 
 }  // namespace
+
+std::string_view scan_suffix(const cluster::Session& session) {
+    return session.is_scylla() ? " BYPASS CACHE" : "";
+}
 
 ElementTimes element_times(const cluster::Session& session) {
     return !session.is_scylla() && version_of(session).first >= 5 ? ElementTimes::shown : ElementTimes::hidden;
@@ -95,6 +94,16 @@ RowStream RowStream::over_partition(ShapePtr shape, Requester& from, ElementTime
     return stream;
 }
 
+RowStream RowStream::behind_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& last,
+                                std::int32_t page_size) {
+    RowStream stream(std::move(shape), from, times, page_size);
+    for (auto& slice : ClusteringSlice().behind(*stream.shape_, last.clustering)) {
+        stream.pieces_.push_back(stream.piece(nullptr, TokenRange::of(last.token), last.partition, std::move(slice)));
+        stream.pieces_.back().statics_came = true;
+    }
+    return stream;
+}
+
 RowStream RowStream::over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key) {
     using enum TableShape::Decoder::Rows;
     RowStream stream(shape, from, times, 0);
@@ -112,10 +121,18 @@ RowStream RowStream::over_row(ShapePtr shape, Requester& from, ElementTimes time
 // ---- what came
 
 Task<Result<bool>> RowStream::fill() {
+    while (needs_page()) {
+        auto read = co_await read_page(size_.rows());
+        CO_TRY(std::move(read));
+    }
+    co_return has_row();
+}
+
+bool RowStream::needs_page() {
     while (!has_row()) {
         rows_.clear();
         next_ = 0;
-        if (pieces_.empty()) co_return false;
+        if (pieces_.empty()) return false;
         auto& piece = pieces_.front();
         if (!piece.ready.empty()) {
             rows_ = std::move(piece.ready);
@@ -128,18 +145,26 @@ Task<Result<bool>> RowStream::fill() {
             pieces_.pop_front();
             continue;
         }
-        auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
-                                : from_->read_page(piece.text, piece.values, piece.paging_state, size_.rows());
-        auto read = co_await std::move(page);
-        if (!read) {
-            auto less = ask_for_less(std::move(read.error()));
-            CO_TRY(std::move(less));
-            continue;
-        }
-        auto taken = take_page(read.value());
-        CO_TRY(std::move(taken));
+        return true;
     }
-    co_return true;
+    return false;
+}
+
+Task<Status> RowStream::read_page(std::int32_t max_rows) {
+    const auto& piece = pieces_.front();
+    const auto rows = std::min(size_.rows(), max_rows);
+    auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
+                            : from_->read_page(piece.text, piece.values, piece.paging_state, rows);
+    auto read = co_await std::move(page);
+    if (!read) co_return ask_for_less(std::move(read.error()));
+    co_return take_page(read.value());
+}
+
+void RowStream::take_read_ahead(std::vector<RowItem>& rows) {
+    std::erase_if(pieces_, [&](Piece& piece) {
+        std::ranges::move(piece.ready, std::back_inserter(rows));
+        return !piece.ready.empty();
+    });
 }
 
 RowKey RowStream::key_of(const cql::Row& row) const {
@@ -161,6 +186,8 @@ Status RowStream::take_page(const cql::Rows& rows) {
     auto& piece = pieces_.front();
     std::vector<RowItem> items;
     TRY(piece.decoder->page(rows, wall_seconds(), items));
+    from_->report().foreign_bytes += piece.decoder->take_foreign_bytes();
+    page_bytes_ = rows.byte_count();
     if (piece.statics_came) std::erase_if(items, [](const RowItem& item) { return item.key.is_static; });
     size_.came(rows.size(), rows.byte_count());
     from_->page_rows(shape_->cql_name()) = size_.rows();

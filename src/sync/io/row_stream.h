@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -28,12 +29,20 @@ class RowStream {
                                 std::int32_t page_size);
     static RowStream over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
                                     std::int32_t page_size);
+    /// The rest of the row's partition, without its static columns.
+    static RowStream behind_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& last,
+                                std::int32_t page_size);
     /// Of one row, or of the statics of a partition. It has no smaller pieces.
     static RowStream over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key);
 
     /// Reads on when everything was taken; false at the end. Pages may be empty and not the last: only the paging state
     /// tells.
     Task<Result<bool>> fill();
+    /// The steps of fill(). needs_page() is false if there is a row, or at the end.
+    bool needs_page();
+    Task<Status> read_page(std::int32_t max_rows);
+    std::int32_t page_rows() const { return size_.rows(); }  ///< of the next page
+    std::size_t page_bytes() const { return page_bytes_; }   ///< of the last page
     bool has_row() const { return next_ < rows_.size(); }
     const RowItem& front() const { return rows_[next_]; }
     RowItem take() { return std::move(rows_[next_++]); }
@@ -42,6 +51,8 @@ class RowStream {
         next_ = 0;
         return std::exchange(rows_, {});
     }
+    /// Appends the rows that were read already and follow the unread rest of a long partition.
+    void take_read_ahead(std::vector<RowItem>& rows);
 
     /// What could not be read at all.
     struct Hole {
@@ -92,6 +103,7 @@ class RowStream {
     Requester* from_;
     ElementTimes times_;
     PageSize size_;
+    std::size_t page_bytes_ = 0;
     bool is_one_row_ = false;
     std::deque<Piece> pieces_;
     std::vector<RowItem> rows_;
@@ -103,6 +115,9 @@ class RowStream {
 /// One row as it is now; nothing when the cluster has none. `level`: if not as the run reads.
 Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
                                                std::optional<cql::Consistency> level = {});
+
+/// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
+std::string_view scan_suffix(const cluster::Session& session);
 
 /// Cassandra shows times inside collections from 5.0 on. `release_version` is that of the oldest node, so all of them
 /// do.

@@ -1,12 +1,12 @@
 #pragma once
 
-#include <memory>
-
 #include "base/result.h"
 #include "runtime/async.h"
 #include "runtime/task.h"
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
+#include "sync/scan/progress_meter.h"
+#include "sync/scan/scan_options.h"
 
 namespace penumbra::sync {
 
@@ -15,18 +15,20 @@ namespace penumbra::sync {
 /// Running it again does no harm. Lives on the shard of the pair; only snapshot() is for any thread.
 class Copy {
   public:
-    Copy(Pair pair, WorkOptions options);
-    ~Copy();
+    Copy(Pair pair, WorkOptions options, ScanOptions scan = {});
     Copy(const Copy&) = delete;
 
-    /// Once. Errc::conflict names what check_schema() found; Errc::cancelled after `stop`. What WorkOptions::finished
-    /// reported stays done either way.
+    /// Once. Errc::conflict names what check_schema() found; Errc::cancelled after `stop`. The checkpoint stays valid
+    /// either way.
     Task<Result<Report>> run(StopSignal& stop);
     Progress snapshot() const;
 
   private:
-    struct State;
-    std::unique_ptr<State> state_;
+    const Pair pair_;
+    WorkOptions options_;
+    const ScanOptions scan_;
+    WaitNote note_;
+    ProgressMeter meter_;
 };
 
 }  // namespace penumbra::sync

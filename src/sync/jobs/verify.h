@@ -1,12 +1,14 @@
 #pragma once
 
-#include <memory>
+#include <cstdint>
 
 #include "base/result.h"
 #include "runtime/async.h"
 #include "runtime/task.h"
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
+#include "sync/scan/progress_meter.h"
+#include "sync/scan/scan_options.h"
 
 namespace penumbra::sync {
 
@@ -14,6 +16,7 @@ enum class Repair : std::uint8_t { no, yes };
 
 struct VerifyOptions {
     WorkOptions work;
+    ScanOptions scan;
     Repair repair = Repair::no;
     /// Expiry instants that are nearer to each other count as equal, and what expires within it is not looked at: both
     /// clusters count whole seconds of their own clocks, and are read at slightly different moments.
@@ -21,12 +24,11 @@ struct VerifyOptions {
 };
 
 /// Compares a scope on both clusters: each cell's value, write time and expiry. What differs is looked at again,
-/// without requests in between, before it counts. With repair the shadow is then made equal (see Resync). Lives on the
-/// shard of the pair; only snapshot() is for any thread.
+/// without requests in between, before it counts. With repair the shadow is then made equal, and a row counts as
+/// repaired once it was read again. Lives on the shard of the pair; only snapshot() is for any thread.
 class Verify {
   public:
     Verify(Pair pair, VerifyOptions options);
-    ~Verify();
     Verify(const Verify&) = delete;
 
     /// Once. Missing tables and columns are differences, not failures. Errc::cancelled after `stop`.
@@ -34,8 +36,10 @@ class Verify {
     Progress snapshot() const;
 
   private:
-    struct State;
-    std::unique_ptr<State> state_;
+    const Pair pair_;
+    VerifyOptions options_;
+    WaitNote note_;
+    ProgressMeter meter_;
 };
 
 }  // namespace penumbra::sync

@@ -9,7 +9,7 @@ namespace penumbra::sync {
 
 namespace {
 
-/// For times of list elements, while clients are held: some milliseconds.
+/// Entries that one call reads. Clients may be held meanwhile, for some milliseconds.
 constexpr std::size_t kMostLookedThrough = 4096;
 
 TokenRange tokens_of(const OwedResync& order) {
@@ -25,11 +25,11 @@ bool have_common_rows(const OwedResync& one, const OwedResync& other) {
     return tokens_of(one).meets(tokens_of(other));
 }
 
-ListTimes OwedLookup::list_times(routing::ScopeId scope, const OwedResync& partition, const cql::Schema* schema) const {
+ListTimes OwedLookup::list_times(routing::ScopeId scope, const OwedResync& partition, const cql::Schema* schema) {
     const auto is_about_it = [&](const OwedResync& row) { return have_common_rows(row, partition); };
     ListTimes times;
-    for (const auto& entry : journal_.owed(stream_, kMostLookedThrough)) {
-        if (entry.scope != scope.value()) continue;
+    update(scope);
+    for (const auto& entry : find(scope, partition, kMostLookedThrough, &Key::has_list_times)) {
         auto payload = journal_.read(entry.id);
         if (!payload) continue;  // settled meanwhile; damage is told of when its turn comes
         auto work = decode_owed(payload.value());
@@ -63,35 +63,86 @@ bool OwedLookup::resync(routing::ScopeId scope, const OwedResync& partition) con
     });
 }
 
-OwedLookup::Seen OwedLookup::look(std::size_t limit) {
-    const auto entries = journal_.owed(stream_, limit);
-    std::map<journal::EntryId, std::optional<Statement>> now;
-    for (const auto& entry : entries) {
-        if (auto known = seen_.extract(entry.id)) {
-            now.insert(now.end(), std::move(known));
-            continue;
-        }
-        auto& statement = now[entry.id];
-        const auto payload = journal_.read(entry.id);
-        if (!payload) continue;  // settled meanwhile; what is damaged cannot be sent
-        auto work = decode_owed(payload.value());
-        if (!work) continue;
-        if (auto* owed = std::get_if<OwedStatement>(&work.value()))
-            statement = Statement{routing::ScopeId(entry.scope), owed->for_both, std::move(owed->rows)};
-    }
-    seen_ = std::move(now);
-    return {entries.empty() ? journal::EntryId{} : entries.back().id, entries.size() < limit};
+std::uint32_t OwedLookup::number_of(const OwedResync& rows) {
+    const auto next = static_cast<std::uint32_t>(tables_.size() + 1);
+    return tables_.try_emplace({rows.keyspace, rows.table}, next).first->second;
 }
 
-bool OwedLookup::statements(routing::ScopeId scope, const OwedResync& order, journal::EntryId newest,
-                            Which which) const {
-    return std::any_of(seen_.begin(), seen_.upper_bound(newest), [&](const auto& entry) {
-        const auto& statement = entry.second;
-        if (!statement || statement->scope != scope) return false;
-        if (which == Which::unconfirmed && !statement->for_both) return false;
-        return statement->rows.empty() ||
-               std::ranges::any_of(statement->rows, [&](const auto& row) { return have_common_rows(row, order); });
-    });
+void OwedLookup::add(ScopeIndex& index, journal::EntryId id) {
+    const auto payload = journal_.read(id);
+    if (!payload) return;  // settled meanwhile; what is damaged cannot be sent
+    const auto work = decode_owed(payload.value());
+    if (!work) return;
+    const auto add_rows = [&](const OwedResync& rows, Kind kind, bool has_list_times) {
+        const auto token = rows.partition_key.empty() ? cql::kMinToken : cql::murmur3_token(rows.partition_key);
+        index.keys.insert({number_of(rows), token, id, kind, has_list_times});
+    };
+    if (const auto* order = std::get_if<OwedResync>(&work.value())) return add_rows(*order, Kind::resync, true);
+    const auto& statement = std::get<OwedStatement>(work.value());
+    const auto kind = statement.for_both ? Kind::unconfirmed : Kind::statement;
+    if (statement.rows.empty()) index.keys.insert({0, cql::kMinToken, id, kind, false});
+    for (const auto& rows : statement.rows) add_rows(rows, kind, statement.adds_to_lists);
+}
+
+OwedLookup::Indexed OwedLookup::update(routing::ScopeId scope) {
+    auto& index = scopes_[scope];
+    for (const auto& entry : journal_.entries_after(stream_, scope.value(), index.newest)) {
+        index.unread.push_back(entry.id);
+        index.newest = entry.id;
+    }
+    for (std::size_t read = 0; read < kMostLookedThrough && !index.unread.empty(); ++read) {
+        index.through = index.unread.front();
+        index.unread.pop_front();
+        add(index, index.through);
+    }
+    return {index.newest.value_or(index.through), index.through};
+}
+
+std::vector<journal::EntryInfo> OwedLookup::find(routing::ScopeId scope, const OwedResync& rows, std::size_t limit,
+                                                 const std::function<bool(const Key&)>& accepts) {
+    auto& keys = scopes_[scope].keys;
+    std::vector<journal::EntryInfo> found;
+    const auto search = [&](std::uint32_t table, cql::Token first, cql::Token last) {
+        auto key = keys.lower_bound({table, first, journal::EntryId(0)});
+        while (key != keys.end() && key->table == table && key->token <= last && found.size() < limit) {
+            const auto current = key++;
+            if (!accepts(*current)) continue;
+            if (const auto entry = journal_.released(current->id)) {
+                found.push_back(*entry);
+            } else if (!journal_.is_owed(current->id)) {
+                keys.erase(current);
+            }
+        }
+    };
+    const auto table = number_of(rows);
+    const auto tokens = tokens_of(rows);
+    search(0, cql::kMinToken, cql::kMinToken);
+    search(table, cql::kMinToken, cql::kMinToken);
+    search(table, cql::Token(tokens.start.value() + 1), tokens.end);
+    std::ranges::sort(found, {}, &journal::EntryInfo::id);
+    return found;
+}
+
+std::vector<journal::EntryId> OwedLookup::statements(routing::ScopeId scope, const OwedResync& order,
+                                                     journal::EntryId newest, Which which) {
+    constexpr std::size_t kLimit = 256;
+    const auto accepts = [&](const Key& key) {
+        const bool is_wanted = which == Which::any ? key.kind != Kind::resync : key.kind == Kind::unconfirmed;
+        return is_wanted && key.id <= newest;
+    };
+    std::vector<journal::EntryId> ids;
+    for (const auto& entry : find(scope, order, kLimit, accepts)) ids.push_back(entry.id);
+    return ids;
+}
+
+void OwedLookup::prune() {
+    std::erase_if(scopes_,
+                  [this](const auto& one) { return journal_.owed_of(stream_, one.first.value()).entries == 0; });
+    for (auto& [scope, index] : scopes_) {
+        if (index.keys.size() < 2 * index.pruned_size + kMostLookedThrough) continue;
+        std::erase_if(index.keys, [this](const Key& key) { return !journal_.is_owed(key.id); });
+        index.pruned_size = index.keys.size();
+    }
 }
 
 }  // namespace penumbra::sync

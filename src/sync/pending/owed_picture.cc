@@ -19,7 +19,7 @@ std::string hex(BytesView bytes) {
 }
 
 /// A marker of a text, as far as what is bound to it can be told.
-struct Marker {
+struct BindMarker {
     cql::TextRange range;
     std::string column;
     cql::TypePtr type;
@@ -30,7 +30,7 @@ class Markers {
   public:
     Markers(const cql::Schema* schema, std::string_view keyspace) : schema_(schema), keyspace_(keyspace) {}
 
-    std::map<std::uint32_t, Marker> take(const cql::Statement& part) {
+    std::map<std::uint32_t, BindMarker> take(const cql::Statement& part) {
         found_.clear();
         table_ = schema_ ? schema_->table(part.table.qualified() ? part.table.keyspace : keyspace_, part.table.name)
                          : nullptr;
@@ -81,7 +81,7 @@ class Markers {
     const cql::Schema* schema_;
     std::string_view keyspace_;
     const cql::Table* table_ = nullptr;
-    std::map<std::uint32_t, Marker> found_;
+    std::map<std::uint32_t, BindMarker> found_;
 };
 
 /// Where a write time goes, and with which words; nothing where the text has one.
@@ -102,7 +102,7 @@ class Painter {
         OwedText out;
         out.text = text;
         const auto statement = cql::parse(text);
-        std::map<std::uint32_t, Marker> markers;
+        std::map<std::uint32_t, BindMarker> markers;
         for (const auto& part : statement.parts())
             markers.merge(Markers(schema_, keyspace.empty() ? owed_.keyspace : keyspace).take(part));
         bool exact = statement.complete && !statement.conditional() && markers.size() == statement.marker_count &&
@@ -135,7 +135,7 @@ class Painter {
         return {};
     }
 
-    static OwedValue describe(const std::optional<cql::BoundValue>& bound, const Marker& marker,
+    static OwedValue describe(const std::optional<cql::BoundValue>& bound, const BindMarker& marker,
                               const std::string& name, std::uint32_t ordinal) {
         OwedValue out;
         out.name = !marker.column.empty() ? marker.column : !name.empty() ? name : std::to_string(ordinal);

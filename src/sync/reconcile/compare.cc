@@ -1,71 +1,87 @@
 #include "sync/reconcile/compare.h"
 
+#include <optional>
 #include <utility>
 
 namespace penumbra::sync {
 
 namespace {
+
 constexpr std::size_t kSuspectsAtOnce = 64;
+/// Unexamined suspects keep the checkpoint from advancing.
+constexpr std::int64_t kSuspectsWaitSeconds = 2;
+
+Task<Status> fill(SplitReader* reader) {
+    auto filled = co_await reader->fill();
+    if (!filled) co_return fail(std::move(filled.error()));
+    co_return ok();
 }
 
-Task<Status> compare_streams(Work* work, Equalizer* equalizer, ShapePtr shape, RowStream primary, RowStream shadow,
-                             DiffLimits tolerance, Pace* pace, ProgressMeter* meter,
-                             std::vector<Work::Unread>* unread) {
-    std::vector<RowKey> suspects;
-    std::uint64_t unpaced = 0;
-    auto* table = meter ? &meter->table(shape->cql_name()) : nullptr;
-    auto limits = tolerance;
-    limits.now_seconds = work->wall_seconds();
-    for (;;) {
-        // What is asked of clocks, meters and coroutines is asked once a page.
-        if (!primary.has_row() || !shadow.has_row()) {
-            if (!primary.has_row() && unpaced > 0) {
-                if (meter) meter->rows(*table, unpaced);
-                co_await pace->take(std::exchange(unpaced, 0), &work->stop);
-            }
-            auto more_primary = co_await primary.fill();
-            CO_TRY(const bool has_primary, std::move(more_primary));
-            auto more_shadow = co_await shadow.fill();
-            CO_TRY(const bool has_shadow, std::move(more_shadow));
-            if (!has_primary && !has_shadow) break;
-            limits.now_seconds = work->wall_seconds();
-        }
+Task<Status> fill_both(SplitReader* primary, SplitReader* shadow) {
+    std::vector<Task<Status>> reads;
+    for (auto* reader : {primary, shadow}) {
+        if (!reader->has_row()) reads.push_back(fill(reader));
+    }
+    return all_succeed(std::move(reads));
+}
 
-        auto order = std::weak_ordering::equivalent;
-        if (!shadow.has_row()) {
-            order = std::weak_ordering::less;
-        } else if (!primary.has_row()) {
-            order = std::weak_ordering::greater;
-        } else {
-            order = shape->compare(primary.front().key, shadow.front().key);
-        }
-        const RowItem* p = order <= 0 ? &primary.front() : nullptr;
-        const RowItem* s = order >= 0 ? &shadow.front() : nullptr;
-        const bool in_hole = (p == nullptr && primary.has_hole_at(s->key.token)) ||
-                             (s == nullptr && shadow.has_hole_at(p->key.token));
-        if (!in_hole && equalizer->is_suspect(*shape, p, s, limits)) suspects.push_back(p ? p->key : s->key);
-        if (p != nullptr) {
-            if (!p->key.is_static) {
-                ++work->report.rows;
-                ++unpaced;
+}  // namespace
+
+Examiner examiner_of(Reconciler& reconciler, const ShapePtr& shape) {
+    return {[&reconciler, shape](const RowItem* primary, const RowItem* shadow, std::int64_t now) {
+                return reconciler.is_suspect(*shape, primary, shadow, now);
+            },
+            [&reconciler, shape](std::vector<RowKey> keys) { return reconciler.examine(shape, std::move(keys)); }};
+}
+
+Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
+    auto& work = run->work;
+    const auto& shape = *run->split.shape;
+    auto primary = run->read_primary();
+    auto shadow = run->read_shadow();
+    std::vector<RowKey> suspects;
+    std::optional<RowKey> last;
+    auto now = work.wall_seconds();
+    auto examined_at = now;
+    for (bool is_at_end = false; !is_at_end;) {
+        // The clock, the checkpoint and the progress are touched once a page.
+        auto filled = co_await fill_both(&primary, &shadow);
+        CO_TRY(std::move(filled));
+        const bool primary_is_done = !primary.has_row();
+        const bool shadow_is_done = !shadow.has_row();
+        is_at_end = primary_is_done && shadow_is_done;
+        now = work.wall_seconds();
+        std::uint64_t rows = 0;
+        while (!is_at_end && (primary_is_done || primary.has_row()) && (shadow_is_done || shadow.has_row()) &&
+               suspects.size() < kSuspectsAtOnce) {
+            const auto order = shadow_is_done    ? std::weak_ordering::less
+                               : primary_is_done ? std::weak_ordering::greater
+                                                 : shape.compare(primary.front().key, shadow.front().key);
+            const RowItem* p = order <= 0 ? &primary.front() : nullptr;
+            const RowItem* s = order >= 0 ? &shadow.front() : nullptr;
+            const bool in_hole = (p == nullptr && primary.has_hole_at(s->key.token)) ||
+                                 (s == nullptr && shadow.has_hole_at(p->key.token));
+            if (!in_hole && examiner->is_suspect(p, s, now)) suspects.push_back(p ? p->key : s->key);
+            if (p != nullptr) {
+                rows += p->key.is_static ? 0 : 1;
+                work.report.cells += p->image.cells.size() + p->image.wholes.size();
+                last = primary.take().key;
             }
-            work->report.cells += p->image.cells.size() + p->image.wholes.size();
-            primary.take();
+            if (s != nullptr) last = shadow.take().key;
         }
-        if (s != nullptr) shadow.take();
-        if (suspects.size() >= kSuspectsAtOnce) {
-            auto batch = std::exchange(suspects, {});
-            auto examined = co_await equalizer->examine(shape, std::move(batch));
+        run->count(rows);
+        const bool is_due =
+            is_at_end || suspects.size() >= kSuspectsAtOnce || now - examined_at >= kSuspectsWaitSeconds;
+        if (is_due && !suspects.empty()) {
+            auto examining = examiner->examine(std::exchange(suspects, {}));
+            auto examined = co_await std::move(examining);
             CO_TRY(std::move(examined));
-            limits.now_seconds = work->wall_seconds();
+            examined_at = work.wall_seconds();
         }
+        if (last && suspects.empty() && !primary.has_holes() && !shadow.has_holes()) run->advance(*last);
     }
-    if (!suspects.empty()) {
-        auto examined = co_await equalizer->examine(shape, std::move(suspects));
-        CO_TRY(std::move(examined));
-    }
-    for (const auto& hole : primary.holes()) unread->push_back({work->pair.primary, hole});
-    for (const auto& hole : shadow.holes()) unread->push_back({routing::other(work->pair.primary), hole});
+    run->close(primary, work.pair.primary);
+    run->close(shadow, routing::other(work.pair.primary));
     co_return ok();
 }
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "sync/reconcile/work.h"
+#include "sync/io/work.h"
 #include "sync/rows/row_writes.h"
 
 namespace penumbra::sync {

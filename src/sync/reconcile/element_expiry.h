@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "sync/reconcile/work.h"
+#include "sync/io/work.h"
 
 namespace penumbra::sync {
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "sync/reconcile/work.h"
+#include "sync/io/work.h"
 #include "sync/rows/row_writes.h"
 
 namespace penumbra::sync {

@@ -7,9 +7,9 @@
 
 #include "cql/types/token.h"
 #include "sync/reconcile/compare.h"
-#include "sync/reconcile/equalizer.h"
-#include "sync/reconcile/portions.h"
+#include "sync/reconcile/reconciler.h"
 #include "sync/rows/value_cuts.h"
+#include "sync/scan/scan.h"
 
 namespace penumbra::sync {
 
@@ -56,21 +56,21 @@ bool Schemas::lack(const std::string& keyspace, const std::string& table) const 
 struct Resync::State {
     Pair pair;
     WorkOptions options;
+    ScanOptions scan;
 
     static constexpr Seconds kTolerance{5};
 
     static Task<Status> finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
                                            cql::Consistency serial);
-    /// Of a plan whose portions are tenants: those whose partition is not in the range.
-    static void leave_out_tenants(Plan& plan, const TokenRange& range);
-    static Task<Status> portion(Work* work, Equalizer* equalizer, Pace* pace, Plan::Item item, Bytes partition);
+    static Task<Status> compare(SplitRun* run);
+    static Task<Status> partition(Work* work, ShapePtr shape, Bytes key);
     /// The row of the order, and the statics if the table has any: a row's statement may write them too.
-    static Task<Status> row(Work* work, Equalizer* equalizer, Pace* pace, ShapePtr shape, OwedResync order);
-    static Task<Status> one_row(Work* work, Equalizer* equalizer, Pace* pace, ShapePtr shape, RowKey key);
+    static Task<Status> row(Work* work, ShapePtr shape, OwedResync order);
+    static Task<Status> one_row(Work* work, ShapePtr shape, RowKey key);
 };
 
-Resync::Resync(Pair pair, WorkOptions options)
-    : state_(std::make_unique<State>(State{std::move(pair), std::move(options)})) {}
+Resync::Resync(Pair pair, WorkOptions options, ScanOptions scan)
+    : state_(std::make_unique<State>(State{std::move(pair), std::move(options), std::move(scan)})) {}
 Resync::~Resync() = default;
 
 Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& keyspace, const std::string& table) const {
@@ -81,7 +81,7 @@ Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& key
         return fail(Errc::not_found,
                     keyspace + "." + table + " is not on the " + (primary == nullptr ? "primary" : "shadow"));
     }
-    // Rows of a table without tenants, under a scope of tenants, are whoever ordered this' mistake.
+    // A tenant scope requires a table with the tenant column. Anything else is a caller error.
     TRY(auto shape, TableShape::make(*primary, *shadow, pair.scope, pair.tenant_column));
     // A copy may leave out what only one cluster has; who owes the shadow a write may not.
     if (!shape->left_out().empty()) {
@@ -114,51 +114,37 @@ Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shap
     co_return ok();
 }
 
-void Resync::State::leave_out_tenants(Plan& plan, const TokenRange& range) {
-    std::erase_if(plan.items, [&range](const Plan::Item& item) {
-        if (item.portion.tenant.empty()) return false;
-        // A tenant that is no value of its column stays: its portion says so.
-        const auto partition = item.shape->partition_of_tenant(item.portion.tenant);
-        return partition && !range.contains(cql::murmur3_token(partition.value()));
-    });
-    plan.total = plan.items.size();
-}
-
-Task<Status> Resync::State::portion(Work* work, Equalizer* equalizer, Pace* pace, Plan::Item item, Bytes partition) {
-    const DiffLimits limits{0, kTolerance.count()};
-    const auto page = work->options.page_size;
-    if (!item.portion.tenant.empty()) {
-        auto of_tenant = item.shape->partition_of_tenant(item.portion.tenant);
-        CO_TRY(partition, std::move(of_tenant));
-    }
-    const bool whole = partition.empty();
-    std::vector<Work::Unread> unread;
-    auto primary = whole ? RowStream::over_range(item.shape, work->from, work->from_times, item.portion.range, page)
-                         : RowStream::over_partition(item.shape, work->from, work->from_times, partition, page);
-    auto shadow = whole ? RowStream::over_range(item.shape, work->to, work->to_times, item.portion.range, page)
-                        : RowStream::over_partition(item.shape, work->to, work->to_times, partition, page);
-    auto compared = co_await compare_streams(work, equalizer, item.shape, std::move(primary), std::move(shadow), limits,
-                                             pace, nullptr, &unread);
-    CO_TRY(std::move(compared));
-    // Whoever ordered it must not take for equal what was not read.
-    if (!unread.empty()) co_return fail(std::move(unread.front().hole.why).in("reading " + item.shape->cql_name()));
-    co_return ok();
-}
-
-Task<Status> Resync::State::one_row(Work* work, Equalizer* equalizer, Pace* pace, ShapePtr shape, RowKey key) {
-    auto followed = co_await equalizer->follow(shape, key);
-    CO_TRY(const bool is_done, std::move(followed));
-    if (is_done) co_return ok();
-    const DiffLimits limits{0, kTolerance.count()};
-    std::vector<Work::Unread> unread;  // a row is read or fails
-    auto primary = RowStream::over_row(shape, work->from, work->from_times, key);
-    auto shadow = RowStream::over_row(shape, work->to, work->to_times, key);
-    auto compared = co_await compare_streams(work, equalizer, shape, std::move(primary), std::move(shadow), limits,
-                                             pace, nullptr, &unread);
+Task<Status> Resync::State::compare(SplitRun* run) {
+    Reconciler reconciler(run->work, kTolerance, Fix::repair);
+    const auto examiner = examiner_of(reconciler, run->split.shape);
+    auto compared = co_await compare_split(run, &examiner);
     co_return compared;
 }
 
-Task<Status> Resync::State::row(Work* work, Equalizer* equalizer, Pace* pace, ShapePtr shape, OwedResync order) {
+Task<Status> Resync::State::partition(Work* work, ShapePtr shape, Bytes key) {
+    const auto token = cql::murmur3_token(key);
+    Split split{shape, TokenRange::of(token)};
+    split.partitions.push_back({token, std::move(key)});
+    SplitRun run(*work, split);
+    auto compared = co_await compare(&run);
+    CO_TRY(std::move(compared));
+    if (!run.unread.empty()) co_return fail(std::move(run.unread.front().hole.why).in("reading " + shape->cql_name()));
+    co_return ok();
+}
+
+Task<Status> Resync::State::one_row(Work* work, ShapePtr shape, RowKey key) {
+    Reconciler reconciler(*work, kTolerance, Fix::repair);
+    auto followed = co_await reconciler.follow(shape, key);
+    CO_TRY(const bool is_done, std::move(followed));
+    if (is_done) co_return ok();
+    Split split{shape, TokenRange::of(key.token)};
+    split.row = std::move(key);
+    SplitRun run(*work, split);
+    auto compared = co_await compare(&run);
+    co_return compared;
+}
+
+Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
     RowKey key;
     key.token = cql::murmur3_token(order.partition_key);
     key.partition = std::move(order.partition_key);
@@ -167,11 +153,11 @@ Task<Status> Resync::State::row(Work* work, Equalizer* equalizer, Pace* pace, Sh
     if (has_statics) {
         auto statics = key;
         statics.is_static = true;
-        auto done = co_await one_row(work, equalizer, pace, shape, std::move(statics));
+        auto done = co_await one_row(work, shape, std::move(statics));
         CO_TRY(std::move(done));
     }
     key.clustering = std::move(order.clustering);
-    auto done = co_await one_row(work, equalizer, pace, std::move(shape), std::move(key));
+    auto done = co_await one_row(work, std::move(shape), std::move(key));
     co_return done;
 }
 
@@ -198,30 +184,20 @@ Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop) {
 Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& stop) {
     if (shape->is_foreign(order.partition_key, order.clustering)) co_return Report();
     Work work(state_->pair, state_->options, stop);
-    Equalizer equalizer(work, State::kTolerance, Fix::repair);
-    Pace pace(work.options.rows_per_second);
+    if (order.partition_key.empty()) {
+        auto options = state_->scan;
+        options.range = order.range.value_or(TokenRange{});
+        Scan scan(work, std::move(options), Reads::both, State::compare);
+        std::vector<ShapePtr> shapes(1, shape);
+        auto scanned = co_await scan.run(std::move(shapes));
+        CO_TRY(std::move(scanned));
+        co_return std::move(work.report);
+    }
+    work.options.budgets.push_back(state_->scan.scanner->budget());
     // A key of other columns is of a table that was there under this name before: whatever differs is found.
-    if (!order.partition_key.empty() && order.clustering.size() == shape->clustering().size()) {
-        auto done = co_await State::row(&work, &equalizer, &pace, std::move(shape), std::move(order));
-        CO_TRY(std::move(done));
-        co_return std::move(work.report);
-    }
-    if (!order.partition_key.empty()) {
-        Plan::Item item{shape, {}};
-        auto done = co_await State::portion(&work, &equalizer, &pace, item, std::move(order.partition_key));
-        CO_TRY(std::move(done));
-        co_return std::move(work.report);
-    }
-    const auto range = order.range.value_or(TokenRange{});
-    Plan plan;
-    const auto ranges = within(range, split_ring(work.pair.from.ring(), work.options.splits));
-    add_portions(shape, ranges, work.options, work.pair.scope, plan);
-    State::leave_out_tenants(plan, range);
-    shuffle(plan);
-    std::function<Task<Status>(const Plan::Item&)> portion = [&](const Plan::Item& item) {
-        return State::portion(&work, &equalizer, &pace, item, {});
-    };
-    auto done = co_await run_plan(&work, std::move(plan), portion);
+    const bool is_row = order.clustering.size() == shape->clustering().size();
+    auto resyncing = is_row ? State::row(&work, shape, order) : State::partition(&work, shape, order.partition_key);
+    auto done = co_await std::move(resyncing);
     CO_TRY(std::move(done));
     co_return std::move(work.report);
 }

@@ -10,6 +10,7 @@
 #include "sync/pending/owed_write.h"
 #include "sync/rows/report.h"
 #include "sync/rows/table_shape.h"
+#include "sync/scan/scan_options.h"
 
 namespace penumbra::sync {
 
@@ -28,7 +29,8 @@ struct Schemas {
 /// Report::repaired what is equal now. Lives on the shard of the pair.
 class Resync {
   public:
-    Resync(Pair pair, WorkOptions options = {});
+    /// A range or table is read by a Scan with these options. It resumes from their checkpoint.
+    Resync(Pair pair, WorkOptions options = {}, ScanOptions scan = {});
     ~Resync();
     Resync(const Resync&) = delete;
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "sync/reconcile/work.h"
+#include "sync/io/work.h"
 
 namespace penumbra::sync {
 

@@ -33,8 +33,8 @@ bool is_unclear(const Error& error) {
 }  // namespace
 
 Replayer::Replayer(journal::Journal& journal, cluster::Session& owed, cluster::Session& other, LiveTraffic& traffic,
-                   Transit& transit, ReplayOptions options)
-    : state_(std::make_unique<State>(journal, owed, other, traffic, transit, std::move(options))) {}
+                   RangeLock& range_lock, ReplayOptions options)
+    : state_(std::make_unique<State>(journal, owed, other, traffic, range_lock, std::move(options))) {}
 Replayer::~Replayer() = default;
 
 void Replayer::start() {
@@ -93,6 +93,7 @@ void Replayer::State::forget_old_tries() {
     stuck_now = stuck;
     if (now - tries_seen_at < kEvery) return;
     tries_seen_at = now;
+    lookup.prune();
     if (options.evidence.coverage)
         options.evidence.coverage->prune(static_cast<routing::Side>(options.stream), options.is_suspended);
     std::erase_if(tries, [this](const auto& one) {
@@ -103,17 +104,41 @@ void Replayer::State::forget_old_tries() {
     stuck_now = stuck;
 }
 
+std::vector<journal::EntryInfo> Replayer::State::next_entries() {
+    const auto now = Shard::here().clock().now();
+    std::vector<std::uint32_t> skipped;
+    for (const auto& [scope, pause] : pauses) {
+        if (pause.until > now) skipped.push_back(scope.value());
+    }
+    // Thousands of waiting ranges of one scope would fill the batch.
+    for (const auto& [scope, count] : range_resyncs) {
+        if (count >= kMaxRangeResyncs) skipped.push_back(scope.value());
+    }
+    std::set<journal::EntryId> taken;
+    for (const auto& [job, rows] : detached) taken.insert(job->entries.begin(), job->entries.end());
+    auto entries = journal.owed(options.stream, batch_size() + taken.size(), skipped);
+    const auto last = entries.empty() ? std::nullopt : std::optional(entries.back().id);
+    for (const auto id : std::exchange(awaited, {})) {
+        const auto entry = id > last ? journal.released(id) : std::nullopt;
+        if (entry && std::ranges::find(skipped, entry->scope) == skipped.end()) entries.push_back(*entry);
+    }
+    std::erase_if(entries, [&](const auto& entry) { return taken.contains(entry.id); });
+    return entries;
+}
+
 std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
     auto batch = std::make_shared<Batch>();
     // One partition resynced once pays all orders for it that came before.
     std::map<std::pair<std::uint32_t, OwedResync>, std::size_t> orders;
     std::map<std::pair<std::uint32_t, std::vector<OwedResync>>, std::size_t> lists;
+    std::map<journal::EntryId, std::pair<routing::ScopeId, OwedResync>> effects;
     const auto now = Shard::here().clock().now();
-    std::vector<std::uint32_t> paused_scopes;
-    for (const auto& [scope, pause] : pauses) {
-        if (pause.until > now) paused_scopes.push_back(scope.value());
+    // A detached entry may be older than those of this batch, so its effect has to leave the journal first.
+    for (const auto& [job, rows] : detached) {
+        if ((job->tags & tag::kEffect) == 0 || is_counter(rows)) continue;
+        for (const auto id : job->entries) effects[id] = {job->scope, rows};
     }
-    for (const auto& entry : journal.owed(options.stream, batch_size(), paused_scopes)) {
+    for (const auto& entry : next_entries()) {
         if (options.is_suspended && options.is_suspended(routing::ScopeId(entry.scope))) {
             pauses[routing::ScopeId(entry.scope)].until = now + kSuspendedPause;
             continue;
@@ -137,11 +162,13 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
             continue;
         }
         const auto* order = std::get_if<OwedResync>(&work.value());
-        if (order && has_effect && !is_counter(*order))
-            batch->effects[routing::ScopeId(entry.scope)].add(entry.id, *order);
+        if (order && has_effect && !is_counter(*order)) effects[entry.id] = {routing::ScopeId(entry.scope), *order};
         if (is_waiting) continue;
         if (order) {
-            if (!settling.takes_part(counter_row(routing::ScopeId(entry.scope), *order), entry.id)) {
+            const bool is_running = std::ranges::any_of(detached, [&](const auto& one) {
+                return one.first->scope.value() == entry.scope && one.second == *order;
+            });
+            if (is_running || !settling.takes_part(counter_row(routing::ScopeId(entry.scope), *order), entry.id)) {
                 ++batch->waiting;
                 continue;
             }
@@ -172,6 +199,7 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
                                now,
                                entry.tags});
     }
+    for (const auto& [id, effect] : effects) batch->effects[effect.first].add(id, effect.second);
     if (stuck > 0) {
         std::ranges::stable_partition(batch->jobs, [this](const Job& job) {
             const auto found = tries.find(job.entries.front());
@@ -198,7 +226,7 @@ bool Replayer::State::pause_after(const Batch& batch) {
         }
         if (of.again || (!of.taken && !of.not_taken.empty())) {
             pause_scope(scope);
-        } else {
+        } else if (!of.has_detached) {
             pauses.erase(scope);
         }
     }
@@ -274,12 +302,13 @@ bool Replayer::State::falls_behind() {
 
 Task<void> Replayer::State::loop(State* self) {
     while (!self->stop.requested()) {
+        self->options.replayed->notify();
         self->forget_old_tries();
         co_await self->owe_late_looks();
         const auto batch = self->next_batch();
         if (batch->jobs.empty() && batch->waiting == 0) {
             const auto pause = self->until_next_turn();
-            if (pause == Nanos(0)) self->nothing_owed();
+            if (pause == Nanos(0) && self->detached.empty()) self->nothing_owed();
             // What others owe by then need not wait.
             co_await sleep(pause == Nanos(0) ? self->options.poll : std::min(pause, self->options.poll), &self->stop);
             continue;
@@ -297,7 +326,7 @@ Task<void> Replayer::State::loop(State* self) {
         } else {
             self->at_once.paused();
         }
-        self->paused = !takes;
+        if (!takes || batch->progress || self->detached.empty()) self->paused = !takes;
         // All that may be sent waits for its time: nothing tells of that but the clock.
         const bool soon = std::ranges::any_of(batch->scopes, [](const auto& of) { return of.second.again; });
         if (takes && !batch->progress && !soon) co_await sleep(self->options.poll * 5, &self->stop);
@@ -310,35 +339,56 @@ Task<Unit> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
         auto& of_scope = batch->scopes[job.scope];
         // After the first entry that the cluster does not take the rest would only pile timeouts upon it.
         if (!of_scope.not_taken.empty()) continue;
-        co_await self->pace.take(job.entries.size(), &self->stop);
-        const auto began = Shard::here().clock().now();
+        co_await self->pace.acquire(job.entries.size(), &self->stop);
         if (self->stop.requested() || !self->journal.is_owed(job.entries.back())) continue;
         if (self->options.is_failing_over && self->options.is_failing_over(job.scope)) {
             of_scope.again = true;
             continue;
         }
-        auto& running = self->running[job.scope];
-        if (!running) running = std::make_shared<StopSignal>();
-        job.stop = running;
-        const auto outcome = co_await self->run(&job);
-        if (std::exchange(job.stop, nullptr)->requested() && !self->stop.requested()) continue;
-        if (std::holds_alternative<OwedStatement>(job.work) && job.lists.empty()) {  // a resync reads, and may hold
-            batch->took += Shard::here().clock().now() - began;
-            ++batch->sent;
+        const auto ranges = self->range_resyncs.find(job.scope);
+        if (is_range(job.work) && ranges != self->range_resyncs.end() && ranges->second >= kMaxRangeResyncs) {
+            batch->waiting += job.entries.size();
+            continue;
         }
-        if (outcome == Outcome::later) std::ranges::copy(job.entries, std::back_inserter(of_scope.not_taken));
-        if (outcome == Outcome::again) of_scope.again = true;
-        if (outcome == Outcome::settled || outcome == Outcome::set_aside) batch->progress = of_scope.taken = true;
-        if (outcome == Outcome::waits) batch->waiting += job.entries.size();
-        if (outcome != Outcome::settled) continue;
-        const auto* rows = std::get_if<OwedResync>(&job.work);
-        for (const auto id : rows ? batch->effects[job.scope].resynced(job.entries, *rows) : job.entries) {
-            self->journal.settle(id);
-            self->forget_tries(id);
-            ++self->settled;
-        }
+        self->gate.spawn(run_and_settle(self, batch, &job));
+        co_await job.frees_lane;
+        of_scope.has_detached |= self->detached.contains(&job);
     }
     co_return Unit{};
+}
+
+Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> batch, Job* job) {
+    const auto began = Shard::here().clock().now();
+    auto& running = self->running[job->scope];
+    if (!running) running = std::make_shared<StopSignal>();
+    job->stop = running;
+    if (is_range(job->work)) ++self->range_resyncs[job->scope];
+    const auto outcome = co_await self->run(job);
+    if (is_range(job->work) && --self->range_resyncs[job->scope] == 0) self->range_resyncs.erase(job->scope);
+    const bool was_detached = self->detached.erase(job) > 0;
+    job->frees_lane.set(Unit{});
+    if (std::exchange(job->stop, nullptr)->requested() && !self->stop.requested()) co_return;
+    if (std::holds_alternative<OwedStatement>(job->work) && job->lists.empty() && !was_detached) {
+        // A resync is left out: it reads, and may hold.
+        batch->took += Shard::here().clock().now() - began;
+        ++batch->sent;
+    }
+    // The batch of a detached job may have ended.
+    Batch alone;
+    auto& outcomes = was_detached ? alone : *batch;
+    auto& of_scope = outcomes.scopes[job->scope];
+    if (outcome == Outcome::later) std::ranges::copy(job->entries, std::back_inserter(of_scope.not_taken));
+    if (outcome == Outcome::again) of_scope.again = true;
+    if (outcome == Outcome::settled || outcome == Outcome::set_aside) outcomes.progress = of_scope.taken = true;
+    if (outcome == Outcome::waits) outcomes.waiting += job->entries.size();
+    if (was_detached) self->paused = !self->pause_after(alone);
+    if (outcome != Outcome::settled) co_return;
+    const auto* rows = std::get_if<OwedResync>(&job->work);
+    for (const auto id : rows ? batch->effects[job->scope].resynced(job->entries, *rows) : job->entries) {
+        self->journal.settle(id);
+        self->forget_tries(id);
+        ++self->settled;
+    }
 }
 
 Task<Outcome> Replayer::State::run(const Job* job) {
@@ -369,7 +419,10 @@ Task<Outcome> Replayer::State::run(const Job* job) {
     const auto newest = job->entries.back();
     if (standing && standing->begins(options.stream, job->scope, *order, newest)) {
         // By now it stands for what was written since, too, and that is younger than the statements that were awaited.
-        for (const auto id : job->entries) tries[id].statements_until.reset();
+        for (const auto id : job->entries) {
+            tries[id].statements_until.reset();
+            tries[id].checkpoint.reset();
+        }
     }
     // An element cannot be newer than the order for its row, but by the clock of a client that is ahead.
     ListTimes list_times;

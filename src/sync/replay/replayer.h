@@ -15,9 +15,11 @@
 #include "runtime/task.h"
 #include "sync/evidence/evidence.h"
 #include "sync/locks/live_traffic.h"
-#include "sync/locks/transit.h"
+#include "sync/locks/range_lock.h"
 #include "sync/pending/owed_write.h"
+#include "sync/scan/scanner.h"
 #include "sync/throttle/felt.h"
+#include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
 
@@ -69,6 +71,11 @@ struct ReplayOptions {
     /// What has to be looked at once more: owed when its time has come. May be null.
     LateWrites* late = nullptr;
     Evidence evidence;
+    std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
+    /// Notified whenever entries may have been settled.
+    std::shared_ptr<Notifier> replayed = std::make_shared<Notifier>();
+    /// A resync of a partition, range or table that takes longer continues beside the replay of other entries.
+    Nanos detach_after = Millis(100);
     /// Whether that cluster is to get a schema change of the table: its rows then wait however long. May be empty.
     std::function<bool(routing::Side to, const std::string& keyspace, const std::string& table)> owes_schema;
     /// Nothing: the scope is gone, its entries are forgotten.
@@ -100,7 +107,7 @@ class Replayer {
   public:
     /// `owed` is the cluster of options.stream, `other` the one that has what is owed.
     Replayer(journal::Journal& journal, cluster::Session& owed, cluster::Session& other, LiveTraffic& traffic,
-             Transit& transit, ReplayOptions options);
+             RangeLock& range_lock, ReplayOptions options);
     ~Replayer();
     Replayer(const Replayer&) = delete;
 

@@ -14,13 +14,6 @@
 
 namespace penumbra::sync {
 
-namespace {
-
-/// How far it is looked for statements that go before an order: what lies farther back it is put behind.
-constexpr std::size_t kLookedThrough = 512;
-
-}  // namespace
-
 Outcome Replayer::State::wait_for_schema(const Job& job, const OwedResync& order, const Error& error) {
     const auto now = Shard::here().now();
     const auto to = options.stream == 1 ? routing::Side::target : routing::Side::source;
@@ -41,23 +34,6 @@ Outcome Replayer::State::wait_for_schema(const Job& job, const OwedResync& order
                  {kv("error", to_string(error)), kv("dropped", dropped)});
     }
     return Outcome::again;
-}
-
-Task<bool> Replayer::State::append(std::uint8_t stream, routing::ScopeId scope, const OwedResync* order,
-                                   std::function<void(journal::EntryId)> then) {
-    Bytes payload;
-    encode_owed_resync(*order, payload);
-    const OneShot<bool> done;
-    journal.append(stream, scope.value(), payload,
-                   [log = &journal, done, then = std::move(then)](Result<journal::EntryId> entry) {
-                       if (entry) {
-                           then(entry.value());
-                           log->release(entry.value());
-                       }
-                       done.set(entry.has_value());
-                   });
-    const bool durable = co_await done;
-    co_return durable;
 }
 
 Task<bool> Replayer::State::append_to_ranges(routing::ScopeId scope, const OwedResync* order) {
@@ -89,71 +65,63 @@ bool Replayer::State::has_statements(routing::ScopeId scope) const {
     return pending.on_disk > pending.tagged(tag::kResync);
 }
 
-auto Replayer::State::what_goes_before(const Job& job, const OwedResync& order) -> Before {
-    if (!has_statements(job.scope) || INJECT("sync.orders_overtake")) return Before::nothing;
-    const auto seen = lookup.look(batch_size() + kLookedThrough);
-    const auto look_until = [&](journal::EntryId until) {
-        return lookup.statements(job.scope, order, until) ? Before::statements : Before::nothing;
-    };
-    // One that is refused, and resynced instead. Were it to wait for younger ones, two could wait for each other.
-    if (std::holds_alternative<OwedStatement>(job.work))
-        return look_until(journal::EntryId(job.entries.front().value() - 1));
+bool Replayer::State::await_statements(const Job& job, const OwedResync& rows, std::optional<journal::EntryId> until,
+                                       OwedLookup::Which which) {
+    const auto indexed = lookup.update(job.scope);
+    // A refused statement is resynced instead. Were it to wait for younger ones, two could wait for each other.
+    if (std::holds_alternative<OwedStatement>(job.work)) until = journal::EntryId(job.entries.front().value() - 1);
+    const auto newest = std::min(until.value_or(indexed.newest), indexed.newest);
+    const auto ids = lookup.statements(job.scope, rows, newest, which);
+    if (awaited.size() < kMostWaiting) awaited.insert(ids.begin(), ids.end());
+    return !ids.empty() || indexed.through < newest;
+}
+
+bool Replayer::State::awaits_statements(const Job& job, const OwedResync& order) {
+    if (!has_statements(job.scope) || INJECT("sync.orders_overtake")) return false;
+    // What was under way when the order was made has ended: it is owed by now, or on the shadow.
+    const auto newest = lookup.update(job.scope).newest;
     journal::EntryId until;
     for (const auto id : job.entries) {
         auto& known = tries[id].statements_until;
-        // What was under way when the order was made has ended: it is owed by now, or on the shadow.
-        if (!known && seen.all) known = seen.newest;
-        if (!known) return Before::not_seen;
+        if (!known) known = newest;
         until = std::max(until, *known);
     }
-    if (!seen.all && seen.newest < until) return Before::statements;
-    return look_until(until);
+    return await_statements(job, order, until, OwedLookup::Which::any);
 }
 
-Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedResync* order,
-                                             std::function<void(journal::EntryId)> then) {
+Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedResync* order) {
     // Orders for ranges have room of their own, and one stands for many.
-    const bool in_ranges = options.range_orders != nullptr && order->partition_key.empty();
-    bool durable = false;
-    if (!in_ranges) durable = co_await append(options.stream, scope, order, std::move(then));
-    if (!durable && options.range_orders != nullptr) durable = co_await append_to_ranges(scope, order);
+    if (options.range_orders == nullptr || !order->partition_key.empty()) {
+        Bytes payload;
+        encode_owed_resync(*order, payload);
+        const auto appended = co_await append_released(&journal, options.stream, scope.value(), std::move(payload));
+        if (appended || options.range_orders == nullptr) co_return appended.has_value();
+    }
+    const bool durable = co_await append_to_ranges(scope, order);
     co_return durable;
 }
 
-Task<Outcome> Replayer::State::put_behind(const Job* job, const OwedResync* order) {
-    const auto until_there = [this](journal::EntryId moved) { tries[moved].statements_until = moved; };
-    if ((job->tags & (tag::kEffect | tag::kReversed)) != 0) {
-        // Each entry keeps its effect. If the journal has no room, the request moves alone, as a range.
-        std::vector<Task<Result<journal::EntryId>>> appends;
-        for (const auto id : job->entries) {
-            auto payload = journal.read(id);
-            if (!payload) co_return Outcome::again;
-            appends.push_back(
-                append_released(&journal, options.stream, job->scope.value(), std::move(payload).value()));
-        }
-        const auto copies = co_await when_all(std::move(appends));
-        bool has_moved = true;
-        for (const auto& copy : copies) {
-            if (copy) until_there(copy.value());
-            has_moved &= copy.has_value();
-        }
-        if (!has_moved && options.range_orders) has_moved = co_await append_to_ranges(job->scope, order);
-        for (const auto id : job->entries) {
-            if (has_moved && !job->stop->requested())
-                journal.settle(id);  // its copy takes its place in the EffectQueue
-        }
-        co_return has_moved ? Outcome::settled : Outcome::waits;
-    }
-    auto moving = append_somewhere(job->scope, order, until_there);
-    const bool moved = co_await std::move(moving);
-    co_return moved ? Outcome::settled : Outcome::waits;
+Task<Result<Report>> Replayer::State::run_resync(const Job* job, Resync* resync, ShapePtr shape,
+                                                 const OwedResync* order) {
+    const bool is_row = !order->partition_key.empty() && order->clustering.size() == shape->clustering().size();
+    auto& shard = Shard::here();
+    const auto detach = [this, job, order] {
+        if (!is_range(job->work) && detached.size() >= kMaxDetached) return;
+        detached.emplace(job, *order);
+        job->frees_lane.set(Unit{});
+    };
+    std::optional<TimerId> timer;
+    if (!is_row) timer = shard.call_in(options.detach_after, detach);
+    auto report = co_await resync->run(std::move(shape), *order, *job->stop);
+    if (timer) shard.cancel(*timer);
+    co_return report;
 }
 
 Task<void> Replayer::State::owe_late_looks() {
     if (options.late == nullptr) co_return;
     const auto looks = options.late->due(options.stream, Shard::here().now());
     for (const auto& look : looks) {
-        const bool durable = co_await append_somewhere(look.scope, &look.order, [](journal::EntryId) {});
+        const bool durable = co_await append_somewhere(look.scope, &look.order);
         if (!durable) options.late->looked(look, LateWrites::Answered::not_all, Shard::here().now());
     }
 }
@@ -260,7 +228,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     Pair pair{other,
               owed,
               traffic,
-              transit,
+              range_lock,
               job->scope,
               scope->scope,
               scope->tenant_column,
@@ -274,13 +242,12 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         (job->tags & tag::kReversed) != 0 || (work.evidence.at_risk && work.evidence.at_risk->count(job->scope) > 0);
     if (!order->partition_key.empty() && !follows_failover) work.evidence.undo = nullptr;
     work.attempts = 3;
-    work.parallelism = 2;
     work.list_times = std::move(list_times);
     bool ends_now = false;
     work.key_only_expires = [&, expires = expiry_of(*job, *order)](const TableShape& shape, const RowKey& key) {
         const auto& table = shape.table();
-        const bool is_range = order->partition_key.empty() && options.range_orders != nullptr;
-        const auto end = is_range ? options.range_orders->ends().of(table.keyspace, table.name, key) : expires;
+        const bool has_ends = order->partition_key.empty() && options.range_orders != nullptr;
+        const auto end = has_ends ? options.range_orders->ends().of(table.keyspace, table.name, key) : expires;
         ends_now |= end != 0 && end <= Shard::here().clock().wall_micros() / 1'000'000;
         return end;
     };
@@ -298,12 +265,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {
         if (!has_statements(job->scope)) return false;
-        const auto seen = lookup.look(batch_size() + kLookedThrough);
-        // As in what_goes_before(), a statement that is refused must not wait for younger ones.
-        const bool is_order = std::holds_alternative<OwedResync>(job->work);
-        const auto until = is_order ? seen.newest : journal::EntryId(job->entries.front().value() - 1);
-        const bool found =
-            (is_order && !seen.all) || lookup.statements(job->scope, partition, until, OwedLookup::Which::unconfirmed);
+        const bool found = await_statements(*job, partition, std::nullopt, OwedLookup::Which::unconfirmed);
         has_undecided |= found;
         return found;
     };
@@ -311,7 +273,14 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (order->first_read && !counts) work.all_replicas = &replicas;
     if (counts) work.counted_replicas = &replicas;
     work.request_timeout = options.request_timeout;
-    Resync one(std::move(pair), std::move(work));
+    ScanOptions scan{.scanner = options.scanner, .parallelism = 2};
+    if (order->partition_key.empty() && std::holds_alternative<OwedResync>(job->work)) {
+        // A newer entry for the same range has no checkpoint, so the scan starts over.
+        auto& checkpoint = tries[job->entries.back()].checkpoint;
+        if (!checkpoint) checkpoint = std::make_shared<Checkpoint>();
+        scan.checkpoint = checkpoint;
+    }
+    Resync one(std::move(pair), std::move(work), std::move(scan));
     // What was written may be in a column that was added a moment ago.
     auto seen = co_await schemas_as_of(job->seen_at);
     if (!seen) co_return judge(*job, seen.error());
@@ -326,15 +295,9 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     auto ready = co_await one.ready(shape, *order, *job->stop);
     if (!ready) co_return judge(*job, ready.error());
     if (job->stop->requested()) co_return Outcome::kept;
-    if (!counts && job->lists.empty()) {  // neither has deletions that are not sent
-        const auto before = what_goes_before(*job, *order);
-        if (before == Before::statements) co_return Outcome::waits;
-        if (before == Before::not_seen) {
-            const auto put = co_await put_behind(job, order);
-            co_return put;
-        }
-    }
-    auto done = co_await one.run(std::move(shape), *order, *job->stop);
+    // Counters and lists have no deletions that are not sent.
+    if (!counts && job->lists.empty() && awaits_statements(*job, *order)) co_return Outcome::waits;
+    auto done = co_await run_resync(job, &one, std::move(shape), order);
     const bool refused =
         done ? done.value().refused > 0 : !is_stopping(done.error()) && classify(done.error()) != Failure::passing;
     if (refused) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -15,15 +16,16 @@
 #include "base/log.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
+#include "sync/io/work.h"
 #include "sync/pending/late_writes.h"
 #include "sync/pending/owed_lookup.h"
 #include "sync/pending/owed_write.h"
 #include "sync/reconcile/counter_settling.h"
 #include "sync/reconcile/resync.h"
-#include "sync/reconcile/work.h"
 #include "sync/replay/effect_queue.h"
 #include "sync/replay/replayer.h"
 #include "sync/throttle/at_once.h"
+#include "sync/throttle/rate_limiter.h"
 
 namespace penumbra::sync {
 
@@ -41,17 +43,22 @@ inline bool is_stopping(const Error& error) {
     return error.code == Errc::cancelled || error.code == Errc::shutting_down;
 }
 
+inline bool is_range(const Owed& work) {
+    const auto* order = std::get_if<OwedResync>(&work);
+    return order != nullptr && order->partition_key.empty();
+}
+
 inline CounterSettling::Row counter_row(routing::ScopeId scope, const OwedResync& order) {
     return {scope, order.keyspace, order.table, order.partition_key, order.range};
 }
 
 struct Replayer::State {
-    State(journal::Journal& j, cluster::Session& o, cluster::Session& x, LiveTraffic& t, Transit& i, ReplayOptions r)
+    State(journal::Journal& j, cluster::Session& o, cluster::Session& x, LiveTraffic& t, RangeLock& i, ReplayOptions r)
         : journal(j),
           owed(o),
           other(x),
           traffic(t),
-          transit(i),
+          range_lock(i),
           options(std::move(r)),
           lookup(j, options.stream),
           settling(options.late_writes),
@@ -63,7 +70,7 @@ struct Replayer::State {
     cluster::Session& owed;
     cluster::Session& other;
     LiveTraffic& traffic;
-    Transit& transit;
+    RangeLock& range_lock;
     ReplayOptions options;
     const std::int64_t started_at = Clock::system().wall_micros();
     Log log{"sync"};
@@ -83,6 +90,7 @@ struct Replayer::State {
         /// Of an order: no younger statement can have been on the primary before what it is for.
         std::optional<journal::EntryId> statements_until;
         std::optional<SteadyTime> overdue_since;  ///< see expiry_of()
+        std::shared_ptr<Checkpoint> checkpoint;   ///< of a range; valid until the order stands for more writes
         bool stuck = false;                       ///< not taken: others go first
         SteadyTime not_before{};                  ///< others of its scope were taken meanwhile: it alone waits,
         Nanos pause{0};                           ///< each time longer
@@ -113,7 +121,7 @@ struct Replayer::State {
     std::atomic<std::uint64_t> stuck_now{0};
     std::atomic<bool> paused{false};
     std::atomic<double> per_second{0};
-    Pace pace;
+    RateLimiter pace;
     AtOnce at_once;
     Felt felt;
     bool is_felt = false;  ///< applications waited for a cluster when it was last looked at
@@ -143,6 +151,8 @@ struct Replayer::State {
         SteadyTime seen_at{};  ///< what it is about was written before
         journal::Tags tags = 0;
         std::shared_ptr<StopSignal> stop = nullptr;  ///< set while it runs
+        /// Set when the job ends or detaches. Its lane then takes the next job.
+        OneShot<Unit> frees_lane = {};
     };
     struct Batch {
         std::vector<Job> jobs;
@@ -151,6 +161,7 @@ struct Replayer::State {
             std::vector<journal::EntryId> not_taken;
             bool again = false;
             bool taken = false;
+            bool has_detached = false;  ///< the outcome is not known yet
         };
         std::map<routing::ScopeId, OfScope> scopes;
         std::map<routing::ScopeId, EffectQueue> effects;
@@ -160,9 +171,18 @@ struct Replayer::State {
         std::size_t waiting = 0;  // entries whose time has not come
     };
 
+    /// Resyncs that have outlasted their batch. Later batches leave their entries and their rows to them.
+    std::map<const Job*, OwedResync> detached;
+    std::map<routing::ScopeId, std::size_t> range_resyncs;  ///< that run
+    static constexpr std::size_t kMaxDetached = 64;     ///< a range may detach beyond it
+    static constexpr std::size_t kMaxRangeResyncs = 8;  ///< of one scope
+    /// Statements that a resync waits for. The next batch has them, however far back they are in the journal.
+    std::set<journal::EntryId> awaited;
+
     /// Entries that wait are read again with every batch, so that others come through.
     static constexpr std::size_t kMostWaiting = 4096;
     std::size_t batch_size() const { return at_once.now() * 8 + std::min(waiting + stuck, kMostWaiting); }
+    std::vector<journal::EntryInfo> next_entries();
     std::shared_ptr<Batch> next_batch();
     /// Who was not taken waits. False: the cluster took nothing.
     bool pause_after(const Batch& batch);
@@ -176,6 +196,9 @@ struct Replayer::State {
 
     static Task<void> loop(State* self);
     static Task<Unit> lane(State* self, std::shared_ptr<Batch> batch);
+    static Task<void> run_and_settle(State* self, std::shared_ptr<Batch> batch, Job* job);
+    /// Detaches the job if the resync takes long.
+    Task<Result<Report>> run_resync(const Job* job, Resync* resync, ShapePtr shape, const OwedResync* order);
     Task<Outcome> run(const Job* job);
     Task<Status> send(cluster::Session* to, const OwedStatement* statement, std::int64_t appended_at);
     /// One whose fate on the primary is not known either.
@@ -197,18 +220,14 @@ struct Replayer::State {
     Task<Outcome> resync(const Job* job, const OwedResync* order, ListTimes list_times);
     /// Statements that the primary had before what the order is for go first: compared without them, a row that was
     /// deleted leaves no tombstone on the shadow, and they would bring it back.
-    enum class Before : std::uint8_t { nothing, statements, not_seen };
+    bool awaits_statements(const Job& job, const OwedResync& order);
     bool has_statements(routing::ScopeId scope) const;
-    Before what_goes_before(const Job& job, const OwedResync& order);
-    /// The order as a new one at the end of the journal: what is owed now is before it there.
-    Task<Outcome> put_behind(const Job* job, const OwedResync* order);
-    /// To the end of the journal. `then`: of the new entry, before it can be replayed. Whether it is durable.
-    Task<bool> append(std::uint8_t stream, routing::ScopeId scope, const OwedResync* order,
-                      std::function<void(journal::EntryId)> then);
+    /// Adds such statements to `awaited`. Also true while the index has not reached `until`.
+    bool await_statements(const Job& job, const OwedResync& rows, std::optional<journal::EntryId> until,
+                          OwedLookup::Which which);
     Task<bool> append_to_ranges(routing::ScopeId scope, const OwedResync* order);
-    /// Either: in the journal's own room, or that of the ranges.
-    Task<bool> append_somewhere(routing::ScopeId scope, const OwedResync* order,
-                                std::function<void(journal::EntryId)> then);
+    /// Appends the order to the journal's own room, or to that of the ranges. Returns whether it is durable.
+    Task<bool> append_somewhere(routing::ScopeId scope, const OwedResync* order);
     /// What was to be looked at once more is owed from now on.
     Task<void> owe_late_looks();
     bool is_counter(const OwedResync& order) const;

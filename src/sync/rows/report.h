@@ -1,15 +1,14 @@
 #pragma once
 
-#include <atomic>
+#include <array>
+#include <cstddef>
 #include <cstdint>
-#include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "base/clock.h"
+#include "sync/rows/token_range.h"
 
 namespace penumbra::sync {
 
@@ -25,7 +24,17 @@ enum class DifferenceKind : std::uint8_t {
     refused,     ///< the other cluster does not take the value (see Report::refused)
     unread,      ///< a cluster cannot read it (see Report::unread)
 };
+inline constexpr std::size_t kDifferenceKindCount = static_cast<std::size_t>(DifferenceKind::unread) + 1;
 std::string_view to_string(DifferenceKind kind);
+
+/// What the clusters sent, by routing::Side. It includes partition keys, which count as rows, and other tenants' rows.
+struct ReadCounts {
+    std::array<std::uint64_t, 2> rows{};
+    std::array<std::uint64_t, 2> bytes{};
+
+    std::uint64_t total_rows() const { return rows[0] + rows[1]; }
+    std::uint64_t total_bytes() const { return bytes[0] + bytes[1]; }
+};
 
 struct Difference {
     std::string table;   ///< keyspace.table
@@ -61,68 +70,52 @@ struct Report {
     std::uint64_t markers_ended = 0;  ///< rows of the target that were their key alone, and had ended on the source
     std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
     std::uint64_t retries = 0;
+    std::uint64_t foreign_bytes = 0;  ///< of rows that were read and belong to other tenants
+    std::array<std::uint64_t, kDifferenceKindCount> by_kind{};  ///< of `differences`
+    ReadCounts read;                                            ///< of a whole scan; add() leaves it
+    double sample = 1;                                          ///< the share of the partitions that a verify compares
     std::vector<Difference> samples;  ///< the first of the differences
 
     static constexpr std::size_t kMaxSamples = 100;
+    /// Whether the rows need no further pass.
+    bool is_clean() const { return repaired >= differences && refused == 0 && unknown_fate == 0 && unread == 0; }
+    void count_difference(DifferenceKind kind);
     void add(Report other);
-    void add_sample(Difference sample);
+    void add_sample(Difference difference);
+};
+
+/// One table of a copy or verify. Rows are those of the scope on the primary.
+struct TableProgress {
+    std::string table;
+    bool is_done = false;
+    std::uint64_t done = 0;   ///< slices of the ring, or partitions if each tenant is one
+    std::uint64_t total = 0;  ///< the same
+    std::uint64_t rows = 0;
+    std::uint64_t rows_before = 0;    ///< in the checkpoint that the job started from
+    std::optional<double> rows_left;  ///< empty: there is no estimate
+    double keys = 0;                  ///< partition keys of all tenants that were listed
+    double keys_left = 0;
+    std::uint64_t bytes_read = 0;  ///< from both clusters, without partition keys
+    std::uint64_t differences = 0;
+    std::uint64_t repaired = 0;
+    double rows_per_second = 0;
+    double bytes_per_second = 0;
+    std::vector<TokenRange> ranges;  ///< that were read
 };
 
 struct Progress {
-    std::uint64_t done = 0;   ///< portions
+    std::uint64_t done = 0;   ///< see TableProgress
     std::uint64_t total = 0;  ///< 0: not known yet
     std::uint64_t rows = 0;
     double rows_per_second = 0;
     std::optional<double> seconds_left;
     std::optional<std::uint64_t> rows_expected;  ///< with those that were done, as far as can be told by now
     std::string waits;                           ///< why it waits or goes slowly; empty: it does not
-};
-
-/// Counts on the shard of the run, read from any thread.
-///
-/// Portions are of one size by tokens, not by rows, so each table is reckoned by the rows that its own portions had so
-/// far: a few large tables then weigh more than many empty ones.
-class ProgressMeter {
-  public:
-    /// The part of one table. A portion is waiting, at work, or ended.
-    struct Table {
-        std::atomic<std::uint64_t> waiting{0}, at_work{0}, ended{0}, rows{0};
-    };
-
-    void start(SteadyTime now);
-    /// Stays where it is for as long as the meter.
-    Table& table(const std::string& name);
-    /// To be called now and then: time left goes by the pace of the last seconds. `paused`: this time does not count.
-    void look(SteadyTime now, bool paused);
-    /// So many portions more.
-    void plan(std::uint64_t total, std::uint64_t already_done);
-    void rows(Table& of, std::uint64_t count) {
-        of.rows.fetch_add(count, std::memory_order_relaxed);
-        rows_.fetch_add(count, std::memory_order_relaxed);
-    }
-    std::uint64_t rows() const { return rows_; }
-    void portion_done() { done_.fetch_add(1, std::memory_order_relaxed); }
-    void end(SteadyTime now);
-    Progress snapshot(SteadyTime now) const;
-
-  private:
-    std::atomic<std::uint64_t> done_{0}, already_done_{0}, total_{0}, rows_{0};
-    std::atomic<std::int64_t> started_{0}, ended_{0};  // steady nanoseconds; 0 is not yet
-
-    /// Rows, and what portions cost beside them.
-    struct Effort {
-        double done = 0;
-        double left = 0;
-        double rows_left = 0;
-    };
-    Effort effort() const;  // with mutex_
-
-    mutable std::mutex mutex_;  // guards what follows
-    std::map<std::string, Table> tables_;
-    SteadyTime looked_at_{};
-    double seconds_ = 0;  // at work, up to the last look
-    double rows_then_ = 0, effort_then_ = 0;
-    double rows_per_second_ = 0, effort_per_second_ = 0;
+    std::optional<double> share;                 ///< of the work that is done; empty: there is no estimate
+    ReadCounts read;
+    double rows_read_per_second = 0;
+    double bytes_per_second = 0;
+    std::vector<TableProgress> tables;
 };
 
 }  // namespace penumbra::sync

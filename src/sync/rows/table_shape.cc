@@ -195,12 +195,20 @@ Status TableShape::check_columns(const cql::Rows& rows, ElementTimes times) cons
 }
 
 std::string TableShape::select_range(const TokenRange& range, ElementTimes times, std::string_view suffix) const {
-    std::string out = "SELECT " + selected(times) + " FROM " + name_;
+    return "SELECT " + selected(times) + from_range(range) + std::string(suffix);
+}
+
+std::string TableShape::select_keys(const TokenRange& range, std::string_view suffix) const {
+    return "SELECT DISTINCT " + names_of(partition_key_) + from_range(range) + std::string(suffix);
+}
+
+std::string TableShape::from_range(const TokenRange& range) const {
+    std::string out = " FROM " + name_;
     const auto token = "token(" + names_of(partition_key_) + ")";
     const bool from = range.start != cql::kMinToken, to = range.end != cql::kMaxToken;
     if (from) out += " WHERE " + token + " > ?";
     if (to) out += (from ? " AND " : " WHERE ") + token + " <= ?";
-    return out += suffix;
+    return out;
 }
 
 std::vector<cql::Cell> TableShape::range_values(const TokenRange& range) const {
@@ -251,6 +259,11 @@ bool TableShape::in_scope(const cql::Row& row) const {
     if (tenant_in_ == TenantIn::nothing) return true;
     const auto cell = tenant_in_ == TenantIn::columns ? row[tenant_name_] : row[tenant_at_];
     return (cell.has_value() && tenants_.contains(copy_of(cell.bytes()))) != excludes_tenants_;
+}
+
+Bytes TableShape::tenant_of(BytesView partition) const {
+    auto key = key_values(partition, {});
+    return tenant_at_ < key.size() ? std::move(key[tenant_at_]).value_or(Bytes()) : Bytes();
 }
 
 bool TableShape::is_foreign(BytesView partition, const std::vector<Bytes>& clustering) const {
@@ -353,7 +366,11 @@ Status TableShape::Decoder::page(const cql::Rows& rows, std::int64_t now_seconds
         // no row belong to nobody and go with everybody.
         const bool nobodys = only_statics && (shape.tenant_in_ == TenantIn::clustering ||
                                               (shape.tenant_in_ == TenantIn::columns && !shape.tenant_is_static_));
-        if (which_ == Rows::of_scope && !nobodys && !shape.in_scope(row)) continue;
+        if (which_ == Rows::of_scope && !nobodys && !shape.in_scope(row)) {
+            for (std::size_t i = 0; i < rows.columns().size(); ++i)
+                foreign_bytes_ += sizeof(std::int32_t) + (row[i].has_value() ? row[i].bytes().size() : 0);
+            continue;
+        }
 
         RowItem item;
         item.key.partition = partition_;

@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cql/protocol/rows.h"
@@ -45,10 +46,17 @@ class TableShape {
     /// Whether the tenant column is the whole partition key, so that each tenant of the scope is one partition.
     bool tenants_are_partitions() const { return tenants_are_partitions_; }
     Result<Bytes> partition_of_tenant(std::string_view tenant) const;
+    /// Whether the partition key tells which partitions belong to the scope.
+    bool selects_partitions() const { return tenant_in_ == TenantIn::partition_key; }
+    /// Requires selects_partitions().
+    Bytes tenant_of(BytesView partition) const;
+    bool selects_tenant(const Bytes& tenant) const { return tenants_.contains(tenant) != excludes_tenants_; }
     /// True if the key names a tenant outside the scope. `clustering` may be empty.
     bool is_foreign(BytesView partition, const std::vector<Bytes>& clustering) const;
 
     std::string select_range(const TokenRange& range, ElementTimes times, std::string_view suffix) const;
+    /// The keys of the partitions in the range. It takes range_values().
+    std::string select_keys(const TokenRange& range, std::string_view suffix) const;
     std::string select_partition(ElementTimes times) const;
     /// The key of one partition, if it has anything; `more`: a row that is " AND" of this too.
     std::string select_key(std::string_view more = {}) const;
@@ -74,11 +82,14 @@ class TableShape {
             : shape_(std::move(shape)), times_(times), which_(which) {}
         /// Appends the rows. `now_seconds`: when the page was read, wall clock.
         Status page(const cql::Rows& rows, std::int64_t now_seconds, std::vector<RowItem>& out);
+        /// The size of the rows outside the scope since the last call.
+        std::size_t take_foreign_bytes() { return std::exchange(foreign_bytes_, 0); }
 
       private:
         std::shared_ptr<const TableShape> shape_;
         ElementTimes times_;
         Rows which_;
+        std::size_t foreign_bytes_ = 0;
         // Of the row before:
         Bytes partition_;
         cql::Token token_{};
@@ -99,6 +110,7 @@ class TableShape {
 
     /// What every statement of the table says, put together once.
     void put_texts_together();
+    std::string from_range(const TokenRange& range) const;
     std::string selected(ElementTimes times) const;
     /// Whether these are rows of what selected() asks for. A server that answers something else is not believed.
     Status check_columns(const cql::Rows& rows, ElementTimes times) const;

@@ -1,7 +1,6 @@
 #include "sync/rows/token_range.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include <fmt/format.h>
 
@@ -25,21 +24,6 @@ std::vector<TokenRange> cut(const TokenRange& range, std::size_t pieces) {
 
 std::string to_string(const TokenRange& range) {
     return fmt::format("({},{}]", range.start.value(), range.end.value());
-}
-
-std::vector<TokenRange> split_ring(std::vector<cql::Token> ring, std::size_t splits) {
-    std::ranges::sort(ring);
-    // The wrapping range (last, first] becomes two: above the last token, and up to the first. A token at either end of
-    // the number line cuts nothing off.
-    ring.push_back(cql::kMaxToken);
-    std::vector<TokenRange> ranges;
-    auto previous = cql::kMinToken;
-    for (const auto token : ring) {
-        if (token == previous) continue;
-        std::ranges::copy(cut({previous, token}, splits), std::back_inserter(ranges));
-        previous = token;
-    }
-    return ranges;
 }
 
 std::vector<TokenRange> within(const TokenRange& range, const std::vector<TokenRange>& ranges) {

@@ -28,8 +28,6 @@ std::string to_string(const TokenRange& range);
 /// Even pieces of a range, in ring order; fewer where it has fewer tokens.
 std::vector<TokenRange> cut(const TokenRange& range, std::size_t pieces);
 
-/// The whole ring, cut at the ring's tokens and each piece into `splits` even ones. In ring order.
-std::vector<TokenRange> split_ring(std::vector<cql::Token> ring, std::size_t splits);
 /// The part of these ranges that is in `range`. In their order.
 std::vector<TokenRange> within(const TokenRange& range, const std::vector<TokenRange>& ranges);
 

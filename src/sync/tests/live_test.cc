@@ -65,7 +65,7 @@ struct Clusters {
         return {*from,
                 *to,
                 traffic,
-                transit,
+                range_lock,
                 routing::ScopeId(1),
                 std::move(scope),
                 setting("PENUMBRA_TEST_TENANT_COLUMN", "system_domain_id"),
@@ -76,7 +76,7 @@ struct Clusters {
     cluster::Cluster source, target;
     std::unique_ptr<cluster::Session> from, to;
     NoTraffic traffic;
-    Transit transit;
+    RangeLock range_lock;
     std::int64_t unknown = Clock::system().wall_micros() - 60'000'000;
 };
 
@@ -137,8 +137,6 @@ void show(const Report& report) {
 Task<void> copy_body(Clusters* clusters) {
     WorkOptions options;
     options.page_size = 100;
-    std::size_t portions = 0;
-    options.finished = [&](const Portion&) { ++portions; };
     Copy copy(clusters->pair(scope_from_environment()), options);
     StopSignal stop;
     auto report = co_await copy.run(stop);
@@ -148,7 +146,6 @@ Task<void> copy_body(Clusters* clusters) {
     EXPECT_EQ(report.value().refused, 0U);
     const auto progress = copy.snapshot();
     EXPECT_EQ(progress.done, progress.total);
-    EXPECT_EQ(progress.done, portions);
     EXPECT_EQ(progress.rows, report.value().rows);
 }
 TEST_F(Live, Copy) {
@@ -308,12 +305,12 @@ Task<void> repeat_body(Clusters* clusters) {
     co_await on_both(clusters, "UPDATE KS.t USING TTL 0 SET v = 9, l = [9], s = s + {9} WHERE k = 0 AND c = 0",
                      9'000'000'000'000);
     co_await on_both(clusters, "DELETE FROM KS.t WHERE k = 1 AND c = 1", 9'000'000'000'000);
-    std::vector<Portion> done;
+    ScanOptions scan;
     WorkOptions options;
     options.page_size = 20;
-    options.finished = [&](const Portion& portion) { done.push_back(portion); };
     for (int times = 0; times < 2; ++times) {
-        Copy copy(clusters->pair(own_scope()), options);
+        scan.checkpoint = std::make_shared<Checkpoint>();
+        Copy copy(clusters->pair(own_scope()), options, scan);
         StopSignal stop;
         auto report = co_await copy.run(stop);
         EXPECT_TRUE(report) << to_string(report.error());
@@ -329,15 +326,13 @@ Task<void> repeat_body(Clusters* clusters) {
     EXPECT_EQ(after.differences, 0U);
 
     // Resumed with everything done it reads nothing; stopped it says so.
-    options.done = done;
-    Copy resumed(clusters->pair(own_scope()), options);
+    Copy resumed(clusters->pair(own_scope()), options, scan);
     StopSignal stop;
     auto nothing = co_await resumed.run(stop);
     EXPECT_TRUE(nothing);
     if (nothing) {
         EXPECT_EQ(nothing.value().rows, 0U);
     }
-    options.done.clear();
     Copy stopped(clusters->pair(own_scope()), options);
     stop.request();
     auto cancelled = co_await stopped.run(stop);
@@ -368,7 +363,7 @@ Task<void> replay_body(Clusters* clusters) {
     ReplayOptions options;
     options.request_timeout = 3s;
     options.scope_of = [](routing::ScopeId) { return std::optional(ReplayScope{own_scope(), "", 1}); };
-    Replayer replayer(*journal, *clusters->to, *clusters->from, clusters->traffic, clusters->transit, options);
+    Replayer replayer(*journal, *clusters->to, *clusters->from, clusters->traffic, clusters->range_lock, options);
     replayer.start();
 
     const auto keyspace = keyspace_name();

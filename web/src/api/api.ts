@@ -37,7 +37,7 @@ export interface Job {
   id: number; kind: JobKind; migration: string; state: "running" | "done" | "failed" | "cancelled";
   progress: {
     done: number; total: number; rows: number; rows_per_second: number; seconds_left: number | null;
-    waits: string | null; rows_expected: number | null;
+    waits: string | null; rows_expected: number | null; share?: number | null; bytes_per_second?: number;
   };
   repair: boolean; paused: boolean; pace: Pace;
   result: { rows: number; differences: number; repaired: number; unread: number; rejected: number; newer_on_shadow: number; samples?: Difference[] };

@@ -6,10 +6,11 @@ import { shareOf } from "../model.js";
 import { count, duration, plural, words } from "../lib/text.js";
 
 function speed({ progress }: Job): string {
-  const { rows, rows_expected, rows_per_second, seconds_left, waits } = progress;
+  const { rows, rows_expected, rows_per_second, bytes_per_second, seconds_left, waits } = progress;
   return [
     rows_expected ? `${count(rows)} of about ${plural(rows_expected, "row")}` : plural(rows, "row"),
     `${plural(Math.round(rows_per_second), "row")} a second`,
+    bytes_per_second ? `${(bytes_per_second / 2 ** 20).toFixed(1)} MiB read a second` : "",
     seconds_left === null ? "" : `${duration(seconds_left)} left`,
     waits === null ? "" : `waits: ${waits}`,
   ].filter(Boolean).join(", ");

@@ -192,7 +192,7 @@ TEST(EtcdState, AChangeThatIsTooLargeIsRefusedAndLeavesAllAsItWas) {
 TEST(EtcdState, ManyRowsGoInSteps) {
     const TempDirectory directory;
     const auto place = place_in(EtcdServer::shared(), directory, "many");
-    std::vector<sync::Portion> portions;
+    std::vector<CheckpointRow> portions;
     portions.reserve(1001);
     for (int i = 0; i < 1000; ++i) portions.push_back({"shop", "orders", {cql::Token(i), cql::Token(i + 1)}, ""});
     portions.push_back({"shop", "orders", {cql::kMinToken, cql::kMaxToken}, "a/b"});

@@ -116,13 +116,17 @@ TEST_P(StateStoreIn, JobsAndTheirPortions) {
     job.started_at = 5;
     migration.copy.state = CopyState::running;
     job.id = store.begin_job(job, migration).value();
-    const std::vector<sync::Portion> portions{{"shop", "orders", {cql::Token(-5), cql::Token(7)}, ""},
+    const std::vector<CheckpointRow> portions{{"shop", "orders", {cql::Token(-5), cql::Token(7)}, ""},
                                               {"shop", "orders", {cql::kMinToken, cql::kMaxToken}, "acme"}};
     job.done = 2;
     job.total = 9;
     job.report.rows = 40;
     ASSERT_TRUE(store.add_portions(portions, job));
     ASSERT_TRUE(store.add_portions(portions, job)) << "told twice is told once";
+    EXPECT_THAT(store.portions(migration.id).value(), ::testing::UnorderedElementsAreArray(portions));
+    const std::vector<CheckpointRow> replaced{{"shop", "orders", {cql::Token(-5), cql::Token(1)}, "a/b"}};
+    ASSERT_TRUE(store.add_portions(replaced, job));
+    ASSERT_TRUE(store.add_portions({}, job, replaced));
     EXPECT_THAT(store.portions(migration.id).value(), ::testing::UnorderedElementsAreArray(portions));
     EXPECT_THAT(store.running_jobs().value(), SizeIs(1));
     EXPECT_EQ(store.migrations().value()[0].copy.state, CopyState::running);

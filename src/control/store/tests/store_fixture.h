@@ -66,8 +66,8 @@ class StoreFixture : public ::testing::Test {
         entry.by = "alice";
         return must(store.begin_audit(entry));
     }
-    static std::vector<sync::Portion> splits(std::size_t count) {
-        std::vector<sync::Portion> all;
+    static std::vector<CheckpointRow> splits(std::size_t count) {
+        std::vector<CheckpointRow> all;
         for (std::int64_t i = 0; all.size() < count; ++i)
             all.push_back({"shop", "orders", {cql::Token(i), cql::Token(i + 1)}, ""});
         return all;

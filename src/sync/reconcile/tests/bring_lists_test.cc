@@ -7,7 +7,7 @@
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
 #include "cql/types/token.h"
-#include "sync/reconcile/equalizer.h"
+#include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
 
@@ -123,12 +123,12 @@ class BringListsTest : public ::testing::Test {
         }
         std::ranges::sort(rows, {}, [](const RowItem& row) { return row.key.token; });
         std::unique_ptr<Work> work;
-        std::unique_ptr<Equalizer> equalizer;
+        std::unique_ptr<Reconciler> reconciler;
         const auto done = loop.run<Status>([&] {
-            work = std::make_unique<Work>(Pair{from, to, traffic, transit, routing::ScopeId(1), {}, "", {}, 0}, options,
-                                          *stop);
-            equalizer = std::make_unique<Equalizer>(*work, Seconds(5), Fix::repair);
-            return equalizer->bring_wholes(ListTable::shape(), std::move(rows));
+            work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", {}, 0},
+                                          options, *stop);
+            reconciler = std::make_unique<Reconciler>(*work, Seconds(5), Fix::repair);
+            return reconciler->bring_wholes(ListTable::shape(), std::move(rows));
         });
         EXPECT_TRUE(done) << done.error().what;
         return std::move(work->report);
@@ -138,7 +138,7 @@ class BringListsTest : public ::testing::Test {
     testing::FakeSession from, to;
     ListTable source{from}, target{to};
     NoTraffic traffic;
-    Transit transit;
+    RangeLock range_lock;
     WorkOptions options;
     std::unique_ptr<StopSignal> stop;
 };

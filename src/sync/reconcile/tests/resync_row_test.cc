@@ -43,7 +43,7 @@ class ResyncRowTest : public ::testing::Test {
         std::unique_ptr<Resync> one;
         auto done = loop.run<Result<Report>>([&] {
             one = std::make_unique<Resync>(
-                Pair{from, to, traffic, transit, routing::ScopeId(1), {}, "", routing::Side::source, 1});
+                Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1});
             return one->run(shape, order, *stop);
         });
         EXPECT_TRUE(done);
@@ -72,7 +72,7 @@ class ResyncRowTest : public ::testing::Test {
     cluster::testing::Loop loop;
     FakeSession from, to;
     NoTraffic traffic;
-    Transit transit;
+    RangeLock range_lock;
     OwedResync order{"ks", "t", cql::encode_int(7)};
     std::unique_ptr<StopSignal> stop;
 };
@@ -163,7 +163,7 @@ TEST_F(ResyncRowTest, ALocalSerialWriteIsFinishedInEveryDataCentre) {
     from.remote = {"west"};
     order.first_read = cql::Consistency::local_serial;
     const auto shape = TableShape::make(table(false), table(false), {}, "").value();
-    Resync one(Pair{from, to, traffic, transit, routing::ScopeId(1), {}, "", routing::Side::source, 1});
+    Resync one(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1});
     ASSERT_TRUE(loop.run<Status>([&] { return one.ready(shape, order, *stop); }));
     std::set<std::string> datacenters;
     for (const auto& asked : from.asked) {

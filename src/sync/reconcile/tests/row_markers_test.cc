@@ -9,7 +9,7 @@
 #include "cluster/tests/support/loop.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
-#include "sync/reconcile/equalizer.h"
+#include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
 
@@ -47,7 +47,7 @@ class RowMarkersTest : public ::testing::Test {
     }
     ~RowMarkersTest() override {
         loop.on([this] {
-            equalizer.reset();
+            reconciler.reset();
             work.reset();
             stop.reset();
         });
@@ -93,19 +93,19 @@ class RowMarkersTest : public ::testing::Test {
         work = std::make_unique<Work>(Pair{forward ? source : target,
                                            forward ? target : source,
                                            traffic,
-                                           transit,
+                                           range_lock,
                                            routing::ScopeId(1),
                                            {},
                                            "",
                                            primary,
                                            kShadowed},
                                       options, *stop);
-        equalizer = std::make_unique<Equalizer>(*work, Seconds(5), fix);
+        reconciler = std::make_unique<Reconciler>(*work, Seconds(5), fix);
     }
     Report examine(routing::Side primary, Fix fix) {
         const auto done = loop.run<Status>([&] {
             begin(primary, fix);
-            return equalizer->examine(seen(), {key});
+            return reconciler->examine(seen(), {key});
         });
         EXPECT_TRUE(done);
         return std::move(work->report);
@@ -129,8 +129,8 @@ class RowMarkersTest : public ::testing::Test {
         };
         const auto done = loop.run<Status>([&] {
             begin(routing::Side::source, Fix::report);
-            equalizer = std::make_unique<Equalizer>(*work, Seconds(1), Fix::report);
-            return equalizer->examine(seen(), {key});
+            reconciler = std::make_unique<Reconciler>(*work, Seconds(1), Fix::report);
+            return reconciler->examine(seen(), {key});
         });
         EXPECT_TRUE(done);
         options.note = nullptr;
@@ -149,11 +149,11 @@ class RowMarkersTest : public ::testing::Test {
     Row on_source, on_target;
     std::map<const testing::FakeSession*, std::int64_t> truncated;  ///< when, microseconds
     NoTraffic traffic;
-    Transit transit;
+    RangeLock range_lock;
     WorkOptions options;
     std::unique_ptr<StopSignal> stop;
     std::unique_ptr<Work> work;
-    std::unique_ptr<Equalizer> equalizer;
+    std::unique_ptr<Reconciler> reconciler;
     std::unique_ptr<RowMarkers> markers;
     RowKey key;
 };

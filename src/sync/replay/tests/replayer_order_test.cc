@@ -41,7 +41,8 @@ class ReplayerOrderTest : public testing::Replaying {
     }
     void owe_insert(const Bytes& key) {
         Bytes frame, payload;
-        cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (3, 1)", {});
+        const auto k = std::to_string(cql::decode_int(key).value());
+        cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (" + k + ", 1)", {});
         encode_owed_statement("app", {}, {{"app", "rows", key}}, frame, payload);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
@@ -86,7 +87,7 @@ TEST_F(ReplayerOrderTest, SoDoesOneThatBecameOwedAfterTheOrder) {
 }
 
 TEST_F(ReplayerOrderTest, HoweverFarBehindItIs) {
-    target.on_send = [&] { is_there = true; };  // the last one is it
+    target.on_send = [&] { is_there |= text_of(target.sent).find("(3, 1)") != std::string_view::npos; };
     owe({"app", "rows", kKey});
     loop.until([&] { return journal->owed(1, 10).size() == 1; });
     for (int other = 0; other < 1'000; ++other) owe_insert(cql::encode_int(1'000 + other));
@@ -96,15 +97,24 @@ TEST_F(ReplayerOrderTest, HoweverFarBehindItIs) {
     EXPECT_FALSE(is_there);
 }
 
-TEST_F(ReplayerOrderTest, AnOrderIsPutBehindOthersOnce) {
+TEST_F(ReplayerOrderTest, OrdersBeforeManyStatementsAreNotAppendedAgain) {
     constexpr int kOrders = 50, kStatements = 3'000;
     for (int order = 0; order < kOrders; ++order) owe({"app", "rows", cql::encode_int(order)});
     for (int other = 0; other < kStatements; ++other) owe_insert(cql::encode_int(1'000 + other));
     await_owed(kOrders + kStatements);
     const auto before = journal->figures().records;
     pay();
-    EXPECT_LE(journal->figures().records - before, 2U * kOrders);
+    EXPECT_EQ(journal->figures().records, before);
     EXPECT_EQ(replayer->counts().resyncs, kOrders);
+}
+
+TEST_F(ReplayerOrderTest, MoreWaitingOrdersThanABatchHoldsGetTheirStatements) {
+    constexpr int kOrders = 4'500;
+    for (int key = 0; key < kOrders; ++key) owe({"app", "rows", cql::encode_int(key)});
+    for (int key = 0; key < kOrders; ++key) owe_insert(cql::encode_int(key));
+    await_owed(2 * kOrders);
+    start();
+    EXPECT_TRUE(loop.until([this] { return replayer->counts().resyncs >= 100; }));
 }
 
 TEST_F(ReplayerOrderTest, AnOrderForATableWaitsToo) {

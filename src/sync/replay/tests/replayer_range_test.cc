@@ -88,18 +88,38 @@ TEST_F(ReplayerRangeTest, OnlyTheRangeIsRead) {
     EXPECT_EQ(replayer->counts().resyncs, 1U);
 }
 
-TEST_F(ReplayerRangeTest, ARangeIsReadReplicaByReplica) {
-    const auto range = range_of(RingSlice(9));
-    const cql::Token inside(range.start.value() + 1000);
-    source.tokens = {inside};
-    owe(part(RingSlice(9)));
+TEST_F(ReplayerRangeTest, ALongResyncHoldsUpNoOtherEntry) {
+    options.detach_after = 1ms;
+    const OneShot<Unit> answer;
+    source.hold = [&](const auto&) { return std::optional(answer); };
+    cql::encode_void(target.reply, {});
+    owe({"app", "rows", {}});
     start();
-    loop.until([this] { return paid(); });
-    std::vector<std::vector<cql::Cell>> read;
-    for (const auto& asked : source.asked) read.push_back(asked.values);
-    EXPECT_EQ(read.size(), 2U);
-    EXPECT_NE(std::ranges::find(read, tokens(range.start, inside)), read.end());
-    EXPECT_NE(std::ranges::find(read, tokens(inside, range.end)), read.end());
+    ASSERT_TRUE(loop.until([this] { return !source.asked.empty(); }));
+    owe_statement("INSERT INTO app.rows (k, v) VALUES (3, 1)");
+    EXPECT_TRUE(loop.until([this] { return replayer->counts().settled == 1; }));
+    EXPECT_FALSE(paid());
+    loop.on([&] { answer.set(Unit{}); });
+    EXPECT_TRUE(loop.until([this] { return paid(); }));
+    EXPECT_EQ(source.asked.size(), 1U) << "the running resync was not started again";
+}
+
+TEST_F(ReplayerRangeTest, AResyncResumesAfterAnOutage) {
+    routing::Scope scope;
+    for (int tenant = 0; tenant < 1000; ++tenant) scope.tenants.push_back(std::to_string(tenant));
+    options.scope_of = [&scope](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
+    std::size_t answered = 0;
+    source.answer = [&](const auto&) -> Result<cql::Rows> {
+        if (answered >= 800 && replayer->counts().retries == 0) return fail(server_says(ErrorCode::unavailable));
+        ++answered;
+        return cql::Rows();
+    };
+    owe({"app", "rows", {}});
+    ASSERT_TRUE(loop.until([this] { return !paid(); }));
+    start();
+    ASSERT_TRUE(loop.until([this] { return paid(); }));
+    EXPECT_GE(answered, 1000U);
+    EXPECT_LT(answered, 1300U);
 }
 
 TEST_F(ReplayerRangeTest, OfTenantsThatArePartitionsThoseInTheRangeAreRead) {

@@ -21,22 +21,11 @@ void expect_cover(const std::vector<TokenRange>& ranges) {
 }
 
 TEST(TokenRanges, CoverTheRingOnceWithoutWrapping) {
-    const std::vector<Token> ring{Token(100), Token(-100), Token(7)};
-    for (const std::size_t splits : {1U, 3U, 64U}) {
-        const auto ranges = split_ring(ring, splits);
-        expect_cover(ranges);
-        EXPECT_EQ(ranges.size(), 4 * splits);
+    for (const std::size_t pieces : {1U, 3U, 64U}) {
+        expect_cover(cut({}, pieces));
+        EXPECT_EQ(cut({}, pieces).size(), pieces);
     }
-    EXPECT_EQ(split_ring(ring, 1)[1], (TokenRange{Token(-100), Token(7)}));
-}
-
-TEST(TokenRanges, OddRings) {
-    expect_cover(split_ring({}, 1));
-    expect_cover(split_ring({}, 5));
-    expect_cover(split_ring({cql::kMinToken, cql::kMaxToken}, 2));
-    const auto narrow = split_ring({Token(1), Token(2), Token(2)}, 16);
-    expect_cover(narrow);
-    EXPECT_EQ(narrow.size(), 16U + 1U + 16U) << "a range of one token cannot be cut";
+    EXPECT_EQ(cut({Token(1), Token(2)}, 16).size(), 1U) << "a range of one token cannot be cut";
 }
 
 TEST(TokenRanges, Containment) {
@@ -48,7 +37,8 @@ TEST(TokenRanges, Containment) {
 }
 
 TEST(TokenRanges, WithinARangeIsWhatItSharesWithEach) {
-    const auto ring = split_ring({Token(-100), Token(7), Token(100)}, 1);
+    const std::vector<TokenRange> ring{
+        {cql::kMinToken, Token(-100)}, {Token(-100), Token(7)}, {Token(7), Token(100)}, {Token(100), cql::kMaxToken}};
     EXPECT_EQ(within({}, ring), ring);
     EXPECT_EQ(within({Token(-100), Token(7)}, ring), (std::vector<TokenRange>{{Token(-100), Token(7)}}));
     EXPECT_EQ(within({Token(-101), Token(8)}, ring),

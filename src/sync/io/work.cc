@@ -1,0 +1,99 @@
+#include "sync/io/work.h"
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+
+namespace penumbra::sync {
+
+Work::Work(Pair p, WorkOptions o, StopSignal& s)
+    : pair(std::move(p)),
+      options(std::move(o)),
+      stop(s),
+      from(pair.from, pair.primary, options, stop, report),
+      to(pair.to, routing::other(pair.primary), options, stop, report),
+      from_times(element_times(pair.from)),
+      to_times(element_times(pair.to)) {
+    from.ask(options.all_replicas);
+}
+
+Task<Status> Work::know_schemas() {
+    WaitNote::Wait wait(options.note);
+    while (!pair.from.schema() || !pair.to.schema()) {
+        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
+        const auto away = pair.from.schema() ? routing::other(pair.primary) : pair.primary;
+        wait.say(fmt::format("the {} has not told its schema yet", routing::to_string(away)));
+        co_await sleep(Millis(100), &stop);
+    }
+    co_return ok();
+}
+
+Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait) {
+    const bool waits_it_out = options.note != nullptr && classify(error) == Failure::passing;
+    if (!waits_it_out && attempt >= options.attempts) co_return false;
+    if (attempt > 2) wait->say("requests of applications do not end: " + error.what);
+    co_await sleep(Millis(100), &stop);
+    co_return true;
+}
+
+Task<Status> Work::settle() {
+    WaitNote::Wait wait(options.note);
+    for (std::size_t attempt = 1;; ++attempt) {
+        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
+        auto settled = co_await pair.traffic.settle(pair.scope_id, soon());
+        if (settled) {
+            co_await owed_paid();
+            co_return settled;
+        }
+        const bool again = co_await goes_on(settled.error(), attempt, &wait);
+        if (!again) co_return settled;
+    }
+}
+
+RangeLock::Range Work::range_of(const TableShape& shape, const TokenRange& tokens) const {
+    return {routing::other(pair.primary), pair.scope_id, shape.table().keyspace, shape.table().name, tokens};
+}
+
+RangeLock::Guard Work::lock_range(const TableShape& shape, const TokenRange& tokens) const {
+    if (INJECT("sync.forget_range_lock")) return {};
+    return pair.range_lock.lock_shared(range_of(shape, tokens));
+}
+
+Task<Status> Work::all_arrived(ShapePtr shape, TokenRange tokens) {
+    auto settled = co_await settle();
+    CO_TRY(std::move(settled));
+    auto range = range_of(*shape, tokens);
+    auto arrived = co_await pair.range_lock.wait_for_holders(std::move(range), soon(), &stop);
+    co_return arrived;
+}
+
+/// What was owed when this was called. What stays unpaid for as long as a request may take (the shadow is away, say) is
+/// a difference like any other.
+Task<void> Work::owed_paid() {
+    if (!options.oldest_owed || !options.replayed) co_return;
+    const auto mark = wall_micros();
+    const auto by = soon();
+    while (!stop.requested() && !by.passed(Shard::here().clock().now())) {
+        const auto seen = options.replayed->version();
+        const auto oldest = options.oldest_owed();
+        if (oldest == 0 || oldest > mark) co_return;
+        co_await options.replayed->wait(seen, by, &stop);
+    }
+}
+
+Task<Status> Work::under_hold(PlacePtr place, std::function<Task<Status>()> body) {
+    WaitNote::Wait wait(options.note);
+    for (std::size_t attempt = 1;; ++attempt) {
+        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
+        auto held = co_await pair.traffic.hold(pair.scope_id, place, soon());
+        if (held) break;
+        // A switch, or a request that takes its time: nothing is held now, so trying again costs nobody.
+        const bool again = co_await goes_on(held.error(), attempt, &wait);
+        if (!again) co_return held;
+    }
+    auto done = co_await body();
+    co_await pair.traffic.release(pair.scope_id, place);
+    co_return done;
+}
+
+}  // namespace penumbra::sync

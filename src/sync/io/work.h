@@ -1,0 +1,66 @@
+#pragma once
+
+#include <functional>
+
+#include "runtime/async.h"
+#include "sync/io/options.h"
+#include "sync/io/requester.h"
+#include "sync/io/row_stream.h"
+#include "sync/rows/report.h"
+
+namespace penumbra::sync {
+
+/// Everything that one run shares among its coroutines. Lives on the shard of the pair for as long as the run.
+class Work {
+  public:
+    Work(Pair pair, WorkOptions options, StopSignal& stop);
+    Work(const Work&) = delete;
+
+    Pair pair;
+    WorkOptions options;
+    StopSignal& stop;
+    Report report;
+    Requester from, to;
+    ElementTimes from_times, to_times;
+    /// How long a job may still wait, in all, to see whether rows that are their key alone end.
+    Nanos patience_for_ends = Seconds(60);
+    bool knows_counter_shards = true;  ///< until a server refuses the text: see plan_counter_shards()
+
+    /// What a cluster could not give, whatever was asked for: its neighbours were read.
+    struct Unread {
+        routing::Side side = routing::Side::source;
+        RowStream::Hole hole;
+    };
+
+    /// A job waits out an outage, and reports what it cannot read or write. Other work fails.
+    bool is_job() const { return options.note != nullptr; }
+    std::int64_t wall_micros() const { return Shard::here().clock().wall_micros(); }
+    std::int64_t wall_seconds() const { return wall_micros() / 1'000'000; }
+    Deadline soon() const { return Deadline::in(Shard::here().clock(), options.request_timeout); }
+
+    /// True if a deletion since `read_at` may have lost its tombstone on the shadow. A write of what was read then may
+    /// have restored the row. Servers count whole seconds.
+    bool outlived_tombstones(const TableShape& shape, std::int64_t read_at) const {
+        return Micros(wall_micros() - read_at) + Seconds(1) >= shape.gc_grace();
+    }
+
+    /// Until both clusters have told their schema: after a restart one may be away.
+    Task<Status> know_schemas();
+    /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.
+    Task<Status> settle();
+    /// Call it before the primary is read for a write, and keep the guard until the write has ended.
+    [[nodiscard]] RangeLock::Guard lock_range(const TableShape& shape, const TokenRange& tokens) const;
+    /// Before a comparison whose deletions nobody will repeat: after it, what was read on the primary or sent to either
+    /// cluster before the call is on the shadow, or owed.
+    Task<Status> all_arrived(ShapePtr shape, TokenRange tokens);
+    /// Runs `body` while writes to these partitions wait; nobody else does. Holds do not nest.
+    Task<Status> under_hold(PlacePtr place, std::function<Task<Status>()> body);
+
+  private:
+    /// Whether to try again what requests under way did not let happen.
+    Task<bool> goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait);
+    RangeLock::Range range_of(const TableShape& shape, const TokenRange& tokens) const;
+    Task<void> owed_paid();
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,156 @@
+#include "sync/jobs/row_watch.h"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include "sync/rows/schema_check.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// A search that takes longer belongs to the worker for large tables.
+constexpr Nanos kSmallTableTime = Seconds(3);
+constexpr Nanos kLongestPause = Seconds(600);
+
+bool is_searched(const WatchedScopes::value_type& scope) {
+    return scope.second.source_known_until.has_value();
+}
+
+}  // namespace
+
+RowWatch::RowWatch(WatchedClusters clusters, RowWatchOptions options)
+    : clusters_(clusters), options_(std::move(options)) {}
+
+void RowWatch::start() {
+    gate_.spawn(follow_changes(this));
+    for (const auto lane : {Lane::small_tables, Lane::large_tables, Lane::verify}) gate_.spawn(work(this, lane));
+}
+
+Task<void> RowWatch::stop() {
+    gate_.close();
+    stop_.request();
+    for (auto& worker : workers_) {
+        if (worker.stop) worker.stop->request();
+    }
+    co_await gate_.drained();
+}
+
+bool RowWatch::is_watched(Lane lane) const {
+    if (lane != Lane::verify) return searched_scopes_ > 0;
+    const auto is_copied = [this](const auto& scope) { return options_.is_copied(scope.first); };
+    return options_.verify_period() > Nanos(0) && std::ranges::any_of(scopes_, is_copied);
+}
+
+void RowWatch::update_scopes() {
+    const auto before = std::exchange(scopes_, options_.scopes());
+    searched_scopes_ = static_cast<std::size_t>(std::ranges::count_if(scopes_, is_searched));
+    const bool has_new_scope = std::ranges::any_of(scopes_, [&](const auto& scope) {
+        const auto known = before.find(scope.first);
+        return is_searched(scope) && (known == before.end() || !is_searched(*known));
+    });
+    const auto schema = clusters_.target.schema();
+    if (!schema) return;
+    std::erase_if(tables_, [&](const auto& table) {
+        return !table.second.is_searched && schema->table(table.first.first, table.first.second) == nullptr;
+    });
+    if (!is_watched(Lane::small_tables) && !is_watched(Lane::verify)) return;
+    for (const auto* table : tables_in_scope(*schema, {}, "")) {
+        auto& state = tables_[{table->keyspace, table->name}];
+        if (has_new_scope) state.pause = Nanos(0);
+    }
+}
+
+Task<void> RowWatch::follow_changes(RowWatch* self) {
+    while (!self->stop_.requested()) {
+        self->update_scopes();
+        const auto now = Shard::here().clock().now();
+        for (const auto lane : {Lane::small_tables, Lane::large_tables, Lane::verify}) {
+            auto& worker = self->workers_[static_cast<std::size_t>(lane)];
+            const bool is_too_slow = lane == Lane::small_tables && now - worker.started_at > kSmallTableTime;
+            if (worker.stop && (is_too_slow || !self->is_watched(lane))) worker.stop->request();
+        }
+        self->changed_.notify();
+        co_await sleep(self->options_.pause, &self->stop_);
+    }
+}
+
+Task<void> RowWatch::work(RowWatch* self, Lane lane) {
+    while (!self->stop_.requested()) {
+        const auto seen = self->changed_.version();
+        if (auto name = self->next_table(lane)) {
+            co_await self->run_pass(lane, std::move(*name));
+            co_await yield();
+        } else {
+            co_await self->changed_.wait(seen, Deadline::never(), &self->stop_);
+        }
+    }
+}
+
+std::optional<Checkpoint::TableName> RowWatch::next_table(Lane lane) {
+    if (!is_watched(lane)) return std::nullopt;
+    const auto requests = options_.requests();
+    const auto due_at = [&](const Table& table) {
+        if (lane == Lane::verify)
+            return table.verified_at ? *table.verified_at + options_.verify_period() : SteadyTime{};
+        if (table.lane != lane || table.is_searched) return SteadyTime::max();
+        const bool may_have_changed = table.requests != requests && !table.has_rows_left;
+        return table.searched_at + (may_have_changed ? std::min(table.pause, options_.pause) : table.pause);
+    };
+    // A random choice among equals keeps frequent restarts from verifying only the first tables.
+    std::vector<const Checkpoint::TableName*> earliest;
+    auto earliest_at = Shard::here().clock().now();
+    for (const auto& [name, table] : tables_) {
+        const auto due = due_at(table);
+        if (due > earliest_at) continue;
+        if (std::exchange(earliest_at, due) != due) earliest.clear();
+        earliest.push_back(&name);
+    }
+    if (earliest.empty()) return std::nullopt;
+    return *earliest[std::random_device()() % earliest.size()];
+}
+
+Task<void> RowWatch::run_pass(Lane lane, Checkpoint::TableName name) {
+    auto& worker = workers_[static_cast<std::size_t>(lane)];
+    worker.stop.emplace();
+    worker.started_at = Shard::here().clock().now();
+    const bool is_search = lane != Lane::verify;
+    if (is_search) {
+        tables_[name].is_searched = true;
+        tables_[name].requests = options_.requests();
+    }
+    WatchPass pass(clusters_, options_, scopes_, is_search ? WatchPass::Kind::expired_rows : WatchPass::Kind::verify);
+    const auto passed = co_await pass.run(name, &*worker.stop);
+    std::uint64_t dropped = 0;
+    if (!passed && !worker.stop->requested() && failures_.pass(Shard::here().now(), dropped)) {
+        log_.warn(is_search ? "rows that ended on the source may still be on the target; trying on"
+                            : "the continuous verify could not compare a table; it retries in its next round",
+                  {kv("table", name.first + "." + name.second), kv("error", passed.error()), kv("dropped", dropped)});
+    }
+    auto findings = pass.findings();
+    findings.may_expire_at = passed ? findings.may_expire_at : 0;
+    if (is_search) {
+        schedule_search(tables_[name], findings, worker);
+    } else if (!worker.stop->requested()) {
+        tables_[name].verified_at = worker.started_at;
+    }
+    worker.stop.reset();
+    changed_.notify();
+}
+
+void RowWatch::schedule_search(Table& table, const WatchPass::Findings& findings, const Worker& worker) const {
+    const auto& clock = Shard::here().clock();
+    const auto took = clock.now() - worker.started_at;
+    if (took > kSmallTableTime) table.lane = Lane::large_tables;
+    if (took < kSmallTableTime / 2) table.lane = Lane::small_tables;
+    table.is_searched = false;
+    table.searched_at = clock.now();
+    table.has_rows_left = findings.rows_left > 0;
+    table.pause = std::clamp(2 * std::max(table.pause, took), options_.pause, kLongestPause);
+    if (table.has_rows_left || !findings.may_expire_at) return;
+    const Seconds until_expiry(*findings.may_expire_at - clock.wall_micros() / 1'000'000);
+    table.pause = std::clamp<Nanos>(std::max(until_expiry, Seconds(0)), options_.pause, table.pause);
+}
+
+}  // namespace penumbra::sync

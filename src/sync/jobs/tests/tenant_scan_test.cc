@@ -1,0 +1,298 @@
+// What copy, verify and the row watch read of a table that many tenants share.
+#include <list>
+#include <map>
+
+#include <gtest/gtest.h>
+
+#include "cluster/tests/support/loop.h"
+#include "sync/jobs/copy.h"
+#include "sync/jobs/row_watch.h"
+#include "sync/jobs/verify.h"
+#include "sync/tests/fake_table.h"
+
+namespace penumbra::sync {
+namespace {
+
+using testing::FakeSession;
+
+/// A cluster with ks.t (tenant int, id int, v int, PRIMARY KEY ((tenant, id))). It answers in the next turn.
+class SharedTable {
+  public:
+    static cql::Table definition() {
+        using enum cql::ColumnKind;
+        const auto integer = cql::scalar(cql::TypeKind::int_);
+        cql::Table table;
+        table.keyspace = "ks";
+        table.name = "t";
+        table.columns = {test::column("tenant", integer, partition_key, 0),
+                         test::column("id", integer, partition_key, 1), test::column("v", integer, regular)};
+        return table;
+    }
+    SharedTable() {
+        auto schema = std::make_shared<cql::Schema>();
+        schema->add_keyspace("ks", "");
+        schema->add_table(definition());
+        session.schema_now = [schema] { return schema; };
+        session.answer = [this](const auto& asked) { return answer(asked); };
+        session.hold = [](const auto&) {
+            const OneShot<Unit> arrived;
+            Shard::here().post([arrived] { arrived.set(Unit{}); });
+            return std::optional(arrived);
+        };
+    }
+    void fill(int tenants, int ids) {
+        for (int i = 0; i < tenants * ids; ++i) put(i / ids, i % ids);
+    }
+    void put(int tenant, int id, bool has_value = true) { rows[token_of(tenant, id)] = {tenant, id, has_value}; }
+    static std::int64_t token_of(int tenant, int id) {
+        const auto first = cql::encode_int(tenant), second = cql::encode_int(id);
+        const std::vector<BytesView> components{first, second};
+        Bytes key;
+        EXPECT_TRUE(cql::append_partition_key(components, key));
+        return cql::murmur3_token(key).value();
+    }
+
+    struct Row {
+        int tenant = 0, id = 0;
+        bool has_value = true;
+    };
+    FakeSession session;
+    std::map<std::int64_t, Row> rows;
+    std::size_t keys_read = 0, rows_read = 0;
+    bool lists_keys = true, takes_writes = true;
+
+  private:
+    Result<cql::Rows> answer(const FakeSession::Asked& asked) {
+        const auto has = [&](std::string_view part) { return asked.text.find(part) != std::string::npos; };
+        const auto number = [&](std::size_t at) { return cql::decode_int(*asked.values[at]).value(); };
+        if (!has("ks.t")) return cql::Rows();
+        if (has("INSERT") && takes_writes) put(number(0), number(1));
+        if (has("DELETE")) rows.erase(token_of(number(0), number(1)));
+        if (!has("SELECT")) return cql::Rows();
+        if (has("DISTINCT") && !lists_keys) return fail(testing::server_says(cql::ErrorCode::read_failure));
+        TokenRange range;
+        if (has("tenant = ?")) range = TokenRange::of(cql::Token(token_of(number(0), number(1))));
+        if (has("> ?")) range.start = cql::Token(cql::decode_bigint(*asked.values.front()).value());
+        if (has("<= ?")) range.end = cql::Token(cql::decode_bigint(*asked.values.back()).value());
+        if (!asked.paging_state.empty()) range.start = cql::Token(cql::decode_bigint(asked.paging_state).value());
+        return page(range, asked.page_size, has("DISTINCT"));
+    }
+    Result<cql::Rows> page(const TokenRange& range, std::int32_t size, bool only_keys) {
+        cql::RowsBuilder out("ks", "t");
+        for (const auto* name : {"tenant", "id"}) out.add_column(name, cql::scalar(cql::TypeKind::int_));
+        for (const auto* name : {"v", "written", "ttl"}) {
+            if (!only_keys) out.add_column(name, cql::scalar(cql::TypeKind::blob));
+        }
+        Bytes state;
+        for (auto at = rows.upper_bound(range.start.value()); at != rows.upper_bound(range.end.value()); ++at) {
+            out.add(cql::encode_int(at->second.tenant));
+            out.add(cql::encode_int(at->second.id));
+            ++(only_keys ? keys_read : rows_read);
+            for (const auto& value : {cql::encode_int(1), cql::encode_bigint(10)}) {
+                if (!only_keys) out.add(at->second.has_value ? cql::CellView(value) : cql::CellView::null());
+            }
+            if (!only_keys) out.add(cql::CellView::null());
+            if (--size != 0) continue;
+            state = cql::encode_bigint(at->first);
+            break;
+        }
+        auto view = out.view();
+        if (!state.empty()) view.metadata.paging_state = BytesView(state);
+        Bytes frame;
+        cql::encode_rows(frame, {}, view);
+        return cql::Rows::from(cql::view_frame(frame, cql::Direction::response).value());
+    }
+};
+
+class TenantScanTest : public ::testing::Test {
+  protected:
+    struct Run {
+        std::unique_ptr<Copy> copy;
+        std::unique_ptr<Verify> verify;
+        StopSignal stop;
+        std::optional<Result<Report>> result;
+    };
+    static routing::Scope tenants(int first, int count) {
+        routing::Scope scope;
+        for (int tenant = first; tenant < first + count; ++tenant) scope.tenants.push_back(std::to_string(tenant));
+        return scope;
+    }
+    Pair pair(routing::Scope scope) {
+        const routing::ScopeId id(static_cast<std::uint32_t>(runs.size()));
+        return {source.session, target.session, traffic, range_lock, id, std::move(scope), "tenant", {}, 1};
+    }
+    ScanOptions options() const { return {.scanner = scanner}; }
+    static Task<void> drive(Run* run) {
+        auto running = run->copy ? run->copy->run(run->stop) : run->verify->run(run->stop);
+        run->result = co_await std::move(running);
+    }
+    Run& start_copy(routing::Scope scope, const ScanOptions& scan) {
+        auto& run = runs.emplace_back();
+        run.copy = std::make_unique<Copy>(pair(std::move(scope)), WorkOptions(), scan);
+        loop.on([&] { gate.spawn(drive(&run)); });
+        return run;
+    }
+    Report verify(routing::Scope scope, const ScanOptions& scan, Repair repair = Repair::no) {
+        auto& run = runs.emplace_back();
+        run.verify = std::make_unique<Verify>(pair(std::move(scope)), VerifyOptions{{}, scan, repair});
+        loop.on([&] { gate.spawn(drive(&run)); });
+        return finish(run);
+    }
+    Report finish(Run& run) {
+        loop.until([&] { return run.result.has_value(); }, Seconds(60));
+        EXPECT_TRUE(*run.result) << run.result->error().what;
+        return *run.result ? run.result->value() : Report();
+    }
+    void stop(Run& run) {
+        loop.on([&] { run.stop.request(); });
+        loop.until([&] { return run.result.has_value(); });
+    }
+
+    cluster::testing::Loop loop;
+    Gate gate;
+    SharedTable source, target;
+    NoTraffic traffic;
+    RangeLock range_lock;
+    std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
+    std::list<Run> runs;
+};
+
+TEST_F(TenantScanTest, AWaveReadsTheKeysOnceAndOnlyItsOwnRows) {
+    source.fill(100, 50);
+    const auto together = options();
+    together.pace->set({.paused = true, .rows_per_second = {}, .parallelism = {}});
+    for (int tenant = 0; tenant < 5; ++tenant) start_copy(tenants(tenant, 1), together);
+    together.pace->set({});
+    for (auto& run : runs) EXPECT_EQ(finish(run).rows, 50U);
+    EXPECT_EQ(target.rows.size(), 250U);
+    EXPECT_EQ(source.rows_read, 250U);
+    EXPECT_LT(source.keys_read, 5500U);
+    EXPECT_EQ(scanner->budget()->counts().rows[0], source.rows_read + source.keys_read);
+}
+
+TEST_F(TenantScanTest, APausedJobReadsNothingAndHoldsUpNoOther) {
+    source.fill(100, 20);
+    auto paused = options();
+    paused.pace->set({.paused = true, .rows_per_second = {}, .parallelism = {}});
+    auto& waiting = start_copy(tenants(0, 1), paused);
+    EXPECT_EQ(finish(start_copy(tenants(1, 1), options())).rows, 20U);
+    EXPECT_EQ(target.rows.size(), 20U);
+    source.keys_read = 0;
+    paused.pace->set({});
+    EXPECT_EQ(finish(waiting).rows, 20U);
+    EXPECT_EQ(source.keys_read, 0U) << "it got its keys from the other job";
+}
+
+TEST_F(TenantScanTest, ALargeShareIsReadByRangesAndAnEmptyTableOnce) {
+    EXPECT_EQ(finish(start_copy(tenants(0, 19), options())).rows, 0U);
+    EXPECT_EQ(source.session.asked.size(), 1U);
+    source.fill(20, 200);
+    EXPECT_EQ(finish(start_copy(tenants(0, 19), options())).rows, 3800U);
+    EXPECT_EQ(source.keys_read, 64U);
+    EXPECT_LT(source.session.asked.size(), 100U);
+}
+
+TEST_F(TenantScanTest, RowsAreReadByRangeIfKeysCannotBeListed) {
+    source.fill(20, 20);
+    source.lists_keys = false;
+    EXPECT_EQ(finish(start_copy(tenants(0, 1), options())).rows, 20U);
+    EXPECT_EQ(target.rows.size(), 20U);
+}
+
+TEST_F(TenantScanTest, TheBudgetLimitsKeysAndRowsOfAllJobsTogether) {
+    source.fill(100, 20);
+    scanner->budget()->set_limits(400, 0);
+    const auto began = Clock::system().now();
+    start_copy(tenants(0, 1), options());
+    start_copy({}, options());
+    loop.until([&] { return source.keys_read + source.rows_read >= 400; });
+    const auto seconds = std::chrono::duration<double>(Clock::system().now() - began).count();
+    EXPECT_LE(source.keys_read + source.rows_read, 400 * seconds + 100);
+    for (auto& run : runs) stop(run);
+}
+
+TEST_F(TenantScanTest, AStoppedCopyResumesFromAFewRanges) {
+    source.fill(20, 200);
+    auto scan = options();
+    scan.checkpoint = std::make_shared<Checkpoint>();
+    auto& first = start_copy(tenants(0, 10), scan);
+    loop.until([&] { return target.rows.size() >= 1200; }, Seconds(60));
+    stop(first);
+    EXPECT_LE(scan.checkpoint->of({"ks", "t"}).done.ranges().size(), 16U);
+    EXPECT_LT(finish(start_copy(tenants(0, 10), scan)).rows, 1200U);
+    EXPECT_EQ(target.rows.size(), 2000U);
+}
+
+TEST_F(TenantScanTest, AVerifyFindsRowsOfEitherClusterAndKeepsThemOutOfItsCheckpoint) {
+    source.fill(50, 40);
+    target.fill(1, 40);
+    source.put(0, 100);
+    target.put(0, 101);
+    auto scan = options();
+    scan.checkpoint = std::make_shared<Checkpoint>();
+    for (int pass = 0; pass < 2; ++pass) {
+        const auto report = verify(tenants(0, 1), scan);
+        EXPECT_EQ(report.by_kind[static_cast<std::size_t>(DifferenceKind::missing)], 1U);
+        EXPECT_EQ(report.by_kind[static_cast<std::size_t>(DifferenceKind::extra)], 1U);
+        EXPECT_EQ(report.rows < 41, pass == 1);
+    }
+}
+
+TEST_F(TenantScanTest, ARepairReadsOnlyTheRepairedRowsAgain) {
+    source.fill(1, 500);
+    target.fill(1, 499);
+    target.takes_writes = false;
+    EXPECT_EQ(verify({}, options(), Repair::yes).repaired, 0U);
+    target.takes_writes = true;
+    source.rows_read = 0;
+    const auto report = verify({}, options(), Repair::yes);
+    EXPECT_EQ(report.differences, 1U);
+    EXPECT_EQ(report.repaired, 1U);
+    EXPECT_LT(source.rows_read, 510U);
+}
+
+TEST_F(TenantScanTest, ASampleReadsItsShare) {
+    source.fill(1, 4000);
+    target.fill(1, 4000);
+    auto scan = options();
+    scan.sample = 0.1;
+    EXPECT_NEAR(static_cast<double>(verify({}, scan).rows), 400, 120);
+    EXPECT_LT(source.rows_read, 520U);
+}
+
+TEST_F(TenantScanTest, TheWatchServesAllScopesWithOnePass) {
+    source.fill(50, 10);
+    target.fill(3, 10);
+    target.put(1, 100, false);  // it has expired on the source
+    source.put(2, 101);
+    std::vector<std::uint32_t> ended, differing;
+    Nanos verify_period{0};
+    RowWatchOptions watching;
+    watching.scopes = [] {
+        WatchedScopes scopes;
+        for (std::uint32_t id = 0; id < 3; ++id)
+            scopes[routing::ScopeId(id)] = {tenants(static_cast<int>(id), 1), "tenant", 1, routing::Side::target, 50};
+        return scopes;
+    };
+    watching.ask_journal = [](auto, auto, WorkOptions& work) { work.oldest_owed = [] { return 0; }; };
+    watching.requests = [] { return 0; };
+    watching.ended = [&](routing::ScopeId id, const auto&) { ended.push_back(id.value()); };
+    watching.verify_period = [&] { return verify_period; };
+    watching.is_copied = [](auto) { return true; };
+    watching.differs = [&](routing::ScopeId id, const auto&, auto) { differing.push_back(id.value()); };
+    watching.pause = Millis(10);
+    RowWatch watch({source.session, target.session, traffic, range_lock}, watching);
+    loop.on([&] { watch.start(); });
+    loop.until([&] { return !ended.empty(); });
+    EXPECT_EQ(ended, std::vector<std::uint32_t>{1});
+    EXPECT_EQ(target.rows.size(), 30U);
+    EXPECT_EQ(source.keys_read + source.rows_read, 0U) << "the source was asked only for the expired row";
+    verify_period = Seconds(3600);
+    loop.until([&] { return !differing.empty(); });
+    EXPECT_EQ(differing, std::vector<std::uint32_t>{2});
+    EXPECT_EQ(source.rows.size(), 501U) << "the continuous verify repairs nothing";
+    loop.run_void([&] { return watch.stop(); });
+}
+
+}  // namespace
+}  // namespace penumbra::sync

@@ -1,0 +1,251 @@
+#include "sync/reconcile/cell_repair.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "sync/evidence/shadow_values.h"
+#include "sync/reconcile/element_expiry.h"
+#include "sync/reconcile/list_repair.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+std::vector<const CellImage*> all_cells(const RowImage& row) {
+    std::vector<const CellImage*> cells;
+    for (const auto& cell : row.cells) cells.push_back(&cell);
+    return cells;
+}
+
+}  // namespace
+
+WriteTimes CellRepair::times(const TableShape& shape, const RowKey& key) const {
+    const auto& expires = work_.options.key_only_expires;
+    return {work_.wall_seconds(), work_.pair.unknown_timestamp, {}, expires ? expires(shape, key) : 0};
+}
+
+Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
+    auto* undo = work_.options.evidence.undo;
+    if (!undo) co_return ok();
+    std::vector<UndoEntry> entries;
+    for (auto& suspect : *suspects) {
+        if (!suspect.shadow) continue;
+        auto made = undo_entries(*shape, suspect.key, *suspect.shadow, rows_.differences_of(*shape, suspect),
+                                 routing::other(work_.pair.primary));
+        CO_TRY(auto of_row, std::move(made));
+        for (auto& entry : of_row) {
+            if (suspect.saved.insert(entry.before_using + entry.after_using).second)
+                entries.push_back(std::move(entry));
+        }
+    }
+    if (entries.empty()) co_return ok();
+    work_.report.saved_for_undo += entries.size();
+    // A resync stands for acknowledged writes, often because the disk is full. It must not depend on that disk.
+    const auto need = work_.options.note ? UndoLog::Need::required : UndoLog::Need::optional;
+    auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), need);
+    if (saved || need == UndoLog::Need::required) co_return saved;
+    thread_local LogLimit limit{Seconds(60)};
+    std::uint64_t dropped = 0;
+    if (limit.pass(Shard::here().now(), dropped))
+        Log("sync").warn("a resync continues without saving old values", {kv("error", saved.error())});
+    co_return ok();
+}
+
+Task<Status> CellRepair::find_expiries(ShapePtr shape, Suspects suspects) {
+    const auto writes_elements = [&](const CellDifference& one) {
+        return one.kind == DifferenceKind::missing || (one.primary && one.primary->is_element) ||
+               (one.primary_whole && work_.options.under_hold);
+    };
+    std::vector<RowRef> rows;
+    for (auto& suspect : *suspects) {
+        if (suspect.primary &&
+            (!suspect.doubts.empty() || std::ranges::any_of(rows_.differences_of(*shape, suspect), writes_elements)))
+            rows.push_back({&suspect.key, &*suspect.primary});
+    }
+    auto found = co_await find_element_expiries(&work_, shape, std::move(rows));
+    CO_TRY(std::move(found));
+    co_return ok();
+}
+
+Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
+    auto saved = co_await save_for_undo(shape, suspects);
+    CO_TRY(std::move(saved));
+    auto dated = co_await find_expiries(shape, suspects);
+    CO_TRY(std::move(dated));
+    auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    for (auto& suspect : *suspects) {
+        const auto& key = suspect.key;
+        const auto add = [&](Write write) {
+            write.is_checked = true;
+            writes->push_back({shape, key, std::move(write)});
+        };
+        auto own_times = times(*shape, key);
+        if (suspect.primary && own_times.key_only_expires == 0)
+            own_times.key_only_expires = last_list_expiry(*suspect.primary);
+        std::vector<const CellImage*> write, remove;
+        for (const auto& difference : rows_.differences_of(*shape, suspect)) {
+            if (difference.is_whole() || shape->table().is_counter) continue;  // only under a hold
+            switch (difference.kind) {
+                case DifferenceKind::missing:
+                    for (auto& one :
+                         plan_writes(*shape, key, all_cells(*suspect.primary), Marker::by_insert, own_times).writes)
+                        add(std::move(one));
+                    break;
+                case DifferenceKind::extra:
+                    if (key.is_static) {
+                        remove = all_cells(*suspect.shadow);
+                    } else {
+                        // At the newest time that is seen: it takes the row marker, whose own time nobody can see, and
+                        // nothing that a client writes from now on.
+                        add(plan_row_delete(*shape, key,
+                                            suspect.shadow->newest().value_or(work_.pair.unknown_timestamp)));
+                    }
+                    break;
+                case DifferenceKind::absent:
+                    write.push_back(difference.primary);
+                    break;
+                case DifferenceKind::unexpected:
+                    remove.push_back(difference.shadow);
+                    break;
+                case DifferenceKind::value:
+                case DifferenceKind::write_time:
+                case DifferenceKind::expiry:
+                    if (!difference.is_conflict()) write.push_back(difference.primary);
+                    break;
+                case DifferenceKind::schema:
+                case DifferenceKind::refused:
+                case DifferenceKind::unread:
+                    break;
+            }
+        }
+        if (!write.empty()) {
+            for (auto& one : plan_writes(*shape, key, write, Marker::none, own_times).writes) add(std::move(one));
+        }
+        for (auto& one : plan_deletes(*shape, key, remove, own_times)) add(std::move(one));
+    }
+    auto done = co_await work_.to.write_all(std::move(writes));
+    co_return done;
+}
+
+Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
+    // First no later than anything that is known of the row: a client's write that waits for the end of the hold may
+    // have its timestamp from before, and has to win.
+    auto known = work_.options.newest_owed();
+    for (const auto* row : {&suspect->primary, &suspect->shadow}) {
+        if (*row) known = std::max(known, (*row)->newest());
+    }
+    if (known) {
+        auto forced = co_await force_at(shape, suspect, *known);
+        CO_TRY(std::move(forced));
+        auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);
+        CO_TRY(std::move(looked));
+        if (rows_.differences_of(*shape, *suspect).empty()) co_return ok();
+    }
+    auto forced = co_await force_at(shape, suspect, work_.wall_micros());
+    co_return forced;
+}
+
+Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t now) {
+    const auto& key = suspect->key;
+    auto to = std::make_shared<std::vector<KeyedWrite>>();
+    auto from = std::make_shared<std::vector<KeyedWrite>>();
+    // One cell to both clusters at one time, so that they end up with the same cell.
+    const auto raise = [&](const CellImage& cell, std::int64_t at) {
+        auto at_that = times(*shape, key);
+        at_that.all = std::max(at, cell.written.value_or(at));
+        for (auto& one : plan_writes(*shape, key, {&cell}, Marker::none, at_that).writes) {
+            to->push_back({shape, key, one});
+            // Where the primary does not show the cell's time there is nothing to make equal.
+            if (cell.written && work_.options.raise_primary == RaisePrimary::yes)
+                from->push_back({shape, key, std::move(one)});
+        }
+    };
+    std::vector<std::pair<const WholeImage*, const WholeImage*>> lists;
+    bool surplus = false;
+    const auto differences = rows_.differences_of(*shape, *suspect);
+    for (const auto& difference : differences) {
+        if (difference.is_whole()) {
+            lists.emplace_back(difference.primary_whole, difference.shadow_whole);
+            continue;
+        }
+        switch (difference.kind) {
+            case DifferenceKind::missing: {
+                // A deletion stands on the shadow that the primary never saw.
+                auto at_now = times(*shape, key);
+                at_now.all = now;
+                for (auto& one : plan_writes(*shape, key, {}, Marker::by_insert, at_now).writes)
+                    to->push_back({shape, key, std::move(one)});
+                for (const auto& cell : suspect->primary->cells) raise(cell, now);
+                break;
+            }
+            case DifferenceKind::extra: {
+                auto at_now = times(*shape, key);
+                at_now.all = now;
+                for (auto& one : plan_deletes(*shape, key, all_cells(*suspect->shadow), at_now))
+                    to->push_back({shape, key, std::move(one)});
+                for (const auto& whole : suspect->shadow->wholes) lists.emplace_back(nullptr, &whole);
+                surplus = !key.is_static;
+                break;
+            }
+            case DifferenceKind::absent:
+                raise(*difference.primary, now);
+                break;
+            case DifferenceKind::unexpected: {
+                auto at_now = times(*shape, key);
+                at_now.all = now;
+                for (auto& one : plan_deletes(*shape, key, {difference.shadow}, at_now))
+                    to->push_back({shape, key, std::move(one)});
+                break;
+            }
+            case DifferenceKind::write_time:
+                // The same value, and the shadow's is the later write of it: no way back for the shadow.
+                if (!difference.is_conflict()) {
+                    raise(*difference.primary, now);  // a table with CDC has refused the primary's own time
+                } else if (work_.options.raise_primary == RaisePrimary::yes) {
+                    auto at_shadows = times(*shape, key);
+                    at_shadows.all = difference.shadow->written;
+                    for (auto& one : plan_writes(*shape, key, {difference.primary}, Marker::none, at_shadows).writes)
+                        from->push_back({shape, key, std::move(one)});
+                }
+                break;
+            case DifferenceKind::value:
+            case DifferenceKind::expiry:
+                raise(*difference.primary, difference.shadow->written && difference.primary->written
+                                               ? std::max(*difference.shadow->written, *difference.primary->written) + 1
+                                               : now);
+                break;
+            case DifferenceKind::schema:
+            case DifferenceKind::refused:
+            case DifferenceKind::unread:
+                break;
+        }
+    }
+    // The shadow first: if we end here, the primary's value is on both, and the next repair raises the primary.
+    auto written = co_await work_.to.write_all(to);
+    CO_TRY(std::move(written));
+    auto raised = co_await work_.from.write_all(from);
+    CO_TRY(std::move(raised));
+    for (const auto& [primary, shadow] : lists) {
+        auto done = co_await repair_list(&rows_, shape, suspect, primary, shadow);
+        CO_TRY(std::move(done));
+    }
+    if (surplus) {
+        auto removed = co_await remove_bare(shape, suspect, now);
+        CO_TRY(std::move(removed));
+    }
+    co_return ok();
+}
+
+/// A row that the primary lost with its last cell has no tombstone there, and a client may write to it with a time from
+/// before that: it must not have one here either, but for a marker.
+Task<Status> CellRepair::remove_bare(ShapePtr shape, Suspect* suspect, std::int64_t now) {
+    auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);
+    CO_TRY(std::move(looked));
+    if (!suspect->shadow || !suspect->shadow->cells.empty() || !suspect->shadow->wholes.empty()) co_return ok();
+    auto write = plan_row_delete(*shape, suspect->key, now);
+    auto removed = co_await work_.to.write(std::move(write));
+    co_return removed;
+}
+
+}  // namespace penumbra::sync

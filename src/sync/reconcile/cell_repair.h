@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+
+#include "sync/reconcile/row_comparer.h"
+
+namespace penumbra::sync {
+
+/// Makes the cells and elements of the shadow's rows equal to the primary's.
+class CellRepair {
+  public:
+    explicit CellRepair(RowComparer& rows) : rows_(rows), work_(rows.work) {}
+
+    /// Writes at the primary's timestamps and deletes at the shadow's, which is safe while clients write. It saves what
+    /// it removes for undo, and leaves lists and counters.
+    Task<Status> repair_gently(ShapePtr shape, Suspects suspects);
+    /// Requires a hold. Writes above the timestamps that stand in the way, and repairs the row's lists.
+    Task<Status> force(ShapePtr shape, Suspect* suspect);
+
+  private:
+    WriteTimes times(const TableShape& shape, const RowKey& key) const;
+    Task<Status> save_for_undo(ShapePtr shape, Suspects suspects);
+    /// Calls find_element_expiries() for the rows whose collections are about to be written.
+    Task<Status> find_expiries(ShapePtr shape, Suspects suspects);
+    /// `now` is the timestamp of what has to win.
+    Task<Status> force_at(ShapePtr shape, Suspect* suspect, std::int64_t now);
+    Task<Status> remove_bare(ShapePtr shape, Suspect* suspect, std::int64_t now);
+
+    RowComparer& rows_;
+    Work& work_;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,248 @@
+#include "sync/reconcile/held_repair.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "cql/types/token.h"
+#include "sync/pending/coverage.h"
+#include "sync/reconcile/cell_repair.h"
+#include "sync/reconcile/counter_repair.h"
+#include "sync/reconcile/element_expiry.h"
+#include "sync/reconcile/list_repair.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+WorkOptions options_under_hold(WorkOptions options) {
+    constexpr Nanos kHeldRequest = Seconds(5);  // as long as servers themselves try
+    options.under_hold = true;
+    options.request_timeout = std::min(options.request_timeout, kHeldRequest);
+    return options;
+}
+
+std::vector<cql::Token> partitions_of(const std::vector<Suspect>& suspects) {
+    std::vector<cql::Token> partitions;
+    for (const auto& suspect : suspects) partitions.push_back(cql::murmur3_token(suspect.key.partition));
+    return partitions;
+}
+
+OwedResync covered_row(const TableShape& shape, const RowKey& key) {
+    return {.keyspace = shape.table().keyspace,
+            .table = shape.table().name,
+            .partition_key = key.partition,
+            .clustering = key.clustering};
+}
+
+/// Returns false if `earlier` lacks the expiries of one of the lists.
+bool take_expiries(const RowImage& earlier, RowImage& row) {
+    for (auto& list : row.wholes) {
+        const auto* known = whole_of(earlier, list.column);
+        if (!known || known->value != list.value || known->expiries.empty()) return false;
+    }
+    for (auto& list : row.wholes) list.expiries = whole_of(earlier, list.column)->expiries;
+    return true;
+}
+
+Task<Status> copy_counters(Work* work, const ShapePtr& shape, const std::vector<Suspect>& suspects) {
+    std::vector<Task<Status>> tasks;
+    for (const auto& suspect : suspects) {
+        if (suspect.primary) tasks.push_back(repair_counters(work, shape, &suspect));
+    }
+    return all_succeed(std::move(tasks));
+}
+
+}  // namespace
+
+HeldRepair::HeldRepair(RowComparer& outside)
+    : outside_(outside),
+      work_(outside.work.pair, options_under_hold(outside.work.options), outside.work.stop),
+      rows_(work_, outside.tolerance, outside.fix) {}
+
+Task<Status> HeldRepair::repair(ShapePtr shape, Suspects suspects) {
+    return hold(std::move(shape), std::move(suspects), &HeldRepair::repair_step);
+}
+
+Task<Status> HeldRepair::keep_differing(ShapePtr shape, Suspects suspects) {
+    return hold(std::move(shape), std::move(suspects), &HeldRepair::compare_step);
+}
+
+Task<Status> HeldRepair::copy(ShapePtr shape, Suspects suspects) {
+    return hold(std::move(shape), std::move(suspects), &HeldRepair::copy_step);
+}
+
+// ---- holding
+
+Task<Status> HeldRepair::hold_once(PlacePtr place, ShapePtr shape, Suspects suspects, Step step) {
+    work_.options.hold = place;
+    const std::function<Task<Status>()> body = [this, shape, suspects, step] {
+        held_at_ = next_effect_sequence();
+        return (this->*step)(shape, suspects);
+    };
+    auto done = co_await outside_.work.under_hold(std::move(place), body);
+    outside_.work.report.add(std::exchange(work_.report, {}));
+    co_return done;
+}
+
+Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
+    constexpr std::size_t kExpiries = 10;
+    const bool is_job = outside_.work.is_job();
+    WaitNote::Wait wait(outside_.work.options.note);
+    for (std::size_t failures = 0, expiries = 0;;) {
+        const auto place =
+            std::make_shared<const Place>(shape->table().keyspace, shape->table().name, partitions_of(*suspects));
+        auto done = co_await hold_once(place, shape, suspects, step);
+        if (done || classify(done.error()) != Failure::passing) co_return done;
+        if (!place->is_expired()) {
+            if (!is_job || ++failures >= outside_.work.options.attempts) co_return done;
+        } else if (++expiries >= kExpiries) {
+            if (!is_job) co_return done;
+            wait.say("rows that clients keep writing take longer than background.max-hold; raise it");
+        }
+        auto answered = co_await outside_.read_both(shape, suspects);
+        CO_TRY(std::move(answered));
+        if (expiries > 0 && suspects->size() > 1) break;
+    }
+    // Fewer rows take less time.
+    const auto middle = suspects->begin() + std::ssize(*suspects) / 2;
+    const auto rest = std::make_shared<std::vector<Suspect>>(middle, suspects->end());
+    suspects->erase(middle, suspects->end());
+    auto done = co_await hold(shape, suspects, step);
+    if (done) done = co_await hold(shape, rest, step);
+    std::ranges::move(*rest, std::back_inserter(*suspects));
+    co_return done;
+}
+
+Task<Status> HeldRepair::cover(ShapePtr shape, Suspects suspects, Task<Status> writing) {
+    auto* coverage = work_.options.evidence.coverage;
+    Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
+    if (coverage && coverage->is_needed(rows.shadow, rows.scope)) {
+        for (const auto& suspect : *suspects) rows.rows.push_back(covered_row(*shape, suspect.key));
+        co_await coverage->begin(rows);
+    }
+    auto written = co_await std::move(writing);
+    if (coverage && written && work_.report.unknown_fate + work_.report.refused == 0) coverage->done(rows);
+    co_return written;
+}
+
+void HeldRepair::cover_equal(const TableShape& shape, const std::vector<Suspect>& suspects) const {
+    auto* coverage = work_.options.evidence.coverage;
+    Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
+    if (!coverage || !coverage->is_needed(rows.shadow, rows.scope)) return;
+    for (const auto& suspect : suspects) {
+        if (rows_.differences_of(shape, suspect).empty()) rows.rows.push_back(covered_row(shape, suspect.key));
+    }
+    coverage->done(rows);
+}
+
+// ---- steps
+
+Task<Status> HeldRepair::leave_out_awaited(ShapePtr shape, Suspects suspects) {
+    if (!work_.options.owes_resync) co_return ok();
+    const auto differs = [&](const Suspect& suspect) {
+        return suspect.reported == 0 && !rows_.differences_of(*shape, suspect).empty();
+    };
+    if (std::ranges::none_of(*suspects, differs)) co_return ok();
+    work_.report.moving += std::erase_if(*suspects, [&](const Suspect& suspect) {
+        OwedResync partition{shape->table().keyspace, shape->table().name, suspect.key.partition};
+        return differs(suspect) && work_.options.owes_resync(partition);
+    });
+    // An order that was carried out since the reads is owed no more, and what they showed is over.
+    auto read = co_await rows_.read_both(shape, suspects);
+    co_return read;
+}
+
+Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
+    const auto guard = rows_.lock_rows(*shape, suspects);
+    auto read = co_await rows_.read_both(shape, suspects);
+    CO_TRY(std::move(read));
+    auto left_out = co_await leave_out_awaited(shape, suspects);
+    CO_TRY(std::move(left_out));
+    cover_equal(*shape, *suspects);
+    // Those that are left keep what was reported of them, should all this be done again.
+    std::erase_if(*suspects, [&](Suspect& suspect) {
+        const auto differences = rows_.differences_of(*shape, suspect);
+        if (differences.empty()) {
+            if (suspect.reported == 0) ++work_.report.moving;
+            work_.report.repaired += suspect.reported;
+            return true;
+        }
+        if (suspect.reported == 0) rows_.report(*shape, suspect, differences);
+        return false;
+    });
+    if (rows_.fix == Fix::report || suspects->empty()) co_return ok();
+    // Each round trip counts while clients wait. Lists and counters need none of the steps for cells.
+    const bool has_cells = !shape->table().is_counter && std::ranges::any_of(*suspects, [&](const Suspect& suspect) {
+        return !std::ranges::all_of(rows_.differences_of(*shape, suspect), &CellDifference::is_whole);
+    });
+    if (work_.options.is_undecided) {
+        // These stay different, and what ordered the repair comes back to them.
+        std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.is_undecided(*shape, suspect); });
+    }
+    if (work_.options.is_undecided && has_cells) {
+        auto read_again = co_await rows_.read_both(shape, suspects);
+        CO_TRY(std::move(read_again));
+    }
+
+    rows_.keep_newer(*shape, *suspects);
+    CellRepair cells(rows_);
+    auto gently = co_await cells.repair_gently(shape, suspects);
+    CO_TRY(std::move(gently));
+    if (has_cells) {
+        auto read_second = co_await rows_.read_shadow(shape, suspects);
+        CO_TRY(std::move(read_second));
+    }
+    std::vector<Task<Status>> forcing;
+    for (auto& suspect : *suspects) {
+        if (rows_.differences_of(*shape, suspect).empty()) continue;
+        forcing.push_back(shape->table().is_counter ? repair_counters(&work_, shape, &suspect)
+                                                    : cells.force(shape, &suspect));
+    }
+    auto forced = co_await cover(shape, suspects, all_succeed(std::move(forcing)));
+    CO_TRY(std::move(forced));
+    auto read_last = co_await rows_.read_both(shape, suspects);
+    // An added difference is right whatever clients add meanwhile.
+    if (!read_last && work_.options.hold->is_expired() && shape->table().is_counter && work_.report.unknown_fate == 0) {
+        for (const auto& suspect : *suspects) work_.report.repaired += suspect.reported;
+        co_return ok();
+    }
+    CO_TRY(std::move(read_last));
+    for (auto& suspect : *suspects) {
+        if (rows_.differences_of(*shape, suspect).empty()) work_.report.repaired += suspect.reported;
+    }
+    co_return ok();
+}
+
+Task<Status> HeldRepair::compare_step(ShapePtr shape, Suspects suspects) {
+    auto read = co_await rows_.read_neighbouring(shape, suspects);
+    CO_TRY(std::move(read));
+    cover_equal(*shape, *suspects);
+    std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
+    co_return ok();
+}
+
+Task<Status> HeldRepair::copy_step(ShapePtr shape, Suspects suspects) {
+    std::vector<std::optional<RowImage>> scanned;
+    for (const auto& suspect : *suspects) scanned.push_back(suspect.primary);
+    const auto guard = rows_.lock_rows(*shape, suspects);
+    auto read = co_await rows_.read_neighbouring(shape, suspects);
+    CO_TRY(std::move(read));
+    if (!shape->table().is_counter) {
+        // The scan found the expiries outside the hold. Only lists that have changed since need another search.
+        std::vector<RowRef> changed;
+        for (std::size_t i = 0; i < scanned.size(); ++i) {
+            auto& suspect = (*suspects)[i];
+            if (suspect.primary && !take_expiries(image_or_nothing(scanned[i]), *suspect.primary))
+                changed.push_back({&suspect.key, &*suspect.primary});
+        }
+        auto dated = co_await find_element_expiries(&work_, shape, std::move(changed));
+        CO_TRY(std::move(dated));
+    }
+    auto writing =
+        shape->table().is_counter ? copy_counters(&work_, shape, *suspects) : copy_lists(&rows_, shape, suspects);
+    auto copied = co_await cover(shape, suspects, std::move(writing));
+    co_return copied;
+}
+
+}  // namespace penumbra::sync

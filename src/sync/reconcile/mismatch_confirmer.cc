@@ -1,0 +1,125 @@
+#include "sync/reconcile/mismatch_confirmer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace penumbra::sync {
+
+Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects) {
+    auto read = co_await rows_.read_shadow(shape, suspects);
+    CO_TRY(std::move(read));
+    for (auto& suspect : *suspects) suspect.earlier = std::move(suspect.shadow);
+    auto settled = co_await work_.settle();
+    CO_TRY(std::move(settled));
+    auto read_again = co_await rows_.read_primary(shape, suspects);
+    CO_TRY(std::move(read_again));
+    auto settled_again = co_await work_.settle();
+    CO_TRY(std::move(settled_again));
+    auto last = co_await rows_.read_shadow(shape, suspects);
+    co_return last;
+}
+
+Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects suspects) {
+    auto read = co_await read_in_order(shape, suspects);
+    CO_TRY(std::move(read));
+    auto stable = std::make_shared<std::vector<Suspect>>();
+    for (auto& suspect : std::exchange(*suspects, {})) {
+        if (rows_.differences_of(*shape, suspect).empty()) {
+            ++work_.report.moving;
+        } else {
+            const bool is_stable =
+                rows_.same(*shape, suspect.earlier, suspect.shadow) && !rows_.is_undecided(*shape, suspect);
+            (is_stable ? stable : suspects)->push_back(std::move(suspect));
+        }
+    }
+    auto deferred = co_await defer_pending(shape, stable, suspects);
+    CO_TRY(std::move(deferred));
+    co_return stable;
+}
+
+Task<Status> MismatchConfirmer::defer_pending(ShapePtr shape, Suspects still, Suspects moving) {
+    if (rows_.fix != Fix::report || !work_.options.owes_resync || still->empty()) co_return ok();
+    const auto leave = [&](auto moves) {
+        std::erase_if(*still, [&](Suspect& suspect) {
+            if (!moves(suspect)) return false;
+            moving->push_back(std::move(suspect));
+            return true;
+        });
+    };
+    leave([&](const Suspect& suspect) {
+        return work_.options.owes_resync({shape->table().keyspace, shape->table().name, suspect.key.partition});
+    });
+    // An order that was carried out since the read is owed no more, and the shadow shows it.
+    for (auto& suspect : *still) suspect.earlier = std::move(suspect.shadow);
+    auto read = co_await rows_.read_shadow(shape, still);
+    CO_TRY(std::move(read));
+    leave([&](const Suspect& suspect) { return !rows_.same(*shape, suspect.earlier, suspect.shadow); });
+    co_return ok();
+}
+
+Task<Result<Suspects>> MismatchConfirmer::confirm(ShapePtr shape, Suspects stable, Suspects moving) {
+    auto again = co_await rows_.primary_again(shape, stable);
+    CO_TRY(auto primaries, std::move(again));
+    auto differing = std::make_shared<std::vector<Suspect>>();
+    for (std::size_t i = 0; i < stable->size(); ++i) {
+        auto& suspect = (*stable)[i];
+        if (rows_.same(*shape, suspect.primary, primaries[i])) {
+            suspect.primary = std::move(primaries[i]);
+            differing->push_back(std::move(suspect));
+        } else {
+            moving->push_back(std::move(suspect));
+        }
+    }
+    auto ended = co_await end_markers(shape, differing);
+    CO_TRY(std::move(ended));
+    defer_expiring(differing, moving);
+    co_return differing;
+}
+
+Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects suspects) {
+    std::vector<Task<Status>> tasks;
+    for (auto& suspect : *suspects) {
+        if (markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow))
+            tasks.push_back(markers_.end(shape, &suspect.key, &suspect.primary, &suspect.shadow));
+    }
+    if (tasks.empty()) co_return ok();
+    auto ended = co_await all_succeed(std::move(tasks));
+    CO_TRY(std::move(ended));
+    std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
+    co_return ok();
+}
+
+void MismatchConfirmer::defer_expiring(const Suspects& differing, const Suspects& moving) {
+    if (!work_.is_job() || work_.patience_for_ends <= Nanos(0)) return;
+    std::erase_if(*differing, [&](Suspect& suspect) {
+        if (suspect.end != Suspect::End::unknown || !RowMarkers::may_end_soon(suspect.primary, suspect.shadow))
+            return false;
+        suspect.end = Suspect::End::awaited;
+        moving->push_back(std::move(suspect));
+        return true;
+    });
+}
+
+Task<Status> MismatchConfirmer::await_expiries(ShapePtr shape, Suspects moving) {
+    auto ending = std::make_shared<std::vector<Suspect>>();
+    std::erase_if(*moving, [&](Suspect& suspect) {
+        if (suspect.end != Suspect::End::awaited) return false;
+        suspect.end = Suspect::End::did_not_come;
+        ending->push_back(std::move(suspect));
+        return true;
+    });
+    constexpr Nanos kReadInterval = Seconds(1);
+    for (Nanos waited{0}; waited < rows_.tolerance && !ending->empty(); waited += kReadInterval) {
+        work_.patience_for_ends -= kReadInterval;
+        co_await sleep(kReadInterval, &work_.stop);
+        auto read = co_await rows_.read_both(shape, ending);
+        CO_TRY(std::move(read));
+        work_.report.moving += std::erase_if(
+            *ending, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
+    }
+    std::ranges::move(*ending, std::back_inserter(*moving));
+    co_return ok();
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,178 @@
+#include "sync/reconcile/reconciler.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "sync/reconcile/list_repair.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+/// A row that keeps moving for so many rounds is compared under a hold.
+constexpr int kConfirmRounds = 4;
+/// Two reads and a few writes of each take milliseconds.
+constexpr std::size_t kRowsPerHold = 16;
+/// Neighbouring rows are read with one request.
+constexpr std::size_t kNeighboursPerHold = 64;
+
+}  // namespace
+
+bool Reconciler::is_suspect(const TableShape& shape, const RowItem* primary, const RowItem* shadow,
+                            std::int64_t now) const {
+    if (rows_.fix == Fix::markers) {
+        if (primary != nullptr && shadow != nullptr) return false;  // almost every row
+        const auto image = [](const RowItem* row) { return row ? std::optional(row->image) : std::nullopt; };
+        return confirmer_.markers().may_have_ended(shape, primary ? primary->key : shadow->key, image(primary),
+                                                   image(shadow));
+    }
+    // Counters have to be read at one moment: see MismatchConfirmer.
+    if (shape.table().is_counter) return true;
+    return !rows_.compare(shape, primary ? &primary->image : nullptr, shadow ? &shadow->image : nullptr, now).empty();
+}
+
+Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
+    if (shape->table().is_counter) {
+        auto examined = co_await examine_counters(std::move(shape), std::move(keys));
+        co_return examined;
+    }
+    auto pending = std::make_shared<std::vector<Suspect>>();
+    for (auto& key : keys) pending->push_back({std::move(key), {}, {}, {}, 0});
+    auto confirmed = std::make_shared<std::vector<Suspect>>();
+
+    for (int round = 0; round < kConfirmRounds && !pending->empty(); ++round) {
+        auto found = co_await confirmer_.find_stable(shape, pending);
+        CO_TRY(const auto stable, std::move(found));
+        auto repaired = co_await confirm_and_repair(shape, stable, confirmed, pending);
+        CO_TRY(std::move(repaired));
+        auto awaited = co_await confirmer_.await_expiries(shape, pending);
+        CO_TRY(std::move(awaited));
+    }
+
+    if (rows_.fix == Fix::markers) co_return ok();  // what moves is looked at next time
+    if (rows_.fix == Fix::repair && !confirmed->empty()) {
+        // What a gentle repair made equal is done; the rest needs a hold, together with what never stood still.
+        auto read = co_await confirmer_.read_in_order(shape, confirmed);
+        CO_TRY(std::move(read));
+        for (auto& suspect : *confirmed) {
+            if (rows_.differences_of(*shape, suspect).empty()) {
+                work_.report.repaired += suspect.reported;
+            } else {
+                pending->push_back(std::move(suspect));
+            }
+        }
+    }
+    for (std::size_t begin = 0; begin < pending->size(); begin += kRowsPerHold) {
+        auto batch = std::make_shared<std::vector<Suspect>>();
+        for (std::size_t i = begin; i < std::min(pending->size(), begin + kRowsPerHold); ++i)
+            batch->push_back(std::move((*pending)[i]));
+        auto repaired = co_await held().repair(shape, batch);
+        CO_TRY(std::move(repaired));
+    }
+    co_return ok();
+}
+
+Task<Status> Reconciler::confirm_and_repair(ShapePtr shape, Suspects stable, Suspects confirmed, Suspects moving) {
+    const auto guard = rows_.lock_rows(*shape, stable);
+    auto found = co_await confirmer_.confirm(shape, stable, moving);
+    CO_TRY(const auto differing, std::move(found));
+    if (rows_.fix == Fix::markers) co_return ok();
+    for (auto& suspect : *differing) rows_.report(*shape, suspect, rows_.differences_of(*shape, suspect));
+    rows_.keep_newer(*shape, *differing);
+    if (rows_.fix == Fix::repair) {
+        auto repaired = co_await cells_.repair_gently(shape, differing);
+        CO_TRY(std::move(repaired));
+    }
+    std::ranges::move(*differing, std::back_inserter(*confirmed));
+    co_return ok();
+}
+
+Task<Status> Reconciler::examine_counters(ShapePtr shape, std::vector<RowKey> keys) {
+    const int rounds = rows_.fix == Fix::repair ? 1 : kConfirmRounds - 1;
+    for (std::size_t begin = 0; begin < keys.size(); begin += kNeighboursPerHold) {
+        auto batch = std::make_shared<std::vector<Suspect>>();
+        for (std::size_t i = begin; i < std::min(keys.size(), begin + kNeighboursPerHold); ++i)
+            batch->push_back({std::move(keys[i]), {}, {}, {}, 0});
+        for (int round = 0; round < rounds && !batch->empty(); ++round) {
+            auto compared = co_await held().keep_differing(shape, batch);
+            CO_TRY(std::move(compared));
+            if (batch->empty()) break;
+            // What the shadow is owed is on its way, and no difference.
+            auto settled = co_await work_.settle();
+            CO_TRY(std::move(settled));
+        }
+        if (batch->empty()) continue;
+        auto repaired = co_await held().repair(shape, batch);
+        CO_TRY(std::move(repaired));
+    }
+    co_return ok();
+}
+
+Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
+    if (rows_.fix != Fix::repair || shape->table().is_counter) co_return false;
+    auto row = std::make_shared<std::vector<Suspect>>();
+    row->push_back({std::move(key), {}, {}, {}, 0});
+    const auto& suspect = row->front();
+    {
+        const auto guard = rows_.lock_rows(*shape, row);
+        const auto read_at = work_.wall_micros();
+        auto read = co_await rows_.read_both(shape, row);
+        CO_TRY(std::move(read));
+        const auto differences = rows_.differences_of(*shape, suspect);
+        const bool is_behind = std::ranges::all_of(differences, [](const CellDifference& one) {
+            return one.is_whole() ||
+                   (one.kind != DifferenceKind::extra && one.kind != DifferenceKind::unexpected && !one.is_conflict());
+        });
+        if (!is_behind) co_return false;
+        if (std::ranges::any_of(differences, [](const auto& one) { return !one.is_whole(); })) {
+            auto written = co_await cells_.repair_gently(shape, row);
+            CO_TRY(std::move(written));
+            if (work_.outlived_tombstones(*shape, read_at)) co_return false;
+            auto read_again = co_await rows_.read_shadow(shape, row);
+            CO_TRY(std::move(read_again));
+        }
+    }
+    if (suspect.primary) {
+        work_.report.rows += suspect.key.is_static ? 0 : 1;
+        work_.report.cells += suspect.primary->cells.size() + suspect.primary->wholes.size();
+    }
+    const auto left = rows_.differences_of(*shape, suspect);
+    if (left.empty()) co_return true;
+    if (!std::ranges::all_of(left, &CellDifference::is_whole)) co_return false;
+    auto repaired = co_await held().repair(shape, row);
+    CO_TRY(std::move(repaired));
+    co_return true;
+}
+
+Task<Status> Reconciler::bring_wholes(ShapePtr shape, std::vector<RowItem> rows, ExpirySource expiries) {
+    for (std::size_t begin = 0; begin < rows.size(); begin += kNeighboursPerHold) {
+        auto batch = std::make_shared<std::vector<Suspect>>();
+        for (std::size_t i = begin; i < std::min(rows.size(), begin + kNeighboursPerHold); ++i) {
+            batch->push_back({std::move(rows[i].key), std::move(rows[i].image), {}, {}, 0});
+        }
+        if (!shape->table().is_counter) {
+            // Most lists are there already (shadowed since, or copied before): only the rest is worth a hold. The two
+            // were read one after the other, and a client's write in between may have made them look equal. That write
+            // owes a resync of its row, as every write to a list does. A counter update owes nothing.
+            auto read = co_await rows_.read_shadow_neighbours(shape, batch);
+            CO_TRY(std::move(read));
+            for (auto& suspect : *batch) {
+                if (expiries != ExpirySource::rule || last_list_expiry(*suspect.primary) == 0) continue;
+                for (const auto& list : image_or_nothing(suspect.shadow).wholes)
+                    suspect.doubts[list.column] = work_.pair.unknown_timestamp;
+            }
+            std::erase_if(*batch, [&](const Suspect& suspect) {
+                return suspect.doubts.empty() &&
+                       std::ranges::all_of(suspect.primary->wholes,
+                                           [&](const WholeImage& whole) { return has_equal(*shape, suspect, whole); });
+            });
+        }
+        if (batch->empty()) continue;
+        auto copied = co_await held().copy(shape, batch);
+        CO_TRY(std::move(copied));
+    }
+    co_return ok();
+}
+
+}  // namespace penumbra::sync

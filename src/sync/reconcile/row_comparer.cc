@@ -1,0 +1,203 @@
+#include "sync/reconcile/row_comparer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cql/types/token.h"
+#include "cql/types/value.h"
+#include "sync/evidence/shadow_values.h"
+#include "sync/io/neighbours.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+std::string whole_text(const TableShape& shape, const WholeImage* whole) {
+    if (whole == nullptr) return "";
+    auto text = cql::to_text(*shape.column(whole->column).type, BytesView(whole->value));
+    return text.size() > 200 ? text.substr(0, 200) + "…" : text;
+}
+
+}  // namespace
+
+const RowImage& image_or_nothing(const std::optional<RowImage>& image) {
+    static const RowImage nothing;
+    return image ? *image : nothing;
+}
+
+const WholeImage* whole_of(const RowImage& row, std::size_t column) {
+    const auto found = std::ranges::find(row.wholes, column, &WholeImage::column);
+    return found == row.wholes.end() ? nullptr : &*found;
+}
+
+// ---- reading
+
+std::optional<cql::Consistency> RowComparer::level_of(const TableShape& shape) const {
+    // The difference of two counters is added once and for all: an increment that was acknowledged at ONE and is not on
+    // a quorum yet, or one that was not acknowledged and is on some replica only, must be in it.
+    if (shape.table().is_counter && fix == Fix::repair) return cql::Consistency::all;
+    return std::nullopt;
+}
+
+Task<Status> RowComparer::read_one(ShapePtr shape, Requester* side, ElementTimes times, const RowKey* key,
+                                   std::optional<RowImage>* into) {
+    const auto level = level_of(*shape);
+    auto read = co_await read_row(std::move(shape), side, times, *key, level);
+    if (!read) co_return fail(std::move(read.error()));
+    *into = std::move(read.value());
+    co_return ok();
+}
+
+Task<Status> RowComparer::read_primary(ShapePtr shape, Suspects suspects) {
+    std::vector<Task<Status>> tasks;
+    for (auto& suspect : *suspects)
+        tasks.push_back(read_one(shape, &work.from, work.from_times, &suspect.key, &suspect.primary));
+    auto done = co_await all_succeed(std::move(tasks));
+    co_return done;
+}
+
+Task<Status> RowComparer::read_shadow(ShapePtr shape, Suspects suspects) {
+    std::vector<Task<Status>> tasks;
+    for (auto& suspect : *suspects)
+        tasks.push_back(read_one(shape, &work.to, work.to_times, &suspect.key, &suspect.shadow));
+    auto done = co_await all_succeed(std::move(tasks));
+    co_return done;
+}
+
+Task<Status> RowComparer::read_shadow_row(ShapePtr shape, const RowKey* key, std::optional<RowImage>* into) {
+    return read_one(std::move(shape), &work.to, work.to_times, key, into);
+}
+
+Task<Status> RowComparer::read_both(ShapePtr shape, Suspects suspects) {
+    std::vector<Task<Status>> tasks;
+    for (auto& suspect : *suspects) {
+        tasks.push_back(read_one(shape, &work.from, work.from_times, &suspect.key, &suspect.primary));
+        tasks.push_back(read_one(shape, &work.to, work.to_times, &suspect.key, &suspect.shadow));
+    }
+    auto done = co_await all_succeed(std::move(tasks));
+    co_return done;
+}
+
+Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Requester* side, ElementTimes times,
+                                        std::optional<RowImage> Suspect::*into) {
+    std::vector<RowKey> keys;
+    for (const auto& suspect : *suspects) keys.push_back(suspect.key);
+    auto read = co_await read_neighbours(shape, side, times, std::move(keys), level_of(*shape));
+    CO_TRY(auto images, std::move(read));
+    for (std::size_t i = 0; i < images.size(); ++i) (*suspects)[i].*into = std::move(images[i]);
+    co_return ok();
+}
+
+Task<Status> RowComparer::read_neighbouring(ShapePtr shape, Suspects suspects) {
+    std::vector<Task<Status>> tasks;
+    tasks.push_back(read_together(shape, suspects, &work.from, work.from_times, &Suspect::primary));
+    tasks.push_back(read_together(shape, suspects, &work.to, work.to_times, &Suspect::shadow));
+    auto done = co_await all_succeed(std::move(tasks));
+    co_return done;
+}
+
+Task<Status> RowComparer::read_shadow_neighbours(ShapePtr shape, Suspects suspects) {
+    return read_together(std::move(shape), std::move(suspects), &work.to, work.to_times, &Suspect::shadow);
+}
+
+Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(ShapePtr shape, Suspects suspects) {
+    std::vector<std::optional<RowImage>> images(suspects->size());
+    std::vector<Task<Status>> tasks;
+    for (std::size_t i = 0; i < suspects->size(); ++i)
+        tasks.push_back(read_one(shape, &work.from, work.from_times, &(*suspects)[i].key, &images[i]));
+    auto read = co_await all_succeed(std::move(tasks));
+    CO_TRY(std::move(read));
+    co_return images;
+}
+
+RangeLock::Guard RowComparer::lock_rows(const TableShape& shape, const Suspects& suspects) const {
+    if (fix != Fix::repair || suspects->empty()) return {};
+    auto tokens = TokenRange::of(cql::murmur3_token(suspects->front().key.partition));
+    for (const auto& suspect : *suspects) {
+        const auto one = TokenRange::of(cql::murmur3_token(suspect.key.partition));
+        tokens.start = std::min(tokens.start, one.start);
+        tokens.end = std::max(tokens.end, one.end);
+    }
+    return work.lock_range(shape, tokens);
+}
+
+// ---- comparing
+
+std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const RowImage* primary,
+                                                 const RowImage* shadow, std::int64_t now) const {
+    // A verify ignores a cell that is about to expire. A resync must not: the cell may be a lock that was just taken or
+    // released. It ignores only cells that have expired.
+    const bool is_verify = fix != Fix::repair || work.options.newer_since;
+    return compare_rows(shape, primary, shadow, {is_verify ? now : now - tolerance.count(), tolerance.count()});
+}
+
+std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {
+    return compare(shape, suspect.primary ? &*suspect.primary : nullptr, suspect.shadow ? &*suspect.shadow : nullptr,
+                   work.wall_seconds());
+}
+
+bool RowComparer::same(const TableShape& shape, const std::optional<RowImage>& one,
+                       const std::optional<RowImage>& other) const {
+    return compare_rows(shape, one ? &*one : nullptr, other ? &*other : nullptr,
+                        {work.wall_seconds(), tolerance.count()})
+        .empty();
+}
+
+void RowComparer::report(const TableShape& shape, Suspect& suspect, const std::vector<CellDifference>& differences) {
+    auto& report = work.report;
+    for (const auto& difference : differences) {
+        report.count_difference(difference.kind);
+        ++suspect.reported;
+        if (difference.is_conflict()) ++report.conflicts;
+        if (is_newer(suspect, difference)) ++report.newer_on_shadow;
+        if (report.samples.size() >= Report::kMaxSamples) continue;
+        Difference sample;
+        sample.table = shape.cql_name();
+        sample.key = shape.key_text(suspect.key);
+        sample.kind = difference.kind;
+        sample.is_newer_on_shadow = is_newer(suspect, difference);
+        std::string primary, shadow;
+        if (difference.is_row()) {
+            (difference.kind == DifferenceKind::missing ? primary : shadow) =
+                suspect.key.is_static ? "static columns" : "the row";
+        } else if (difference.is_whole()) {
+            const auto* whole = difference.primary_whole ? difference.primary_whole : difference.shadow_whole;
+            sample.column = shape.column(whole->column).name;
+            primary = whole_text(shape, difference.primary_whole);
+            shadow = whole_text(shape, difference.shadow_whole);
+        } else {
+            sample.column = shape.cell_name(difference.primary ? *difference.primary : *difference.shadow);
+            if (difference.primary) primary = shape.cell_text(*difference.primary);
+            if (difference.shadow) shadow = shape.cell_text(*difference.shadow);
+        }
+        const bool source_is_primary = work.pair.primary == routing::Side::source;
+        sample.source = std::move(source_is_primary ? primary : shadow);
+        sample.target = std::move(source_is_primary ? shadow : primary);
+        report.add_sample(std::move(sample));
+    }
+}
+
+bool RowComparer::is_undecided(const TableShape& shape, const Suspect& suspect) const {
+    if (!work.options.is_undecided || fix != Fix::repair) return false;
+    const bool has_surplus = std::ranges::any_of(differences_of(shape, suspect), [](const CellDifference& one) {
+        return one.kind == DifferenceKind::extra || one.kind == DifferenceKind::unexpected || one.is_conflict();
+    });
+    return has_surplus &&
+           work.options.is_undecided({shape.table().keyspace, shape.table().name, suspect.key.partition});
+}
+
+bool RowComparer::is_newer(const Suspect& suspect, const CellDifference& difference) const {
+    const auto& since = work.options.newer_since;
+    return since && suspect.shadow &&
+           is_newer_on_shadow(difference, *suspect.shadow, *since, routing::other(work.pair.primary));
+}
+
+void RowComparer::keep_newer(const TableShape& shape, std::vector<Suspect>& suspects) const {
+    if (!work.options.newer_since || work.options.discards_newer) return;
+    std::erase_if(suspects, [&](const Suspect& suspect) {
+        return std::ranges::any_of(differences_of(shape, suspect),
+                                   [&](const auto& one) { return is_newer(suspect, one); });
+    });
+}
+
+}  // namespace penumbra::sync

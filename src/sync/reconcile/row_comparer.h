@@ -1,0 +1,89 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sync/io/work.h"
+#include "sync/rows/row_diff.h"
+#include "sync/rows/row_writes.h"
+
+namespace penumbra::sync {
+
+enum class Fix : std::uint8_t {
+    report,
+    repair,
+    markers,  ///< nothing but RowMarkers, and nothing is reported
+};
+
+/// A row that may differ, as it was last read from each cluster.
+struct Suspect {
+    RowKey key;
+    std::optional<RowImage> primary, shadow;
+    std::optional<RowImage> earlier;  ///< the shadow at the first read
+    std::uint64_t reported = 0;
+    /// Of a row that is its key alone on one cluster, and may be about to expire there as well.
+    enum class End : std::uint8_t { unknown, awaited, did_not_come } end = End::unknown;
+    std::map<std::size_t, std::int64_t> doubts = {};  ///< by list: ListChanger::doubt() when a hold was given up
+    std::set<std::string> saved = {};                 ///< the statements that the undo log has for this row
+};
+using Suspects = std::shared_ptr<std::vector<Suspect>>;
+
+/// An absent row has no columns.
+const RowImage& image_or_nothing(const std::optional<RowImage>& image);
+/// The row's list or counter in that column, or null.
+const WholeImage* whole_of(const RowImage& row, std::size_t column);
+
+/// Reads suspects from both clusters, compares them and reports their differences. It writes nothing.
+class RowComparer {
+  public:
+    RowComparer(Work& of, Seconds expiry_tolerance, Fix mode) : work(of), tolerance(expiry_tolerance), fix(mode) {}
+
+    Work& work;
+    const Seconds tolerance;
+    const Fix fix;
+
+    Task<Status> read_primary(ShapePtr shape, Suspects suspects);
+    Task<Status> read_shadow(ShapePtr shape, Suspects suspects);
+    Task<Status> read_shadow_row(ShapePtr shape, const RowKey* key, std::optional<RowImage>* into);
+    /// The two reads are consistent only while writes to these partitions are held.
+    Task<Status> read_both(ShapePtr shape, Suspects suspects);
+    /// These two take rows that stand beside one another: see read_neighbours().
+    Task<Status> read_neighbouring(ShapePtr shape, Suspects suspects);
+    Task<Status> read_shadow_neighbours(ShapePtr shape, Suspects suspects);
+    /// Reads the primary and leaves the suspects as they are.
+    Task<Result<std::vector<std::optional<RowImage>>>> primary_again(ShapePtr shape, Suspects suspects);
+    /// Call it before the primary is read for a repair. The holder must not call Work::settle(): a verify waits there
+    /// for resyncs, and those wait for the lock.
+    [[nodiscard]] RangeLock::Guard lock_rows(const TableShape& shape, const Suspects& suspects) const;
+
+    /// `now` is in seconds.
+    std::vector<CellDifference> compare(const TableShape& shape, const RowImage* primary, const RowImage* shadow,
+                                        std::int64_t now) const;
+    std::vector<CellDifference> differences_of(const TableShape& shape, const Suspect& suspect) const;
+    /// Compares two reads of one cluster.
+    bool same(const TableShape& shape, const std::optional<RowImage>& one, const std::optional<RowImage>& other) const;
+    void report(const TableShape& shape, Suspect& suspect, const std::vector<CellDifference>& differences);
+
+    /// WorkOptions::is_undecided of a row of which the shadow has something that the primary lacks. Call it before the
+    /// last read of the primary, which then sees a write that arrived meanwhile.
+    bool is_undecided(const TableShape& shape, const Suspect& suspect) const;
+    /// Removes the rows that a repair must leave, since they have a newer value on the shadow.
+    void keep_newer(const TableShape& shape, std::vector<Suspect>& suspects) const;
+
+  private:
+    bool is_newer(const Suspect& suspect, const CellDifference& difference) const;
+    /// The consistency for rows of this table, if it is not the work's.
+    std::optional<cql::Consistency> level_of(const TableShape& shape) const;
+    Task<Status> read_one(ShapePtr shape, Requester* side, ElementTimes times, const RowKey* key,
+                          std::optional<RowImage>* into);
+    Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side, ElementTimes times,
+                               std::optional<RowImage> Suspect::*into);
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <vector>
+
+#include "sync/io/work.h"
+
+namespace penumbra::sync {
+
+/// The clusters that a scan reads.
+enum class Reads : std::uint8_t { primary, both };
+
+struct PartitionKey {
+    cql::Token token;
+    Bytes key;
+    auto operator<=>(const PartitionKey&) const = default;
+};
+
+/// All partitions of a token range that have a row or a static value, of any tenant, in ring order.
+struct KeyPage {
+    TokenRange range;
+    std::vector<PartitionKey> keys;
+};
+
+/// Lists the partitions at the start of `range`: up to about `limit` from each cluster. The page ends between two
+/// tokens, so it has all partitions that share a token.
+Task<Result<KeyPage>> read_keys(Work* work, ShapePtr shape, Reads reads, TokenRange range, std::int32_t limit);
+
+}  // namespace penumbra::sync

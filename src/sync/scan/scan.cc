@@ -1,0 +1,332 @@
+#include "sync/scan/scan.h"
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace penumbra::sync {
+
+namespace {
+
+constexpr Nanos kProgressInterval = Millis(250);
+
+/// Murmur3 spreads partitions evenly, so any one range of the ring is a random sample.
+TokenSet random_sample(double share) {
+    std::random_device seed;
+    const cql::Token start(std::uniform_int_distribution(cql::kMinToken.value(), cql::kMaxToken.value() - 1)(seed));
+    TokenSet sample(prefix_of({start, cql::kMaxToken}, share));
+    if (const auto rest = share - ring_share({start, cql::kMaxToken}); rest > 0) sample.add(prefix_of({}, rest));
+    return sample;
+}
+
+std::string key_of_hole(const TableShape& shape, const RowStream::Hole& hole) {
+    if (hole.partition.empty()) return fmt::format("the partition with token {}", hole.tokens.end.value());
+    return shape.key_text({hole.tokens.end, hole.partition, false, hole.slice.fixed});
+}
+
+}  // namespace
+
+Scan::Scan(Work& work, ScanOptions options, Reads reads, Handler handler, ProgressMeter* meter)
+    : work_(work),
+      options_(std::move(options)),
+      reads_(reads),
+      handler_(std::move(handler)),
+      meter_(meter),
+      live_tables_(work) {
+    work.options.budgets.push_back(options_.pace->budget());
+    work.options.budgets.push_back(options_.scanner->budget());
+    const auto write_bytes = [] { return std::make_shared<Permits>(Requester::kMaxWriteBytes); };
+    workers_.push_back({{&Shard::here(), &work.pair.from, &work.pair.to}, nullptr, write_bytes()});
+    for (const auto& helper : options_.helpers)
+        workers_.push_back({helper, std::make_shared<StopSignal>(), write_bytes()});
+}
+
+Status Scan::add_table(ShapePtr shape) {
+    const Checkpoint::TableName name(shape->table().keyspace, shape->table().name);
+    auto wanted = options_.sample < 1 ? random_sample(options_.sample) : TokenSet(options_.range);
+    auto checkpoint = options_.checkpoint ? options_.checkpoint->of(name) : TableCheckpoint();
+    TRY(auto scan,
+        TableScan::make(std::move(shape), work_.pair.scope.tenants, std::move(wanted), std::move(checkpoint)));
+    const bool shares_keys =
+        work_.options.read_consistency == cql::Consistency::local_quorum && work_.options.all_replicas == nullptr;
+    auto& table = tables_.emplace_back();
+    table.subscription = std::make_shared<Scanner::Subscription>(
+        Scanner::Subscription{std::move(scan), work_.pair.primary, reads_, changed_, shares_keys});
+    options_.scanner->subscribe(table.subscription);
+    return ok();
+}
+
+Task<Status> Scan::run(std::vector<ShapePtr> shapes) {
+    const auto first = tables_.size();
+    for (auto& shape : shapes) fail_with(add_table(std::move(shape)));
+    co_await dispatch();
+    is_retrying_ = true;
+    co_await dispatch();
+    is_retrying_ = false;
+    set_active(false);
+    for (auto at = first; at < tables_.size(); ++at) options_.scanner->unsubscribe(tables_[at].subscription);
+    publish();
+    work_.report.read = options_.pace->budget()->counts();
+    fail_with(first_unread_);
+    co_return status_;
+}
+
+void Scan::fail_with(Status status) {
+    if (status_) status_ = std::move(status);
+}
+
+// ---- dispatching
+
+Task<void> Scan::dispatch() {
+    auto next_progress = Shard::here().clock().now();
+    bool is_stopped = false;
+    for (;;) {
+        const auto seen = changed_->version();
+        if (work_.stop.requested() && !std::exchange(is_stopped, true)) {
+            fail_with(fail(Errc::cancelled, "stopped"));
+            for (const auto& worker : workers_) {
+                if (worker.stop) worker.helper.shard->post([stop = worker.stop] { stop->request(); });
+            }
+        }
+        const auto allowed = allowed_splits();
+        std::size_t place = 0;
+        for (const auto& running : running_) running.budget->set_paused(++place > std::max<std::size_t>(allowed, 1));
+        while (status_ && !work_.stop.requested() && running_.size() + key_reads_ < allowed && start_next()) continue;
+
+        const auto is_done = [](const Table& table) { return table.scan().is_done(); };
+        const bool is_over = is_retrying_ ? retries_.empty() : std::ranges::all_of(tables_, is_done);
+        if (running_.empty() && key_reads_ == 0 && (is_over || !status_)) break;
+        if (const auto now = Shard::here().clock().now(); now >= next_progress) {
+            publish();
+            next_progress = now + kProgressInterval;
+        }
+        const Deadline by{next_progress};
+        auto* const stop = is_stopped ? nullptr : &work_.stop;
+        co_await changed_->wait(seen, by, stop);
+    }
+    co_await gate_.drained();
+}
+
+void Scan::set_active(bool is_active) {
+    if (std::exchange(is_active_, is_active) == is_active) return;
+    if (is_active) {
+        options_.scanner->add_job(options_.allowed_p99);
+    } else {
+        options_.scanner->remove_job();
+    }
+}
+
+std::size_t Scan::allowed_splits() {
+    const auto order = options_.pace->now();
+    const auto own_limit = is_retrying_ ? 1 : order.parallelism.value_or(options_.parallelism);
+    if (!work_.is_job()) return std::max<std::size_t>(own_limit, 1);
+    set_active(!order.paused);
+    if (order.paused) return 0;
+    const auto share = options_.scanner->splits_per_job();
+    return own_limit == 0 ? share : std::min<std::size_t>(own_limit, share);
+}
+
+/// Each table is sampled first, so that there is an estimate early. Then the tables are read one after another, so that
+/// few have an open checkpoint.
+bool Scan::start_next() {
+    if (is_retrying_) {
+        if (retries_.empty()) return false;
+        auto retry = std::move(retries_.front());
+        retries_.pop_front();
+        start(*retry.table, std::move(retry.split));
+        return true;
+    }
+    const auto sample = [this](Table& table) {
+        return !table.scan().is_started() && table.key_reads == 0 && start_in(table);
+    };
+    return std::ranges::any_of(tables_, sample) ||
+           std::ranges::any_of(tables_, [this](Table& table) { return start_in(table); });
+}
+
+bool Scan::start_in(Table& table) {
+    if (auto split = table.scan().next_split()) {
+        start(table, std::move(*split));
+        return true;
+    }
+    if (!table.scan().needs_keys() || (table.key_reads > 0 && !table.scan().is_sized())) return false;
+    ++table.key_reads;
+    ++key_reads_;
+    gate_.spawn(list_keys(this, &table));
+    return true;
+}
+
+void Scan::start(Table& table, Split split) {
+    const auto running = running_.emplace(running_.end());
+    running->table = &table;
+    running->split = std::move(split);
+    gate_.spawn(run_split(this, running));
+}
+
+Task<void> Scan::list_keys(Scan* self, Table* table) {
+    auto listed = co_await self->options_.scanner->share_keys(&self->work_, table->subscription);
+    self->fail_with(std::move(listed));
+    --table->key_reads;
+    --self->key_reads_;
+    self->changed_->notify();
+}
+
+// ---- one split
+
+Task<void> Scan::run_split(Scan* self, std::list<Running>::iterator running) {
+    auto completed = co_await self->complete(&*running);
+    const auto read = running->budget->counts();
+    running->table->bytes_read += read.total_bytes();
+    running->table->scan().count({running->progress.rows, std::ranges::max(read.bytes), running->foreign_bytes});
+    self->save_checkpoint(*running->table);
+    self->fail_with(std::move(completed));
+    self->running_.erase(running);
+    self->changed_->notify();
+}
+
+Task<Status> Scan::complete(Running* running) {
+    auto& table = *running->table;
+    auto& split = running->split;
+    if (work_.is_job()) {
+        auto current = co_await live_tables_.now(table.scan().shape());
+        CO_TRY(split.shape, std::move(current));
+    }
+    while (split.shape) {
+        table.scan().set_shape(split.shape);
+        auto tried = co_await attempt(running);
+        const bool is_clean = tried.report.is_clean();
+        running->foreign_bytes += tried.report.foreign_bytes;
+        table.differences += tried.report.differences;
+        table.repaired += tried.report.repaired;
+        work_.report.add(std::move(tried.report));
+        save_position(*running);
+        if (tried.status) {
+            TokenSet done(split.range);
+            for (const auto& unread : tried.unread) {
+                done.remove(unread.hole.tokens);
+                leave_unread(*running, unread.hole.tokens, unread.side, key_of_hole(*split.shape, unread.hole),
+                             unread.hole.why);
+            }
+            if (!is_clean) break;
+            auto rows = running->progress.rows - running->checkpointed_rows;
+            for (const auto& range : done.ranges()) table.scan().mark_done(range, std::exchange(rows, 0));
+            break;
+        }
+        const auto error = tried.status.error();
+        const bool is_stopping = error.code == Errc::cancelled || error.code == Errc::shutting_down;
+        if (!work_.is_job() || is_stopping) co_return fail(error);
+        // The statement may have named a column or table that is gone.
+        auto changed = co_await live_tables_.as_of_now(split.shape);
+        CO_TRY(auto shape, std::move(changed));
+        if (std::exchange(split.shape, shape) != shape) continue;
+        if (classify(error) == Failure::fatal) co_return fail(error);
+        leave_unread(*running, split.range, work_.pair.primary, "tokens " + to_string(split.range), error);
+        break;
+    }
+    if (!split.shape) table.scan().abandon();
+    if (!is_retrying_) table.scan().finish(split);
+    co_return ok();
+}
+
+Task<Scan::Attempt> Scan::attempt(Running* running) {
+    auto& worker = *std::ranges::min_element(workers_, {}, &Worker::splits);
+    const auto& own = work_.pair;
+    Pair pair{*worker.helper.from, *worker.helper.to, own.traffic, own.range_lock,       own.scope_id,
+              own.scope,           own.tenant_column, own.primary, own.unknown_timestamp};
+    auto options = work_.options;
+    options.budgets.insert(options.budgets.begin(), running->budget);
+    options.write_bytes = worker.write_bytes;
+    auto* const stop = worker.stop ? worker.stop.get() : &work_.stop;
+    const auto patience = work_.patience_for_ends;
+    Attempt given;
+    given.patience_for_ends = patience;
+    given.page_rows = running->table->page_rows;
+    UniqueFunction<Task<Attempt>()> task = [pair = std::move(pair), options = std::move(options), stop,
+                                            handler = &handler_, running, given = std::move(given)]() mutable {
+        return attempt_here(std::move(pair), std::move(options), stop, handler, running, std::move(given));
+    };
+    ++worker.splits;
+    auto tried = co_await run_on<Attempt>(*worker.helper.shard, std::move(task));
+    --worker.splits;
+    work_.patience_for_ends -= patience - tried.patience_for_ends;
+    running->table->page_rows = tried.page_rows;
+    co_return tried;
+}
+
+Task<Scan::Attempt> Scan::attempt_here(Pair pair, WorkOptions options, StopSignal* stop, const Handler* handler,
+                                       Running* running, Attempt attempt) {
+    Work work(std::move(pair), std::move(options), *stop);
+    const auto& name = running->split.shape->cql_name();
+    work.patience_for_ends = attempt.patience_for_ends;
+    work.from.page_rows(name) = work.to.page_rows(name) = attempt.page_rows;
+    SplitRun run(work, running->split, &running->progress);
+    auto handling = (*handler)(&run);
+    attempt.status = co_await std::move(handling);
+    attempt.patience_for_ends = work.patience_for_ends;
+    attempt.page_rows = work.from.page_rows(name);
+    attempt.report = std::move(work.report);
+    attempt.unread = std::move(run.unread);
+    co_return attempt;
+}
+
+void Scan::leave_unread(const Running& running, const TokenRange& range, routing::Side side, std::string key,
+                        const Error& why) {
+    const auto& split = running.split;
+    if (!work_.is_job()) {
+        if (first_unread_) first_unread_ = fail(Error(why).in("reading " + split.shape->cql_name()));
+    } else if (is_retrying_) {
+        running.table->scan().mark_unread(range);
+        ++work_.report.unread;
+        Difference sample{split.shape->cql_name(), std::move(key), "", DifferenceKind::unread, "", ""};
+        (side == routing::Side::source ? sample.source : sample.target) = why.what;
+        work_.report.add_sample(std::move(sample));
+    } else if (std::ranges::none_of(retries_, [&](const Retry& retry) {
+                   return retry.table == running.table && retry.split.range == range;
+               })) {
+        auto again = split;
+        again.range = range;
+        std::erase_if(again.partitions, [&](const PartitionKey& one) { return !range.contains(one.token); });
+        retries_.push_back({running.table, std::move(again)});
+    }
+}
+
+// ---- checkpoint and progress
+
+void Scan::save_position(Running& running) {
+    const auto position = running.progress.position();
+    if (!position.last || !running.split.shape) return;
+    const auto rows = position.rows - std::exchange(running.checkpointed_rows, position.rows);
+    running.table->scan().mark_done(running.split, *position.last, rows);
+}
+
+void Scan::save_checkpoint(const Table& table) const {
+    const auto& definition = table.scan().shape()->table();
+    if (options_.checkpoint)
+        options_.checkpoint->set({definition.keyspace, definition.name}, table.scan().checkpoint());
+}
+
+void Scan::publish() {
+    std::map<const Table*, TableScan::Totals> unfinished;
+    for (auto& running : running_) {
+        save_position(running);
+        unfinished[running.table].rows += running.progress.rows;
+        unfinished[running.table].bytes += running.budget->counts().total_bytes();
+    }
+    for (const auto& table : tables_) save_checkpoint(table);
+    if (meter_ == nullptr) return;
+    std::vector<TableProgress> tables;
+    tables.reserve(tables_.size());
+    for (const auto& table : tables_) {
+        auto& progress = tables.emplace_back(table.scan().progress(unfinished[&table].rows));
+        progress.bytes_read = table.bytes_read + unfinished[&table].bytes;
+        progress.differences = table.differences;
+        progress.repaired = table.repaired;
+    }
+    meter_->update(Shard::here().clock().now(), options_.pace->now().paused, std::move(tables),
+                   options_.pace->budget()->counts());
+    if (work_.is_job()) work_.options.note->pace(is_active_ ? options_.scanner->why_limited() : std::string());
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "cluster/session.h"
+#include "runtime/shard.h"
+#include "sync/scan/checkpoint.h"
+#include "sync/scan/scanner.h"
+#include "sync/throttle/job_pace.h"
+
+namespace penumbra::sync {
+
+/// Another shard that runs splits, with its own sessions.
+struct Helper {
+    Shard* shard = nullptr;
+    cluster::Session* from = nullptr;
+    cluster::Session* to = nullptr;
+};
+
+struct ScanOptions {
+    std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
+    std::shared_ptr<JobPace> pace = std::make_shared<JobPace>();
+    std::shared_ptr<Checkpoint> checkpoint = nullptr;
+    std::size_t parallelism = 0;     ///< most splits at once, unless `pace` names a number; 0 is no limit of its own
+    Nanos allowed_p99 = Millis(30);  ///< of answers to applications; jobs slow down above it
+    std::vector<Helper> helpers = {};
+    TokenRange range = {};
+    double sample = 1;  ///< the share of each table's partitions that is read, chosen at random
+};
+
+}  // namespace penumbra::sync

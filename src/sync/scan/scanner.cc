@@ -1,0 +1,108 @@
+#include "sync/scan/scanner.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace penumbra::sync {
+
+namespace {
+
+/// The keys that may wait in the scans of one table. A scan that has no room reads them again later.
+constexpr std::size_t kMaxWaitingKeys = 500'000;
+
+struct KeyClaim {
+    Scanner::SubscriptionPtr subscription;
+    std::vector<TokenRange> ranges;
+};
+
+/// Whether a read of the rows may succeed although the keys could not be listed. A job handles all its errors there.
+bool may_read_rows(const Error& error, const Work& work) {
+    if (error.code == Errc::cancelled || error.code == Errc::shutting_down) return false;
+    return work.is_job() || replicas_fail(error) || is_late(error) || classify(error) != Failure::passing;
+}
+
+}  // namespace
+
+void Scanner::subscribe(const SubscriptionPtr& subscription) {
+    subscriptions_[subscription->table.shape()->cql_name()].insert(subscription);
+}
+
+void Scanner::unsubscribe(const SubscriptionPtr& subscription) {
+    const auto found = subscriptions_.find(subscription->table.shape()->cql_name());
+    found->second.erase(subscription);
+    if (found->second.empty()) subscriptions_.erase(found);
+}
+
+Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
+    // The wait comes before the claims, so other scans never wait for this one's budget.
+    const auto allowed = std::max<std::uint64_t>(work->from.max_page_rows(), 2);
+    const auto limit = std::min(own->table.key_limit(), static_cast<std::int32_t>(allowed));
+    std::vector<Requester*> clusters(1, &work->from);
+    if (own->reads == Reads::both) clusters.push_back(&work->to);
+    for (auto* cluster : clusters) co_await cluster->reserve(static_cast<std::uint64_t>(limit));
+    const auto release = [&] {
+        for (auto* cluster : clusters) cluster->release(static_cast<std::uint64_t>(limit));
+    };
+    const auto range = own->table.needs_keys() ? own->table.next_key_range(limit) : std::nullopt;
+    if (!range) {
+        release();
+        co_return ok();
+    }
+
+    const auto shape = own->table.shape();
+    const auto& subscribers = subscriptions_.at(shape->cql_name());
+    const auto room = kMaxWaitingKeys / subscribers.size();
+    std::vector<KeyClaim> claims;
+    for (const auto& other : subscribers) {
+        const bool is_alike = own->shares_keys && other->shares_keys && shape->selects_partitions() &&
+                              other->primary == own->primary && other->reads == own->reads &&
+                              other->table.shape()->table().id == shape->table().id;
+        if (other == own || (is_alike && other->table.wants_keys(*range, room)))
+            claims.push_back({other, other->table.claim(*range)});
+    }
+    auto page = co_await read_keys(work, shape, own->reads, *range, limit);
+    release();
+
+    std::vector<Bytes> tenants;
+    if (page && shape->selects_partitions()) {
+        tenants.reserve(page.value().keys.size());
+        for (const auto& partition : page.value().keys) tenants.push_back(shape->tenant_of(partition.key));
+    }
+    for (const auto& claim : claims) {
+        if (page) {
+            claim.subscription->table.add_keys(claim.ranges, page.value(), tenants);
+        } else {
+            claim.subscription->table.unclaim(claim.ranges);
+        }
+        claim.subscription->changed->notify();
+    }
+    if (page) co_return ok();
+    if (!may_read_rows(page.error(), *work))
+        co_return fail(std::move(page.error()).in("listing the partitions of " + shape->cql_name()));
+    own->table.skip_keys(*range);
+    co_return ok();
+}
+
+void Scanner::add_job(Nanos allowed_p99) {
+    if (jobs_++ > 0) return;
+    Parallelism::Options options;
+    options.allowed = allowed_p99;
+    parallelism_.emplace(options);
+    felt_.look();
+    sample(Shard::here().clock().now());
+}
+
+double Scanner::sample(SteadyTime now) {
+    const auto rows = budget_->counts().total_rows();
+    const auto seconds = std::chrono::duration<double>(now - std::exchange(sampled_at_, now)).count();
+    return static_cast<double>(rows - std::exchange(sampled_rows_, rows)) / std::max(seconds, 1e-9);
+}
+
+std::size_t Scanner::splits_per_job() {
+    constexpr Nanos kSampleInterval = Millis(250);
+    const auto now = Shard::here().clock().now();
+    if (now - sampled_at_ >= kSampleInterval) parallelism_->look(felt_.look(), sample(now));
+    return (parallelism_->now() + jobs_ - 1) / jobs_;
+}
+
+}  // namespace penumbra::sync

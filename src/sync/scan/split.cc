@@ -1,0 +1,51 @@
+#include "sync/scan/split.h"
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+namespace penumbra::sync {
+
+void SplitProgress::set(const RowKey& last) {
+    const std::lock_guard lock(mutex_);
+    position_ = {last, rows};
+}
+
+SplitProgress::Position SplitProgress::position() const {
+    const std::lock_guard lock(mutex_);
+    return position_;
+}
+
+SplitReader SplitRun::open(Requester& cluster, ElementTimes times) const {
+    const auto page_size = work.options.page_size;
+    std::deque<RowStream> streams;
+    if (split.row) {
+        streams.push_back(RowStream::over_row(split.shape, cluster, times, *split.row));
+    } else if (split.partitions.empty()) {
+        streams.push_back(RowStream::over_range(split.shape, cluster, times, split.range, page_size));
+    }
+    for (const auto& partition : split.partitions) {
+        const auto last = std::ranges::find(split.last_rows, partition.key, &RowKey::partition);
+        streams.push_back(last == split.last_rows.end()
+                              ? RowStream::over_partition(split.shape, cluster, times, partition.key, page_size)
+                              : RowStream::behind_row(split.shape, cluster, times, *last, page_size));
+    }
+    SplitReader reader(cluster, std::move(streams));
+    if (progress_ == nullptr) reader.hurry();
+    return reader;
+}
+
+void SplitRun::count(std::uint64_t rows) {
+    work.report.rows += rows;
+    if (progress_ != nullptr) progress_->rows += rows;
+}
+
+void SplitRun::advance(const RowKey& last) {
+    if (progress_ != nullptr && work.report.is_clean()) progress_->set(last);
+}
+
+void SplitRun::close(const SplitReader& reader, routing::Side side) {
+    for (auto& hole : reader.holes()) unread.push_back({side, std::move(hole)});
+}
+
+}  // namespace penumbra::sync

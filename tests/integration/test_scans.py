@@ -1,0 +1,82 @@
+"""Copy and verify read what moves, resume where they stopped, and report what they did."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from cassandra.concurrent import execute_concurrent_with_args
+from support import CommandFailed, Penumbra, eventually
+
+
+def shadow(process: Penumbra, keyspace: str, *tenants: str) -> None:
+    for tenant in tenants:
+        process.cli("migration", "create", tenant, "--tenant", tenant, "--table", f"{keyspace}.*", "-o", "json")
+        process.cli("switch", tenant, "--to", "shadow_async", "-o", "json")
+
+
+def test_a_tenant_of_a_shared_table(penumbra, both, keyspace, tmp_path) -> None:
+    source, target = both
+    items = f"{keyspace}.items"
+    for session in both:
+        session.execute(f"CREATE TABLE {items} (system_domain_id text, id int, n int, s int static, v text, "
+                        f"PRIMARY KEY ((system_domain_id, id), n))", timeout=60)
+    insert = source.prepare(f"INSERT INTO {items} (system_domain_id, id, n, v) VALUES (?, ?, ?, ?)")
+    execute_concurrent_with_args(source, insert, [
+        (f"t{tenant}", id_, n, "x" * 1000) for tenant in range(30) for id_ in range(10) for n in range(3)])
+    # Each of these partitions must be in the list of keys.
+    source.execute(f"UPDATE {items} SET s = 1 WHERE system_domain_id = 't0' AND id = 100")
+    source.execute(f"INSERT INTO {items} (system_domain_id, id, n) VALUES ('t0', 101, 1)")
+    source.execute(f"DELETE FROM {items} WHERE system_domain_id = 't0' AND id = 0 AND n = 0")
+    process = penumbra()
+    shadow(process, keyspace, "t0")
+    jobs = [process.cli(verb, "t0", "-o", "json") for verb in ("copy", "verify")]
+    assert sorted(target.execute(f"SELECT * FROM {items}"), key=repr) == sorted(
+        (row for row in source.execute(f"SELECT * FROM {items}") if row[0] == "t0"), key=repr)
+    read = sum(job["progress"]["read"]["source"]["bytes"] for job in jobs)
+    assert 2 * 29_000 < read < 3 * 30_000, "the table has 900,000 bytes"
+
+    target.execute(f"INSERT INTO {items} (system_domain_id, id, n, v) VALUES ('t0', 200, 1, 'extra')")
+    target.execute(f"UPDATE {items} SET v = '<script>' WHERE system_domain_id = 't0' AND id = 1 AND n = 1")
+    with pytest.raises(CommandFailed, match="cannot write the report"):
+        process.cli("verify", "t0", "--report", str(tmp_path / "missing" / "t0.json"))
+    with pytest.raises(CommandFailed):
+        process.cli("verify", "t0", "--report", str(tmp_path / "t0.json"))
+    report = json.loads((tmp_path / "t0.json").read_text())
+    assert (report["verdict"], report["result"]["by_kind"]) == ("different", {"extra": 1, "value": 1})
+    assert report["scope"]["tenants"] == ["t0"] and report["build"] and report["clusters"]["source"]["release_version"]
+    assert [(table["table"], table["rows"], table["ranges"]) for table in report["tables"]] == [
+        (items, 30, [f"({-2**63},{2**63 - 1}]"])]
+    page = (tmp_path / "t0.html").read_text()
+    assert "script&#62;" in page and "<script" not in page
+
+
+def test_jobs_resume_inside_one_partition(penumbra, both, keyspace) -> None:
+    source, target = both
+    for session in both:
+        session.execute(f"CREATE TABLE {keyspace}.log (system_domain_id text, day int, n int, v int, "
+                        f"PRIMARY KEY (system_domain_id, day, n)) WITH CLUSTERING ORDER BY (day DESC, n ASC)",
+                        timeout=60)
+    insert = source.prepare(f"INSERT INTO {keyspace}.log (system_domain_id, day, n, v) VALUES ('acme', ?, ?, 1)")
+    execute_concurrent_with_args(source, insert, [divmod(row, 70) for row in range(600)])
+    process = penumbra()
+    shadow(process, keyspace, "acme")
+    for verb in ("copy", "verify"):
+        path = f"/v1/jobs/{process.cli(verb, 'acme', '--rate', '100', '--detach', '-o', 'json')['id']}"
+        eventually(lambda path=path: process.http("GET", path)[1]["progress"]["rows"] >= 100, f"the {verb} runs")
+        progress = process.http("GET", path)[1]["progress"]
+        assert (progress["share"], progress["seconds_left"]) == (None, None), "the partition's size is unknown"
+        process.cli("job", "stop", "acme")
+        process.stop()
+        job = process.start().cli(verb, "acme", "-o", "json")
+        assert (job["result"]["rows"], job["result"]["differences"]) == (600, 0)
+        assert job["progress"]["read"]["source"]["rows"] <= 500
+    assert target.execute(f"SELECT count(*) FROM {keyspace}.log").one()[0] == 600
+    process.cli("switch", "acme", "--to", "shadow_sync")
+
+    target.execute(f"DELETE FROM {keyspace}.log WHERE system_domain_id = 'acme' AND day = 0 AND n = 0")
+    process.stop()
+    process.flags = ("--verify.continuous", "1h")
+    process.start()
+    eventually(lambda: "continuous" in (process.http("GET", "/v1/migrations/acme")[1]["verify"]["outdated"] or ""),
+               "the continuous verify finds the missing row")
