@@ -93,7 +93,7 @@ class Tidy:
         for unit in stamps:
             parts = unit.relative_to(ROOT).parts
             by_target["/".join(parts[:2]), "tests" in parts].append(unit)
-        groups = [group for units in by_target.values() for group in unity_groups(units, optimistic=True)]
+        groups = [group for units in by_target.values() for group in unity_groups(units)]
         clean = 0
         with ThreadPoolExecutor(os.cpu_count() or 1) as pool:
             for passed in pool.map(functools.partial(self._check, _compiler_flags()), groups):

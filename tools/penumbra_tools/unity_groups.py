@@ -14,6 +14,7 @@ WORD = re.compile(r"[A-Za-z_]\w*")
 DEFINED = re.compile(r"(?:struct|class|enum class|enum|union|using|namespace|#define)\s+(\w+)|(\w+)\s*(?:[(={;\[]|$)")
 
 OWN = ("static ", "constexpr ", "const ", "#define ")
+# Tests and using-declarations would keep most files apart. If they clash, the compiler names both places.
 RARELY_CLASHES = re.compile(r"^(?:using (?!testing)[^=\n]*;|TEST.*)", re.MULTILINE)
 
 
@@ -47,14 +48,13 @@ class Group:
         self.size += size
 
 
-def unity_groups(files: list[Path], optimistic: bool = False) -> list[list[Path]]:
-    """`optimistic` ignores tests and using-declarations. The caller must then handle a group that does not compile."""
+def unity_groups(files: list[Path]) -> list[list[Path]]:
     groups: list[Group] = []
     for file in files:
         source = file.read_text()
         # `}  // namespace` ends an unnamed namespace: the slashes have to survive.
         text = COMMENT_OR_TEXT.sub(lambda found: "//" if found[0].startswith("//") else " ", source)
-        own = own_names(RARELY_CLASHES.sub("", text) if optimistic else text)
+        own = own_names(RARELY_CLASHES.sub("", text))
         facts = own, set(WORD.findall(text)), len(source)
         group = next((group for group in groups if group.takes(*facts)), None)
         if group is None:
