@@ -34,6 +34,10 @@ class FleetProcess(Process):
         super().start()
         self.serves = True
 
+    def stop(self) -> None:
+        self.serves = False
+        super().stop()
+
     def kill9(self) -> None:
         self.serves = False
         super().kill9()
