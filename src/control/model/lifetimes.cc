@@ -1,6 +1,7 @@
 #include "control/model/lifetimes.h"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 
@@ -18,17 +19,25 @@ bool has_only_keys(const cql::Table& table) {
     });
 }
 
+/// Past the limit of observations, one in the default scope stands for all scopes.
+bool had_rows_without_cells(const cql::Table& table, const Migration& migration, const sync::Observations& observed) {
+    return std::ranges::any_of(std::array{migration.id, routing::kDefaultScope}, [&](routing::ScopeId scope) {
+        return observed.contains({sync::Observation::Kind::row_without_cells, table.keyspace, table.name, {}, scope});
+    });
+}
+
 }  // namespace
 
 std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migration& migration,
                                         std::string_view tenant_column, const EndedRows::Tables& ended,
-                                        WallMicros now) {
+                                        const sync::Observations& observed, WallMicros now) {
     std::vector<std::string> open;
     const auto switched = source_known_until(migration);
     if (!switched) return open;
     for (const auto* table : sync::tables_in_scope(source, migration.scope, tenant_column)) {
         WallMicros until = 0;
-        if (table->default_ttl > 0 && has_only_keys(*table) && migration.copy.finished_at)
+        if (table->default_ttl > 0 && migration.copy.finished_at &&
+            (has_only_keys(*table) || had_rows_without_cells(*table, migration, observed)))
             until = *migration.copy.finished_at + table->default_ttl * kSecond;
         if (const auto last = ended.find(table->cql_name()); last != ended.end())
             until = std::max(until, last->second + (last->second - *switched));

@@ -9,6 +9,7 @@
 
 #include "control/model/migration.h"
 #include "cql/schema/schema.h"
+#include "sync/evidence/observations.h"
 
 namespace penumbra::control {
 
@@ -36,9 +37,11 @@ class EndedRows {
 /// Tables of a migration in target_primary of which copied rows may still be about to end on the source, a sentence
 /// each. Once the source is let go such a row would stay on the target for good.
 ///
-/// Known where rows are their key alone and the table has a default_time_to_live. Elsewhere what has ended tells: if
-/// the last row ended some time after the switch, the same time again without another one is taken for the end.
+/// Known where the table has a default_time_to_live and rows that are their key alone, by its columns or as the copy
+/// has `observed`. Elsewhere what has ended tells: if the last row ended some time after the switch, the same time
+/// again without another one is taken for the end.
 std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migration& migration,
-                                        std::string_view tenant_column, const EndedRows::Tables& ended, WallMicros now);
+                                        std::string_view tenant_column, const EndedRows::Tables& ended,
+                                        const sync::Observations& observed, WallMicros now);
 
 }  // namespace penumbra::control

@@ -21,6 +21,7 @@ struct Observation {
         collection_ttl = 1,    ///< an application wrote a collection with a TTL
         unknown_ttl_on_source = 2,  ///< elements that may expire were written to the source without a TTL
         unknown_ttl_on_target = 3,
+        row_without_cells = 4,  ///< a copy found such a row in a table with a default TTL; the row's TTL is unknown
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;

@@ -62,6 +62,11 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
     }
     auto written = co_await work->to.write_all(std::move(writes), Requester::Together::yes);
     CO_TRY(std::move(written));
+    if (const auto& table = shape->table(); !bare.empty() && table.default_ttl > 0) {
+        const Observation seen{
+            Observation::Kind::row_without_cells, table.keyspace, table.name, {}, work->pair.scope_id};
+        work->options.evidence.observations->add(seen, work->wall_micros());
+    }
     RowMarkers markers(*work);
     auto begun = co_await markers.begin(std::move(shape), std::move(bare));
     co_return begun;

@@ -33,17 +33,27 @@ class Lifetimes : public ::testing::Test {
         schema.add_table(std::move(table));
     }
     std::vector<std::string> open(std::int64_t seconds_after_switch, const EndedRows::Tables& ended = {}) const {
-        return open_lifetimes(schema, migration, "", ended, kSwitched + seconds_after_switch * kSecond);
+        return open_lifetimes(schema, migration, "", ended, observed, kSwitched + seconds_after_switch * kSecond);
     }
 
     cql::Schema schema;
     Migration migration;
+    sync::Observations observed;
 };
 
 TEST_F(Lifetimes, KeysThatEndByDefaultAreOverOnceTheLastThatWasCopiedIs) {
     EXPECT_THAT(open(49), ElementsAre(HasSubstr("copied rows of ks.seen may still end")))
         << "cells show their TTLs, and a table without one has none";
     EXPECT_THAT(open(50), IsEmpty());
+}
+
+TEST_F(Lifetimes, ACopiedRowWithoutCellsHoldsItsOwnMigrationForTheDefaultTtl) {
+    migration.id = routing::ScopeId(1);
+    observed.add({sync::Observation::Kind::row_without_cells, "ks", "events", {}, migration.id}, kSwitched);
+    EXPECT_THAT(open(49), ElementsAre(HasSubstr("ks.events"), HasSubstr("ks.seen")));
+    EXPECT_THAT(open(50), IsEmpty());
+    migration.id = routing::ScopeId(2);
+    EXPECT_THAT(open(49), ElementsAre(HasSubstr("ks.seen")));
 }
 
 TEST_F(Lifetimes, WhatEndedTellsForHowLongOthersMay) {
