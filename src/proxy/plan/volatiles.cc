@@ -35,41 +35,41 @@ TypeKind type_of(VolatileKind kind) {
 }
 
 /// Where a term stands within another: as it is, in a collection, or as part of what is computed.
-enum class Standing : std::uint8_t { absent, plain, element, computed };
+enum class CallSite : std::uint8_t { absent, plain, element, computed };
 
-Standing standing_in(const Term& term, cql::TextRange range) {
-    if (term.range == range && term.elements.empty()) return Standing::plain;
+CallSite standing_in(const Term& term, cql::TextRange range) {
+    if (term.range == range && term.elements.empty()) return CallSite::plain;
     for (const auto& element : term.elements) {
         const auto within = standing_in(element, range);
-        if (within == Standing::absent) continue;
+        if (within == CallSite::absent) continue;
         const bool collection = term.is(TermKind::list) || term.is(TermKind::set);
         const bool one_of_many = term.is(TermKind::in_values);
-        if (within == Standing::computed || (!collection && !one_of_many)) return Standing::computed;
-        return one_of_many ? within : Standing::element;
+        if (within == CallSite::computed || (!collection && !one_of_many)) return CallSite::computed;
+        return one_of_many ? within : CallSite::element;
     }
-    return Standing::absent;
+    return CallSite::absent;
 }
 
-Standing standing_in(const cql::Statement& part, cql::TextRange range) {
+CallSite standing_in(const cql::Statement& part, cql::TextRange range) {
     const auto either = [&](const Term& value, const Term& key) {
         const auto in_value = standing_in(value, range);
         // A key is of the collection's inner type.
-        return in_value != Standing::absent                  ? in_value
-               : standing_in(key, range) != Standing::absent ? Standing::computed
-                                                             : Standing::absent;
+        return in_value != CallSite::absent                  ? in_value
+               : standing_in(key, range) != CallSite::absent ? CallSite::computed
+                                                             : CallSite::absent;
     };
     for (const auto& assignment : part.assignments) {
         const auto found = either(assignment.value, assignment.key);
-        if (found == Standing::absent) continue;
+        if (found == CallSite::absent) continue;
         const bool whole = assignment.kind == cql::AssignmentKind::set;
-        return whole || found == Standing::element ? found : Standing::computed;
+        return whole || found == CallSite::element ? found : CallSite::computed;
     }
     for (const auto& restriction : part.where) {
         const auto found = either(restriction.value, restriction.key);
-        if (found == Standing::absent) continue;
-        return restriction.subject == cql::Restriction::Subject::column ? found : Standing::computed;
+        if (found == CallSite::absent) continue;
+        return restriction.subject == cql::Restriction::Subject::column ? found : CallSite::computed;
     }
-    return Standing::absent;
+    return CallSite::absent;
 }
 
 enum class Verdict : std::uint8_t { harmless, valuable, opaque };
@@ -78,10 +78,10 @@ Verdict judge_now_string(const cql::Statement& part, const cql::Volatile& call, 
     const auto* column = table ? table->column(part.column_at(call.range)) : nullptr;
     if (!column) return Verdict::opaque;
     const auto standing = standing_in(part, call.range);
-    if (standing != Standing::plain && standing != Standing::element) return Verdict::opaque;
+    if (standing != CallSite::plain && standing != CallSite::element) return Verdict::opaque;
     const auto& type = *column->type;
     if (!mentions_timestamp(type)) return Verdict::harmless;
-    if (standing == Standing::plain) return type.kind == TypeKind::timestamp ? Verdict::valuable : Verdict::opaque;
+    if (standing == CallSite::plain) return type.kind == TypeKind::timestamp ? Verdict::valuable : Verdict::opaque;
     const bool of_timestamps = (type.kind == TypeKind::list || type.kind == TypeKind::set) &&
                                type.elements.size() == 1 && type.elements[0]->kind == TypeKind::timestamp;
     return of_timestamps ? Verdict::valuable : Verdict::opaque;
@@ -104,7 +104,7 @@ Verdict judge(const cql::Statement& part, const cql::Volatile& call, const cql::
     // What the servers refuse they are to refuse in their own words, of the application's own text.
     const auto* column = table ? table->column(part.column_at(call.range)) : nullptr;
     if (!column) return Verdict::opaque;
-    if (standing_in(part, call.range) != Standing::plain) return Verdict::valuable;
+    if (standing_in(part, call.range) != CallSite::plain) return Verdict::valuable;
     const auto gives = type_of(call.kind);
     const bool fits =
         column->type->kind == gives || (gives == TypeKind::timeuuid && column->type->kind == TypeKind::uuid);
@@ -181,7 +181,7 @@ bool Volatiles::collect(const cql::Statement& whole, const cql::Statement& part,
         const auto at = std::ranges::find(whole.volatiles, call.range, &cql::Volatile::range);
         if (at == whole.volatiles.end()) return false;
         found.push_back(
-            {static_cast<std::size_t>(at - whole.volatiles.begin()), standing_in(part, call.range) != Standing::plain});
+            {static_cast<std::size_t>(at - whole.volatiles.begin()), standing_in(part, call.range) != CallSite::plain});
     }
     return true;
 }
