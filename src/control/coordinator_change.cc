@@ -86,8 +86,9 @@ Task<Facts> Coordinator::gather(Migration migration, Move move) {
         }
     }
     if (const auto source = surroundings_.source.schema(); source && move.to == Phase::target_only) {
-        facts.open_lifetimes = open_lifetimes(*source, migration, options_.tenant_column, ended_rows_.of(migration.id),
-                                              *surroundings_.evidence.observations, Shard::here().clock().wall_micros());
+        facts.open_lifetimes =
+            open_lifetimes(*source, migration, options_.tenant_column, ended_rows_.of(migration.id),
+                           *surroundings_.evidence.observations, Shard::here().clock().wall_micros());
     }
     if (surroundings_.owed_schema) {
         auto owed = surroundings_.owed_schema(migration.scope);
