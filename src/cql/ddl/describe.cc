@@ -65,7 +65,7 @@ std::string indexed_columns(const Table& table, const Index& index) {
     if (auto several = columns_of(index)) {
         for (auto* names : {&several->partition_key, &several->columns})
             std::ranges::transform(*names, names->begin(), [](const auto& name) { return quote_identifier(name); });
-        const auto columns = fmt::format("{}", fmt::join(several->columns, ", "));
+        auto columns = fmt::format("{}", fmt::join(several->columns, ", "));
         if (several->partition_key.empty()) return columns;
         return fmt::format("({}), {}", fmt::join(several->partition_key, ", "), columns);
     }

@@ -11,9 +11,9 @@ namespace {
 using namespace std::chrono_literals;
 using routing::Phase;
 using routing::Side;
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 constexpr auto so = Phase::source_only, sa = Phase::shadow_async, ss = Phase::shadow_sync, tp = Phase::target_primary,
                to = Phase::target_only;

@@ -152,7 +152,7 @@ TEST(CompareAnswers, NamesThePartitionsThatDiffer) {
     const auto one = answer({{{1, "1"}, {2, "2"}, {3, "3"}}}), other = answer({{{3, "3.0"}, {2, "7"}, {4, "4"}}});
     const auto key = [](int k) { return cql::encode_int(k); };
     EXPECT_THAT(partitions_that_differ(view(one), view(other), table_of("rows"), 8),
-                testing::UnorderedElementsAre(key(1), key(2), key(4)));
+                ::testing::UnorderedElementsAre(key(1), key(2), key(4)));
     EXPECT_EQ(partitions_that_differ(view(one), view(other), table_of("rows"), 2).size(), 2U);
     auto renamed = table_of("rows");
     renamed.columns.front().name = "id";
@@ -190,14 +190,14 @@ Agreement agreement(const char* one, const char* other) {
 TEST(CompareAnswers, TwoCassandrasAgree) {
     const auto versions = agreement("cassandra-4.1", "cassandra-5.0");
     EXPECT_GT(versions.equal, 100U);
-    EXPECT_THAT(versions.different, testing::IsEmpty());
+    EXPECT_THAT(versions.different, ::testing::IsEmpty());
 }
 
 TEST(CompareAnswers, ACassandraAndAScyllaDifferWhereAnApplicationWouldSeeIt) {
     const auto kinds = agreement("cassandra-5.0", "scylla-5.2");
     EXPECT_GT(kinds.equal, 80U);
     EXPECT_THAT(kinds.different,
-                testing::UnorderedElementsAre(
+                ::testing::UnorderedElementsAre(
                     // A filter finds partitions that have nothing but statics; token(k) = MIN finds nothing.
                     "reads/050", "reads/056", "reads/057", "reads/058", "reads/112",
                     // A paging state of another statement.

@@ -7,7 +7,7 @@ namespace {
 
 using Next = CounterSettling::Next;
 
-class CounterSettlingTest : public testing::Test {
+class CounterSettlingTest : public ::testing::Test {
   protected:
     static journal::EntryId order(std::uint64_t id) { return journal::EntryId(id); }
 
