@@ -259,6 +259,15 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         for side, admin in admins.items():
             for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]):
                 admin.execute(grant)
+        own = connect(clusters["target"].inside, auth_provider=PlainTextAuthProvider(user, "e"))
+
+        def may_create_keyspaces() -> bool:  # the server has cached the refusal
+            with contextlib.suppress(Unauthorized):
+                own.execute(f"CREATE KEYSPACE IF NOT EXISTS {KEYSPACE} WITH replication = "
+                            "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+                return True
+            return False
+        support.eventually(may_create_keyspaces, "the CREATE grant is in effect", interval=0.5)
         process.cli("schema", "copy")
 
         def rights_are_in_effect() -> bool:  # the servers cache permissions

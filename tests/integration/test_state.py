@@ -77,6 +77,9 @@ def test_an_emptied_etcd_returns_no_tenant(proxy: Single, etcd: Etcd, keyspace: 
     assert phase_of(proxy.start(), "acme") == "source_only"
 
 
+RELEASED_PROGRESS = ("done", "total", "rows", "rows_per_second", "seconds_left", "waits")
+
+
 def stored(proxy: Single) -> list[Any]:
     """The members of each record that every release shows."""
     found = []
@@ -89,6 +92,8 @@ def stored(proxy: Single) -> list[Any]:
         assert status == 200, body
         (records,) = (value for value in body.values() if isinstance(value, list))
         assert records
+        for record in records if table == "jobs" else ():
+            record["progress"] = {member: record["progress"][member] for member in RELEASED_PROGRESS}
         found.append([{member: record[member] for member in members} for record in records])
     return found
 

@@ -70,6 +70,7 @@ void LateWrites::forget(routing::ScopeId scope) {
 std::vector<LateWrites::Look> LateWrites::all() const {
     const std::lock_guard lock(mutex_);
     std::vector<Look> looks;
+    looks.reserve(expected_.size());
     for (const auto& [look, expected] : expected_) looks.push_back(look);
     return looks;
 }

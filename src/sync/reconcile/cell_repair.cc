@@ -14,6 +14,7 @@ namespace {
 
 std::vector<const CellImage*> all_cells(const RowImage& row) {
     std::vector<const CellImage*> cells;
+    cells.reserve(row.cells.size());
     for (const auto& cell : row.cells) cells.push_back(&cell);
     return cells;
 }

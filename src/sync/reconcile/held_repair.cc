@@ -24,6 +24,7 @@ WorkOptions options_under_hold(WorkOptions options) {
 
 std::vector<cql::Token> partitions_of(const std::vector<Suspect>& suspects) {
     std::vector<cql::Token> partitions;
+    partitions.reserve(suspects.size());
     for (const auto& suspect : suspects) partitions.push_back(cql::murmur3_token(suspect.key.partition));
     return partitions;
 }
@@ -145,7 +146,7 @@ Task<Status> HeldRepair::leave_out_awaited(ShapePtr shape, Suspects suspects) {
     };
     if (std::ranges::none_of(*suspects, differs)) co_return ok();
     work_.report.moving += std::erase_if(*suspects, [&](const Suspect& suspect) {
-        OwedResync partition{shape->table().keyspace, shape->table().name, suspect.key.partition};
+        const OwedResync partition{shape->table().keyspace, shape->table().name, suspect.key.partition};
         return differs(suspect) && work_.options.owes_resync(partition);
     });
     // An order that was carried out since the reads is owed no more, and what they showed is over.
