@@ -46,6 +46,7 @@ std::vector<FleetStatus::Proxy> proxies_of(Membership& membership, const StoreLi
         if (unseated == 0) by_seat.try_emplace(seat, FleetStatus::Proxy{"", seat});
     }
     std::vector<FleetStatus::Proxy> proxies;
+    proxies.reserve(by_seat.size());
     for (auto& entry : by_seat) proxies.push_back(std::move(entry.second));
     return proxies;
 }

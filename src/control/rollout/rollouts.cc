@@ -127,7 +127,7 @@ Task<Status> Rollouts::store_new(Owned rollout) {
     co_return ok();
 }
 
-Task<Status> Rollouts::store_progress(Owned rollout) {
+Task<Status> Rollouts::store_progress(const Owned& rollout) {
     std::map<std::string, std::string> notes;
     notes[std::to_string(rollout->id)] = encode_progress(*rollout);
     return coordinator_.book().on_store([notes](StateStore& store) { return store.set_rollout_notes(notes); });
@@ -143,7 +143,7 @@ Task<void> Rollouts::keep_progress(Owned rollout) {
     }
 }
 
-Task<Status> Rollouts::audit(Owned rollout, std::string command, std::string by) {
+Task<Status> Rollouts::audit(const Owned& rollout, std::string command, std::string by) {
     AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
     entry.command = std::move(command);

@@ -56,10 +56,10 @@ class Rollouts {
     std::set<std::string> unproven() const;
     Status check_free(const WavePlan& plan) const;
     Task<Status> store_new(Owned rollout);
-    Task<Status> store_progress(Owned rollout);
+    Task<Status> store_progress(const Owned& rollout);
     /// Retries until it succeeds or the process stops.
     Task<void> keep_progress(Owned rollout);
-    Task<Status> audit(Owned rollout, std::string command, std::string by);
+    Task<Status> audit(const Owned& rollout, std::string command, std::string by);
     Task<void> drive(Owned rollout, bool is_taken_over);
     Task<void> notify(Owned rollout);
 

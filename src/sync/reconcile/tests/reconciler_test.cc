@@ -94,7 +94,8 @@ class ReconcilerTest : public ::testing::Test {
     /// time which the primary never saw.
     std::int64_t repaired_over(std::int64_t deletion) {
         auto primary = std::make_shared<std::int64_t>(10), shadow = std::make_shared<std::int64_t>(deletion);
-        const auto play = [](testing::FakeSession& session, std::shared_ptr<std::int64_t> newest, std::int64_t hidden) {
+        const auto play = [](testing::FakeSession& session, const std::shared_ptr<std::int64_t>& newest,
+                             std::int64_t hidden) {
             session.answer = [newest, hidden](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
                 if (asked.text.starts_with("SELECT"))
                     return rows_of(*newest > hidden ? std::optional(Seen{1, *newest}) : std::nullopt);
