@@ -135,7 +135,8 @@ TEST_F(SchemaChangeTest, ASourceThatNobodyComesBackToIsNotAsked) {
 }
 
 TEST_F(SchemaChangeTest, DatacentersAreCalledByTheirNamesThere) {
-    start([](World&, ProxyContext& context) {
+    start([](World& made, ProxyContext& context) {
+        made.target->datacenter = "aws";
         context.ddl[1].datacenters = {{"dc1", {"aws", "5"}}};
         context.ddl[0].datacenters = {{"aws", {"dc1", ""}}};
     });
@@ -150,7 +151,8 @@ TEST_F(SchemaChangeTest, DatacentersAreCalledByTheirNamesThere) {
 }
 
 TEST_F(SchemaChangeTest, ADatacenterThatOnlyClientsKnowIsNeitherClusters) {
-    start([](World&, ProxyContext& context) {
+    start([](World& made, ProxyContext& context) {
+        made.target->datacenter = "aws";
         context.options.datacenter = "shown";
         context.ddl[1].datacenters = {{"dc1", {"aws", "5"}}};
     });
