@@ -89,7 +89,8 @@ TEST(ConfigCommand, TheExampleIsRight) {
     std::istringstream lines(example_file());
     std::string all;
     for (std::string line; std::getline(lines, line);) {
-        const bool is_setting = line.size() > 1 && line[0] == '#' && line[1] != ' ' && !line.ends_with("-password") &&
+        const bool is_setting = line.size() > 1 && line[0] == '#' && line[1] != ' ' &&
+                                line.find("-file: /etc/") == std::string::npos &&
                                 line.find("''") == std::string::npos && line.find("[]") == std::string::npos;
         all += (is_setting ? line.substr(1) : line) + "\n";
     }

@@ -40,7 +40,7 @@ std::vector<std::string> offered(std::vector<std::string> typed) {
 TEST(Completion, OffersVerbsOptionsAndTheirValues) {
     EXPECT_THAT(offered({"s"}), ElementsAre("schema", "serve", "status", "switch"));
     EXPECT_THAT(offered({"job", ""}), ElementsAre("pace", "pause", "resume", "stop", "watch"));
-    EXPECT_THAT(offered({"verify", "acme", "--r"}), ElementsAre("--rate", "--repair"));
+    EXPECT_THAT(offered({"verify", "acme", "--r"}), ElementsAre("--rate", "--repair", "--report", "--restart"));
     EXPECT_THAT(offered({"switch", "acme", "--to", "shadow"}), ElementsAre("shadow_async", "shadow_sync"));
     EXPECT_THAT(offered({"status", "-o", ""}), ElementsAre("json", "table"));
     EXPECT_THAT(offered({"migration", "create", "x", "--tenants-file", ""}), ElementsAre(":files"));
