@@ -13,8 +13,7 @@ constexpr MemberId kThird{3};
 class Leader : public testing::Test {
   protected:
     Leader() {
-        member_.tick(now_);
-        carry_out();
+        pass(kSilence + 2 * kBeat);  // a proxy listens for a leader before it takes over
         member_.receive(kOther, {store_, Hello{}}, now_);
         carry_out();
     }

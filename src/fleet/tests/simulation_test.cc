@@ -153,7 +153,7 @@ class Broken : public testing::TestWithParam<std::size_t> {};
 
 TEST_P(Broken, IsFound) {
     const auto rule = static_cast<Rule>(GetParam());
-    const auto count = from_environment("PENUMBRA_FLEET_SEEDS", 2000);
+    const auto count = from_environment("PENUMBRA_FLEET_SEEDS", 8000);
     for (std::uint64_t seed = 1; seed <= count; ++seed) {
         const auto schedule = Schedule::with(incident_for(rule), seed);
         if (const auto wrong = World(schedule, rule).run()) {

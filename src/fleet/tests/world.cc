@@ -22,8 +22,10 @@ std::optional<std::string> World::run() {
         start(proxy, kRequestLife);
     }
     for (const auto& fault : schedule_.faults) after(fault.at, [this, &fault] { strike(fault); });
+    // Calm runs count refusals, so their clients wait until the fleet is founded.
+    const auto first_request = schedule_.calm ? Seconds(3) : Seconds(1);
     for (int row = 0; row < kRows; ++row)
-        after(random_.between(Seconds(1), Seconds(2)), [this, row] { next_order(row); });
+        after(first_request + random_.between(Nanos(0), Seconds(1)), [this, row] { next_order(row); });
     goals_ = {Phase::target_primary, Phase::source_only};
     after(Seconds(2), [this] { operate(); });
     after(schedule_.lasts, [this] {
@@ -238,13 +240,17 @@ void World::write_store(const Ask& ask) {
 void World::operate() {
     for (auto& proxy : proxies_) {
         if (!leads(proxy) || !proxy.has_workflow) continue;
+        // A command first stores its audit entry. Only a store that fails between the two leaves a change undecided.
+        if (schedule_.calm && !can_store(proxy)) continue;
         on(proxy, Nanos(0), [this, &proxy] {
             const auto now = clock_of(proxy);
             for (const auto id : kScopes) {
                 auto& goal = goals_[id.value()];
                 const auto at = proxy.member->record().scope(id).phase;
                 if (at == goal && random_.one_in(10)) {
-                    goal = random_.one_in(15) ? Phase::target_only : routing::kPhases[random_.below(4)];
+                    // A completed scope never moves again, and calm runs check that scopes still move.
+                    goal =
+                        !schedule_.calm && random_.one_in(15) ? Phase::target_only : routing::kPhases[random_.below(4)];
                 }
                 if (at == goal || at == Phase::target_only) continue;
                 const int step = goal > at ? 1 : -1;
