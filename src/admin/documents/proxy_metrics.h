@@ -2,6 +2,7 @@
 
 #include "control/model/surroundings.h"
 #include "metrics/exposition.h"
+#include "proxy/data_plane.h"
 
 /// Metrics that every proxy exports, whether it leads or not.
 namespace penumbra::admin {
