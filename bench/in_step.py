@@ -7,26 +7,18 @@ explains the figures.
 from __future__ import annotations
 
 import argparse
-import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
-from pathlib import Path
 
 from cassandra.concurrent import execute_concurrent_with_args
-from pair_stand import Figures, Stand, connected, new_parser, new_stand, positive, run, show
+from pair_stand import Figures, Stand, connected, cpu_seconds, new_parser, new_stand, positive, run, show
 from support import eventually
 
 GOALS: dict[str, float] = {"lag_seconds": 1, "cpu_to_plain": 4, "missing": 0}
 # The column that each kind writes, its value, and the condition.
 KINDS = {"plain": ("v", 1, ""), "conditional": ("v", 1, " IF NOT EXISTS"), "list": ("l", [1, 2, 3], "")}
 SAMPLE_INTERVAL = 0.2  # Seconds. Each sample costs the proxy some of the CPU time that is measured.
-
-
-def cpu_seconds(pid: int) -> float:
-    """User and system time of all threads."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def missing_on_shadow(stand: Stand, kind: str, ids: range) -> int:
@@ -74,7 +66,6 @@ def measure(options: argparse.Namespace) -> Figures:
             burst(stand, kind, range(-options.writes // 2, 0), options.in_flight)
         for kind in KINDS:
             figures = kinds[kind] = burst(stand, kind, range(options.writes), options.in_flight)
-            assert figures["cpu_us_per_write"], "the burst took less than a clock tick of CPU time; raise --writes"
             figures["cpu_to_plain"] = round(figures["cpu_us_per_write"] / kinds["plain"]["cpu_us_per_write"], 2)
             show(kind, figures)
     worst = {name: max(each[name] for each in kinds.values()) for name in ("most_pending", "drain_seconds", *GOALS)}

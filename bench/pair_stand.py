@@ -14,11 +14,13 @@ import shutil
 import signal
 import sys
 import tempfile
+import time
 import traceback
 import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
@@ -43,10 +45,29 @@ class Stand:
         self.proxy.cli("migration", "create", tenant, "--tenant", tenant, "--table", f"{self.keyspace}.*")
         self.proxy.cli("run", tenant, "--until", phase)
 
+    def ask(self, path: str, body: Any = None) -> Any:
+        return ask(self.proxy, path, body)
+
+
+def ask(proxy: Penumbra, path: str, body: Any = None) -> Any:
+    """A GET of the admin API, or a POST of `body`. Keeps to the API's rate limit."""
+    while True:
+        status, answer = proxy.http("GET" if body is None else "POST", f"/v1/{path}", body)
+        if status != HTTPStatus.TOO_MANY_REQUESTS:
+            assert status < 300, f"{path}: {status} {answer}"
+            return answer
+        time.sleep(0.1)
+
+
+def cpu_seconds(pid: int) -> float:
+    """Of all threads. No thread of a serving proxy ends."""
+    threads = Path(f"/proc/{pid}/task").iterdir()
+    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
+
 
 @contextlib.contextmanager
-def connected(contact_point: str) -> Iterator[Session]:
-    session = support.connect(contact_point)
+def connected(contact_point: str, **options: Any) -> Iterator[Session]:
+    session = support.connect(contact_point, **options)
     try:
         yield session
     finally:

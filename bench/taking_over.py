@@ -16,13 +16,12 @@ import statistics
 import sys
 import time
 from collections.abc import Iterator
-from typing import Any
 
 from ledger import Ledger, writing
 from members import Etcd, Member, leader_of
-from pair_stand import Figures, Stand, connected, new_parser, new_stand, positive, run, show
+from pair_stand import Figures, Stand, ask, connected, new_parser, new_stand, positive, run, show
 from recovery import wait_recovered
-from support import Penumbra, eventually
+from support import eventually
 
 GOALS: dict[str, float] = {"write_gap_ms": 2000, "status_ms": 2000, "lost": 0, "etcd_mib_after_a_year": 2048}
 COPY_TABLES = 20
@@ -34,26 +33,20 @@ YEAR = 365 * 24 * 3600
 MIB = 1 << 20
 
 
-def ask(proxy: Penumbra, path: str, body: Any = None) -> Any:
-    status, answer = proxy.http("GET" if body is None else "POST", f"/v1/{path}", body)
-    assert status < 300, f"{path}: {status} {answer}"
-    return answer
-
-
 def shadow(stand: Stand, name: str, tenants: list[str], tables: list[str]) -> None:
     allowed = [f"{stand.keyspace}.{table}" for table in tables]
     ask(stand.proxy, "migrations", {"name": name, "tenants": tenants, "tables": {"allow": allowed}})
     ask(stand.proxy, f"migrations/{name}/switch", {"to": "shadow_async"})
 
 
-def copy_half(stand: Stand, checkpoints: int) -> int:
-    """Returns the job's id. Where the tenant is the partition key, each tenant and table gets one checkpoint."""
+def copy_half(stand: Stand, partitions: int) -> int:
+    """Returns the job's id. Where the tenant is the partition key, progress counts partitions."""
     tables = [f"copied{number}" for number in range(COPY_TABLES)]
     for table in tables:
         stand.session.execute(f"CREATE TABLE {stand.keyspace}.{table} (tenant text PRIMARY KEY, v int)", timeout=120)
-    shadow(stand, "copied", [f"c{number}" for number in range(math.ceil(2 * checkpoints / COPY_TABLES))], tables)
+    shadow(stand, "copied", [f"c{number}" for number in range(math.ceil(2 * partitions / COPY_TABLES))], tables)
     job: int = ask(stand.proxy, "migrations/copied/copy", {})["id"]
-    eventually(lambda: ask(stand.proxy, f"jobs/{job}")["progress"]["done"] >= checkpoints, "half is copied", 600)
+    eventually(lambda: ask(stand.proxy, f"jobs/{job}")["progress"]["done"] >= partitions, "half is copied", 600)
     ask(stand.proxy, f"jobs/{job}/pause", {})
     return job
 
@@ -133,12 +126,12 @@ def measure_state(options: argparse.Namespace, name: str) -> Figures:
     with new_stand(options, name) as stand:
         began, job = time.monotonic(), None
         if name == "large":
-            job = copy_half(stand, options.checkpoints)
+            job = copy_half(stand, options.partitions)
             for number in range(options.migrations - 2):
                 shadow(stand, f"idle{number}", [f"idle{number}"], ["items"])
         ledger = Ledger(stand.keyspace, "written")
         stand.migrate(ledger.tenant, "shadow_sync")
-        figures: Figures = {"checkpoints": ask(stand.proxy, f"jobs/{job}")["progress"]["done"] if job else 0}
+        figures: Figures = {"partitions": ask(stand.proxy, f"jobs/{job}")["progress"]["done"] if job else 0}
         with moved_to_fleet(stand, options) as (etcd, members):
             figures["migrations"] = len(ask(leader_of(members, 120), "migrations")["migrations"])
             figures["setup_seconds"] = round(time.monotonic() - began)
@@ -167,7 +160,7 @@ def main() -> None:
     parser = new_parser("bench/fleet", __doc__)
     add = parser.add_argument
     add("--migrations", type=positive, default=2000, metavar="N", help="of the large state; default: 2000")
-    add("--checkpoints", type=positive, default=50_000, metavar="N", help="of the paused copy; default: 50000")
+    add("--partitions", type=positive, default=50_000, metavar="N", help="copied before the pause; default: 50000")
     add("--kills", type=positive, default=3, metavar="N", help="takeovers with each state; default: 3")
     add("--idle", type=positive, default=30, metavar="SECONDS", help="time to watch etcd; default: 30")
     sys.exit(run(parser.parse_args(), measure, GOALS))
