@@ -162,3 +162,19 @@ def test_a_table_that_is_compact_on_one_cluster_alone_is_refused(penumbra, both,
     with pytest.raises(CommandFailed) as refused:
         process.cli("switch", "rows", "--to", "shadow_async")
     assert "COMPACT STORAGE on only one cluster" in str(refused.value)
+
+
+def test_a_list_that_is_the_only_static_value(moved, both_sides) -> None:
+    process, session, move = moved
+    source, target = both_sides
+    session.execute("CREATE TABLE carts (id int, n int, tags list<int> STATIC, PRIMARY KEY (id, n))", timeout=60)
+    move("shadow_async")
+    session.execute("UPDATE carts SET tags = [1, 2] WHERE id = 1 IF tags = null")
+    session.execute("UPDATE carts SET tags = tags + [3] WHERE id = 2")
+    process.settled()
+    assert rows(target, "SELECT id, tags FROM carts") == [(1, [1, 2]), (2, [3])]
+
+    source.execute("UPDATE carts SET tags = [4] WHERE id = 3")
+    target.execute("DELETE tags FROM carts WHERE id = 2")
+    process.cli("verify", "rows", "--repair")
+    assert rows(target, "SELECT id, tags FROM carts") == [(1, [1, 2]), (2, [3]), (3, [4])]

@@ -178,6 +178,8 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
                 for (auto& one : plan_writes(*shape, key, {}, Marker::by_insert, at_now).writes)
                     to->push_back({shape, key, std::move(one)});
                 for (const auto& cell : suspect->primary->cells) raise(cell, now);
+                // The static columns have no marker: if they are all lists, nothing else creates their row.
+                for (const auto& whole : suspect->primary->wholes) lists.emplace_back(&whole, nullptr);
                 break;
             }
             case DifferenceKind::extra: {
