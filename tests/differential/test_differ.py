@@ -168,6 +168,13 @@ def test_known_differences_explain_only_what_they_say() -> None:
     warned = Answer({"opcode": 8, "kind": 1, "warnings": ["`USE <keyspace>` with prepared statements is considered to be an anti-pattern …"]})
     assert known.reason({"kind": "prepare"}, warned, result) == "warning about USE"
     assert known.reason({"kind": "prepare"}, Answer({"opcode": 8, "kind": 1, "warnings": ["another"]}), result) is None
+    here, there, other = (Answer({"opcode": 0, "code": 0x2000, "message": message}) for message in (
+        "line 1:95 no viable alternative at input ')' (...afc), g = [(])...)",
+        "line 1:54 no viable alternative at input ')' (...now()), g = [(])...)", "line 1:54 mismatched input 'g'"))
+    stamped = {"kind": "query", "text": "UPDATE t SET a = now(), g = ()"}
+    assert known.reason(stamped, here, there) == "place of a syntax error"
+    assert known.reason(stamped, here, other) is None
+    assert known.reason({"kind": "query", "text": "UPDATE t SET g = ()"}, here, there) is None
     old, new = [("k", "t", "c0", 9)], [("k", "t", "c0", 9), ("k", "t", "c1", 9)]
     read, rows = {"kind": "execute", "reads": True}, Answer({"opcode": 8, "kind": 2})
     of_cassandra = Answer({"opcode": 0, "code": 0x1200, "message": "Operation timed out - received only 0 responses."})

@@ -49,6 +49,13 @@ def _full_last_page(step: Step, ours: Answer, theirs: Answer) -> bool:
             and len(theirs.rows) == step.get("page_size") and rest[0] == rest[1])
 
 
+def _quotes_the_values(step: Step, ours: Answer, theirs: Answer) -> bool:
+    def complaint(answer: Answer) -> str:
+        return re.sub(r"^line \d+:\d+ | \(\.\.\..*", "", str(answer.shown.get("message")), flags=re.DOTALL)
+    return (ours.code == theirs.code == 0x2000 and complaint(ours) == complaint(theirs)
+            and re.search(r"\b(now|uuid|current_?\w+)\s*\(\s*\)", step.get("text", ""), re.IGNORECASE) is not None)
+
+
 def _but_for_warnings(step: Step, ours: Answer, theirs: Answer, *part_of_warning: str) -> bool:
     def rest(answer: Answer) -> dict:
         kept = [one for one in answer.shown.get("warnings", []) if not any(part in one for part in part_of_warning)]
@@ -75,6 +82,9 @@ KNOWN: list[Known] = [
     Known("full last page",
           "Where a page ends with the last row, Cassandra promises another one, which is empty. The proxy knows its own tables.",
           _full_last_page),
+    Known("place of a syntax error",
+          "The proxy replaces now() and similar calls by values. The server's syntax error quotes the text that it received.",
+          _quotes_the_values),
     Known("warning about USE",
           "Cassandra warns once per connection that unqualified names are prepared after USE, with an id made of the "
           "keyspace's name. The proxy's connections are shared by many clients, so the warning comes to some of them, and "
