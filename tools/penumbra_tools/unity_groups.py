@@ -1,7 +1,7 @@
 """Sorts C++ sources into groups that compile as one file each.
 
 Most of a compiler's time here goes into headers, which files of one group share. Two files may be in one group only if
-neither defines for itself (in an unnamed namespace, as static or by #define) a name that the other one contains.
+neither defines for itself (in an unnamed namespace, as static or by #define) a name that the other one uses.
 """
 
 import re
@@ -9,13 +9,15 @@ from pathlib import Path
 
 LARGEST = 180_000  # bytes of sources in a group: one group must not keep one core busy when the others are done
 
-COMMENT_OR_TEXT = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.DOTALL)
+COMMENT_OR_TEXT = re.compile(r"""//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|'\\?"'|"(?:\\.|[^"\\\n])*\"""", re.DOTALL)
 WORD = re.compile(r"[A-Za-z_]\w*")
 DEFINED = re.compile(r"(?:struct|class|enum class|enum|union|using|namespace|#define)\s+(\w+)|(\w+)\s*(?:[(={;\[]|$)")
 
 OWN = ("static ", "constexpr ", "const ", "#define ")
-# Tests and using-declarations would keep most files apart. If they clash, the compiler names both places.
-RARELY_CLASHES = re.compile(r"^(?:using (?!testing)[^=\n]*;|TEST.*)", re.MULTILINE)
+# Tests, using-declarations and template parameters would keep most files apart. If they clash, the compiler names both places.
+RARELY_CLASHES = re.compile(r"^(?:using [^=\n]*;|(?:INSTANTIATE_)?TEST.*|template <[^<>\n]*>)", re.MULTILINE)
+# A member or a qualified name is not looked up in an unnamed namespace.
+QUALIFIED = re.compile(r"(?<!\.\.)(?:\.|(?<! )->|(?<=[\w>])::)[A-Za-z_]\w*")
 
 
 def own_names(text: str) -> set[str]:
@@ -55,7 +57,7 @@ def unity_groups(files: list[Path]) -> list[list[Path]]:
         # `}  // namespace` ends an unnamed namespace: the slashes have to survive.
         text = COMMENT_OR_TEXT.sub(lambda found: "//" if found[0].startswith("//") else " ", source)
         own = own_names(RARELY_CLASHES.sub("", text))
-        facts = own, set(WORD.findall(text)), len(source)
+        facts = own, set(WORD.findall(QUALIFIED.sub(" ", text))), len(source)
         group = next((group for group in groups if group.takes(*facts)), None)
         if group is None:
             group = Group()
