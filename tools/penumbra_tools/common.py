@@ -26,9 +26,9 @@ def state_dir() -> Path:
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "penumbra"
 
 
-def clang_tool(name: str) -> str:
-    """The command of a clang tool: version 16, which CI runs, or else the system's default."""
-    return f"{name}-16" if shutil.which(f"{name}-16") else name
+def clang_tool(name: str, version: int) -> str:
+    """The command of a clang tool: the version that CI runs, or else the system's default."""
+    return f"{name}-{version}" if shutil.which(f"{name}-{version}") else name
 
 
 @contextlib.contextmanager

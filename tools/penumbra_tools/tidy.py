@@ -1,6 +1,6 @@
 """clang-tidy on a set of files, with a cache of the files that were clean.
 
-clang-tidy spends most of its time in library headers. The sources of a module are therefore concatenated and checked as
+clang-tidy spends most of its time parsing headers. The sources of a module are therefore concatenated and checked as
 one file. Including them instead would disable the checks that look at the main file only.
 """
 
@@ -19,29 +19,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from .common import ToolError, cache_dir, clang_tool
+from .includes import with_headers
 from .unity_groups import unity_groups
 
 ROOT = Path(__file__).resolve().parents[2]
-PROGRAM = clang_tool("clang-tidy")
-
-
-@functools.cache
-def _includes(file: Path) -> frozenset[Path]:
-    """The project's own headers that `file` names."""
-    names = re.findall(r'^\s*#\s*include\s*"([^"]+)"', file.read_text(encoding="utf-8"), re.MULTILINE)
-    found = (folder / name for name in names for folder in (file.parent, ROOT / "src", ROOT / "bench"))
-    return frozenset(header.resolve() for header in found if header.is_file())
-
-
-def _with_headers(source: Path) -> set[Path]:
-    """`source` and all headers of the project that it includes, however deep."""
-    seen = {source}
-    left = [source]
-    while left:
-        fresh = _includes(left.pop()) - seen
-        seen |= fresh
-        left.extend(fresh)
-    return seen
+PROGRAM = clang_tool("clang-tidy", 22)  # older versions also match in library headers, which doubles the time
 
 
 def _output(command: list[str | Path]) -> str:
@@ -79,7 +61,7 @@ class Tidy:
     def __init__(self, files: list[Path]) -> None:
         self._headers = {file for file in files if file.suffix == ".h"}
         sources = [file for file in files if file.suffix == ".cc"]
-        self._units = sources + sorted(self._headers.difference(*map(_with_headers, sources)))
+        self._units = sources + sorted(self._headers.difference(*map(with_headers, sources)))
         self._settings = b"".join([(ROOT / ".clang-tidy").read_bytes(), Path(__file__).read_bytes(),
                                    _output([PROGRAM, "--version"]).split("\n")[0].encode()])
 
@@ -106,7 +88,7 @@ class Tidy:
     def _stamp(self, unit: Path) -> Path:
         """The stamp is outside the tree and named by content, so that checkouts share it."""
         digest = hashlib.sha256(self._settings)
-        for file in sorted(_with_headers(unit)):
+        for file in sorted(with_headers(unit)):
             digest.update(f"{file.relative_to(ROOT)} {file in self._headers}\n".encode())
             digest.update(file.read_bytes())
         return cache_dir() / "tidy" / digest.hexdigest()
@@ -114,7 +96,7 @@ class Tidy:
     def _check(self, flags: list[str], group: list[Path]) -> list[Path]:
         """Prints the findings and returns the files that are clean."""
         text, origins = _concatenate(group)
-        headers = self._headers & set().union(*map(_with_headers, group))
+        headers = self._headers & set().union(*map(with_headers, group))
         header_filter = "|".join(f"^{re.escape(str(header))}$" for header in headers) or "^$"
         with tempfile.NamedTemporaryFile("w", suffix=".cc", encoding="utf-8") as joined:
             print(text, file=joined, flush=True)

@@ -14,7 +14,7 @@ WORD = re.compile(r"[A-Za-z_]\w*")
 DEFINED = re.compile(r"(?:struct|class|enum class|enum|union|using|namespace|#define)\s+(\w+)|(\w+)\s*(?:[(={;\[]|$)")
 
 OWN = ("static ", "constexpr ", "const ", "#define ")
-# Tests, using-declarations and template parameters would keep most files apart. If they clash, the compiler names both places.
+# Tests, using-declarations and template parameters would keep most files apart. The compiler reports a clash of these.
 RARELY_CLASHES = re.compile(r"^(?:using [^=\n]*;|(?:INSTANTIATE_)?TEST.*|template <[^<>\n]*>)", re.MULTILINE)
 # A member or a qualified name is not looked up in an unnamed namespace.
 QUALIFIED = re.compile(r"(?<!\.\.)(?:\.|(?<! )->|(?<=[\w>])::)[A-Za-z_]\w*")

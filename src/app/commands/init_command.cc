@@ -74,7 +74,8 @@ Result<InitArguments> parse_init_arguments(const std::vector<std::string>& args)
         if (args[i] == "--overwrite") {
             parsed.overwrites = true;
         } else if (args[i] == "--output") {
-            output = ++i < args.size() && !args[i].starts_with("--") ? args[i] : "";
+            ++i;
+            output = i < args.size() && !args[i].starts_with("--") ? args[i] : "";
         } else if (name == "--output") {
             output = args[i].substr(name.size() + 1);
         } else {

@@ -103,6 +103,7 @@ Task<Status> RowComparer::read_shadow_neighbours(ShapePtr shape, Suspects suspec
 Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(ShapePtr shape, Suspects suspects) {
     std::vector<std::optional<RowImage>> images(suspects->size());
     std::vector<Task<Status>> tasks;
+    tasks.reserve(suspects->size());
     for (std::size_t i = 0; i < suspects->size(); ++i)
         tasks.push_back(read_one(shape, &work.from, work.from_times, &(*suspects)[i].key, &images[i]));
     auto read = co_await all_succeed(std::move(tasks));

@@ -32,7 +32,7 @@ class Contract {
         if (!route) return status < 400 ? "" : mistake(at("/components/schemas/Problem"), body, "");
         std::string verb(method);
         for (auto& c : verb) c = static_cast<char>(c | 0x20);
-        const auto& responses = document_.at("paths").at(route->path.data()).at(verb).at("responses").as_object();
+        const auto& responses = document_.at("paths").at(route->path).at(verb).at("responses").as_object();
         const auto* response = responses.if_contains(fmt::format("{}", status));
         if (!response && status < 400) return fmt::format("status {} is not in the document", status);
         if (!response) response = &responses.at("default");

@@ -88,7 +88,7 @@ TEST(ManPage, HasEveryVerbWithItsOptions) {
 
 std::string output_of(const std::string& command) {
     std::string out;
-    auto* pipe = ::popen(command.c_str(), "r");
+    auto* pipe = ::popen(command.c_str(), "r");  // NOLINT(bugprone-command-processor): the shell is under test
     char part[4096];
     while (const auto got = std::fread(part, 1, sizeof(part), pipe)) out.append(part, got);
     EXPECT_EQ(::pclose(pipe), 0) << command;
