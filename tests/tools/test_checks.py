@@ -1,4 +1,4 @@
-"""The lint and the layer check fail when they should."""
+"""The lint, the header check and the layer check fail when they should."""
 
 import os
 import shutil
@@ -60,6 +60,16 @@ def test_a_use_after_move_is_reported_at_its_line(project, name):
 def test_a_lint_without_history_fails_in_ci(project):
     done = run(project / "tools/lint", CI="true")
     assert (done.returncode, "NOTHING WAS CHECKED" in done.stdout) == (1, True)
+
+
+def test_a_header_may_not_rely_on_its_includer(project):
+    (project / "src/m/outer.h").write_text('#pragma once\n#include <string>\n#include "m/inner.h"\n')
+    (project / "src/m/inner.h").write_text("#pragma once\nstd::string name();\n")
+    done = run(project / "tools/check-headers")
+    assert (done.returncode, "src/m/inner.h:2" in done.stderr) == (1, True)
+    (project / "src/m/inner.h").write_text("#pragma once\n#include <string>\nstd::string name();\n")
+    done = run(project / "tools/check-headers")
+    assert (done.returncode, done.stdout) == (0, "headers: 2 in 1 chains, 0 chains do not compile\n")
 
 
 @pytest.mark.parametrize(("folders", "error"), [("rows;jobs", ""), ("jobs+rows", ""), ("jobs;rows", "higher layer"),
