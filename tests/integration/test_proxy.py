@@ -82,8 +82,7 @@ def test_the_proxy_is_the_only_node(front, connect, source) -> None:
     assert {local.rpc_address, local.broadcast_address, local.listen_address} == {address}
     assert local.release_version == shown_version(source)
     assert session.execute("SELECT * FROM system.peers").all() == []
-    if not source.is_scylla:
-        assert session.execute("SELECT * FROM system.peers_v2").all() == []
+    assert session.execute("SELECT * FROM system.peers_v2").all() == []
     chosen = session.execute("SELECT rpc_address AS a, release_version FROM system.local WHERE key = 'local'").one()
     assert (chosen.a, chosen.release_version) == (address, shown_version(source))
     assert session.execute("SELECT count(*) FROM system.peers").one()[0] == 0

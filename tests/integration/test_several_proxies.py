@@ -59,9 +59,8 @@ def test_two_proxies_find_each_other(penumbra, connect, source) -> None:
                       "the first proxy shows the second")
     local = connect(two).execute("SELECT rpc_address, rack, host_id, tokens, schema_version FROM system.local").one()
     assert [tuple(row) for row in rows] == [tuple(local)]
-    if not source.is_scylla:
-        page = session.execute(SimpleStatement("SELECT peer, native_port FROM system.peers_v2", fetch_size=1)).all()
-        assert page == [(two_address, 9042)]
+    page = session.execute(SimpleStatement("SELECT peer, native_port FROM system.peers_v2", fetch_size=1)).all()
+    assert page == [(two_address, 9042)]
     hosts = connect(one).cluster.metadata
     assert sorted(host.address for host in hosts.all_hosts()) == [two_address, one_address]
     assert len(hosts.token_map.ring) == 32
@@ -78,7 +77,7 @@ def test_two_proxies_find_each_other(penumbra, connect, source) -> None:
 
 def test_the_schema_agrees_through_all_of_them(penumbra, connect, source, keyspace) -> None:
     """As drivers and migration tools ask: one version in system.local and in every row of the peers, by any proxy."""
-    tables = ("local", "peers") if source.is_scylla else ("local", "peers", "peers_v2")
+    tables = ("local", "peers", "peers_v2")
     flags = ("--proxies", f"{ONE},{TWO}")
     processes: list[Penumbra] = [penumbra(*flags), penumbra(*flags, address=TWO)]
     sessions = [connect(process) for process in processes]

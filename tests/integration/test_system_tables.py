@@ -52,7 +52,7 @@ def test_answers_are_a_servers(request, penumbra, connect, which) -> None:
         session.cluster.profile_manager.default.row_factory = tuple_factory
     texts = [f"SELECT {selectors} FROM system.local {tail}" for selectors in SAME for tail in TAILS]
     texts += [f"SELECT {selectors} FROM system.{table} {tail}" for selectors in PEERS for tail in PEER_TAILS
-              for table in ("peers", "peers_v2")]
+              for table in (("peers",) if cluster.is_scylla else ("peers", "peers_v2"))]
     different = []
     for text, expected, seen in zip(texts, answers(direct, texts), answers(through, texts), strict=True):
         if "*, key" in text:        # Addresses and tokens are ours: as many rows, of the same columns.
@@ -60,6 +60,15 @@ def test_answers_are_a_servers(request, penumbra, connect, which) -> None:
         if expected != seen:
             different.append(f"{text}\n  {expected}\n  {seen}")
     assert not different, f"{len(different)} of {len(texts)}:\n" + "\n".join(different[:20])
+
+
+@pytest.mark.parametrize("phase", ["source_only", "target_only"])
+def test_peers_v2_has_the_columns_of_cassandra_on_any_primary(penumbra, connect, phase) -> None:
+    result = connect(penumbra("--phase", phase)).execute("SELECT * FROM system.peers_v2")
+    columns = zip(result.column_names, result.column_types, strict=True)
+    assert ", ".join(f"{name} {kind.cql_parameterized_type()}" for name, kind in columns) == (
+        "peer inet, peer_port int, data_center varchar, host_id uuid, native_address inet, native_port int, preferred_ip inet, "
+        "preferred_port int, rack varchar, release_version varchar, schema_version uuid, tokens set<varchar>")
 
 
 @pytest.mark.parametrize("version", [4, pytest.param(5, marks=support.NEEDS_V5)])

@@ -21,6 +21,34 @@ using cql::TermKind;
 /// The tag of paging states that are neither cluster's: ours.
 constexpr Byte kOwnPages = 2;
 
+/// system.peers_v2 as Cassandra defines it, for a primary without that table. A driver that has read the table once
+/// keeps reading it, and an error closes its connection. The table must therefore survive a change of the primary.
+const cql::Table& standard_peers_v2() {
+    static const cql::Table table = [] {
+        const auto inet = cql::scalar(cql::TypeKind::inet);
+        const auto port = cql::scalar(cql::TypeKind::int_);
+        const auto text = cql::scalar(cql::TypeKind::text);
+        const auto uuid = cql::scalar(cql::TypeKind::uuid);
+        cql::Table made;
+        made.keyspace = "system";
+        made.name = "peers_v2";
+        made.columns = {{"peer", inet, cql::ColumnKind::partition_key, 0},
+                        {"peer_port", port, cql::ColumnKind::clustering, 0},
+                        {"data_center", text},
+                        {"host_id", uuid},
+                        {"native_address", inet},
+                        {"native_port", port},
+                        {"preferred_ip", inet},
+                        {"preferred_port", port},
+                        {"rack", text},
+                        {"release_version", text},
+                        {"schema_version", uuid},
+                        {"tokens", cql::set_of(text)}};
+        return made;
+    }();
+    return table;
+}
+
 }  // namespace
 
 cql::RowsView VirtualAnswer::view() const {
@@ -75,6 +103,7 @@ Task<Result<VirtualAnswer>> VirtualSelect::select() {
     CO_TRY(read_request());
     const auto& statement = *statement_;
     table_ = setting_.schema->table("system", statement.table.name);
+    if (table_ == nullptr && statement.table.name == "peers_v2") table_ = &standard_peers_v2();
     VirtualAnswer answer;
     if (is_plain()) {
         find_outputs();
