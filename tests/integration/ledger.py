@@ -106,6 +106,7 @@ SCRIPTS = {
 FULL_ROUNDS = max(map(len, SCRIPTS.values()))
 # A conditional write is dated by the millisecond. This gap keeps timestamps in the order of the writes to one key.
 WRITE_GAP = 0.004
+MAX_IN_VALUES = 100  # ScyllaDB refuses a longer list.
 
 
 def create_schema(session: Session, keyspace: str, replicas: int = 1) -> None:
@@ -187,8 +188,10 @@ class Ledger:
             ids = [key.id for key in self._keys if (key.script == "counter") == (table == "counts")]
             ids += [-key.id for key in self._keys if key.script == "batch" and table == "items"]
             text = f"SELECT * FROM {self.keyspace}.{table} WHERE tenant = '{self.tenant}'"
-            for row in session.execute(f"{text} AND id IN ({', '.join(map(str, ids))})"):
-                seen[abs(row.id)][row.c] = getattr(row, "l", None) or row.v
+            for first in range(0, len(ids), MAX_IN_VALUES):
+                values = ", ".join(map(str, ids[first : first + MAX_IN_VALUES]))
+                for row in session.execute(f"{text} AND id IN ({values})"):
+                    seen[abs(row.id)][row.c] = getattr(row, "l", None) or row.v
         return seen
 
     def _next_round(self) -> list[Key]:
