@@ -115,6 +115,10 @@ def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect
                       for row in session.execute(f"SELECT * FROM {keyspace}.{table}") if row.t == tenant)
 
     acme, globex = rows(source, "acme"), rows(source, "globex")
+    # ScyllaDB cannot use a deleted counter again, so a cleanup keeps the counters there.
+    counters = [str(row) for row in source.execute("SELECT * FROM hits WHERE t = 'acme'")]
+    kept = {side: counters if request.getfixturevalue(side).is_scylla else [] for side in ("source", "target")}
+    flags = {side: () if kept[side] else ("--delete-counters",) for side in kept}
     process = penumbra("--tenant-column", "t")
     for name in ("acme", "globex"):
         process.cli("migration", "create", name, "--tenant", name, "--table", f"{keyspace}.*")
@@ -125,14 +129,15 @@ def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect
         process.cli("cleanup", "acme", "--confirm", "acme")
     process.cli("cancel", "acme")
 
-    plan = process.cli("cleanup", "acme", "--dry-run", "--delete-counters", "-o", "json")
-    assert plan["cluster"] == "target" and [one["rows"] for one in plan["tables"]] == [1, 42]
+    plan = process.cli("cleanup", "acme", "--dry-run", *flags["target"], "-o", "json")
+    assert plan["cluster"] == "target"
+    assert [one["rows"] for one in plan["tables"]] == ([42] if kept["target"] else [1, 42])
     with pytest.raises(CommandFailed, match="not confirmed"):
         process.cli("cleanup", "acme")
     assert process.http("POST", "/v1/migrations/acme/cleanup", {"confirm": "globex"})[0] == 400
     assert rows(target, "acme") == acme
 
-    job = process.cli("cleanup", "acme", "--confirm", "acme", "--delete-counters", "--rate", "1",
+    job = process.cli("cleanup", "acme", "--confirm", "acme", *flags["target"], "--rate", "1",
                       "--detach", "-o", "json")
     for command in (("switch", "acme", "--to", "shadow_async", "--force", "--reason", "x"),
                     ("migration", "delete", "acme")):
@@ -143,7 +148,7 @@ def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect
     process.kill9()
     process.start().cli("job", "pace", "acme", "--rate", "0")
     eventually(lambda: process.http("GET", f"/v1/jobs/{job['id']}")[1]["state"] == "done", "the cleanup ends")
-    assert (rows(target, "acme"), rows(target, "globex"), rows(source, "acme")) == ([], globex, acme)
+    assert (rows(target, "acme"), rows(target, "globex"), rows(source, "acme")) == (kept["target"], globex, acme)
 
     process.cli("migration", "delete", "acme")
     process.cli("migration", "create", "again", "--tenant", "acme", "--table", f"{keyspace}.*")
@@ -163,8 +168,8 @@ def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect
     assert len(rows(application, "acme")) == len(acme) + 1
     application.execute(f"DELETE FROM {keyspace}.items WHERE t = 'acme' AND p = 30")
 
-    process.cli("cleanup", "again", "--confirm", "again", "--delete-counters")
-    assert (rows(source, "acme"), rows(source, "globex"), rows(connect(process), "acme")) == ([], globex, acme)
+    process.cli("cleanup", "again", "--confirm", "again", *flags["source"])
+    assert (rows(source, "acme"), rows(source, "globex"), rows(connect(process), "acme")) == (kept["source"], globex, acme)
 
     process.stop()
     back = penumbra("--tenant-column", "t", source=request.getfixturevalue("target"),
