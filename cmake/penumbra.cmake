@@ -44,6 +44,10 @@ if(PENUMBRA_SANITIZE)
   # Named faults (base/inject.h) exist where tests run, not in what ships.
   target_compile_definitions(penumbra_options INTERFACE PENUMBRA_FAULTS)
 endif()
+if(PENUMBRA_SANITIZE STREQUAL "thread")
+  # GCC warns that ThreadSanitizer ignores the fences in Asio's headers. An ignored fence cannot hide a race.
+  target_compile_options(penumbra_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-tsan>)
+endif()
 if(PENUMBRA_FUZZ)
   target_compile_options(penumbra_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
