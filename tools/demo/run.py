@@ -428,7 +428,8 @@ def compare_clusters(places: Places, tenants: list[str], against: str | None = N
     try:
         return compare(f"{places.source if against is None else against}:9042",
                        f"{places.target if against is None else against}:9042", KEYSPACES,
-                       tenants=[uuid.UUID(tenant) for tenant in tenants], tenant_column=TENANT_COLUMN)
+                       tenants=[uuid.UUID(tenant) for tenant in tenants], tenant_column=TENANT_COLUMN,
+                       ttl_tolerance=5.0)  # Penumbra's bound: each cluster counts a TTL from when it accepts the write.
     except CannotCompare as error:
         raise Failed(f"cannot compare the clusters: {error}") from None
 
