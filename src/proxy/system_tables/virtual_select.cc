@@ -217,7 +217,8 @@ bool VirtualSelect::is_plain() const {
         parameters_.values.size() != s.marker_count)
         return false;
     // One replica holds system tables: the primary knows which levels that is too few for, and how it says so.
-    if (parameters_.consistency != cql::Consistency::one && parameters_.consistency != cql::Consistency::local_one)
+    const auto level = parameters_.consistency;
+    if (level != cql::Consistency::one && level != cql::Consistency::local_one && table_ != &standard_peers_v2())
         return false;
     std::size_t counts = 0;
     for (const auto& selector : s.selectors) {
