@@ -17,6 +17,7 @@ NEIGHBOUR = uuid.UUID("99999999-9999-4999-8999-999999999999")
 LAST_YEAR = int((time.time() - 365 * 86400) * 1e6)
 KEY = "system_domain_id uuid, k int"
 PRIMARY_KEY = "PRIMARY KEY (system_domain_id, k)"
+MOVES_WITH_CASSANDRA = pytest.mark.cassandra_only("it checks the translation between Cassandra and its own ScyllaDB")
 
 
 @pytest.fixture
@@ -68,6 +69,7 @@ def findings(process):
     return {one["check"]: one for one in process.http("GET", "/v1/check")[1]["checks"]}
 
 
+@MOVES_WITH_CASSANDRA
 def test_a_move_to_it_restores_what_it_suspends(source, target, keyspace, scylla, penumbra, connect):
     shown = scylla(target)
     old, new = connect(source), connect(shown)
@@ -207,6 +209,7 @@ def test_elements_keep_their_times(cassandra, target, keyspace, scylla, penumbra
             assert all(7000 < ttl <= 7202 for ttl in ttls[:-1]) and 3400 < ttls[-1] <= 3602, column
 
 
+@MOVES_WITH_CASSANDRA
 def test_rack_lists_and_the_way_back(source, target, keyspace, scylla, penumbra, connect):
     def replication(session):
         stored = session.execute(f"SELECT * FROM system_schema.keyspaces WHERE keyspace_name = '{keyspace}'").one()
@@ -274,6 +277,7 @@ def test_a_vector_index_moves_there_and_back(cassandra, target, keyspace, scylla
     assert index_options(old) == [("sai", "euclidean")]
 
 
+@MOVES_WITH_CASSANDRA
 def test_lost_expiry_closes_the_gate_until_accepted(source, target, keyspace, scylla, penumbra, connect, tmp_path):
     shown = scylla(target)
     old = connect(shown)
