@@ -64,7 +64,7 @@ class SystemSelect:
                 out.append(cells)
         if self.table == "system_schema.columns" and self.whole and rows.paging_state is None:
             out += [[cell.get(name) for name in self.names] for cell in _OWN_COLUMNS]
-        if self.table == "system_schema.tables" and self.whole and rows.paging_state is None and self.edit is not None:
+        if self.table == "system_schema.tables" and self.whole and rows.paging_state is None:
             own = {"keyspace_name": b"system_schema", "table_name": b"scylla_tables", "flags": _COMPOUND}
             out.append([own.get(name) for name in self.names])
         shown = Rows(self.columns, len(self.columns), rows.paging_state, b"")
