@@ -169,7 +169,8 @@ def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect
     application.execute(f"DELETE FROM {keyspace}.items WHERE t = 'acme' AND p = 30")
 
     process.cli("cleanup", "again", "--confirm", "again", *flags["source"])
-    assert (rows(source, "acme"), rows(source, "globex"), rows(connect(process), "acme")) == (kept["source"], globex, acme)
+    assert (rows(source, "acme"), rows(source, "globex")) == (kept["source"], globex)
+    assert rows(connect(process), "acme") == acme
 
     process.stop()
     back = penumbra("--tenant-column", "t", source=request.getfixturevalue("target"),
