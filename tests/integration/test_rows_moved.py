@@ -178,3 +178,21 @@ def test_a_list_that_is_the_only_static_value(moved, both_sides) -> None:
     target.execute("DELETE tags FROM carts WHERE id = 2")
     process.cli("verify", "rows", "--repair")
     assert rows(target, "SELECT id, tags FROM carts") == [(1, [1, 2]), (2, [3]), (3, [4])]
+
+
+@pytest.mark.parametrize("then, left", [("UPDATE carts SET tags = [7] WHERE id = 1", [(1, [7])]),
+                                        ("DELETE FROM carts WHERE id = 1", [])], ids=["overwrite", "delete"])
+def test_a_repaired_list_does_not_outlive_the_next_write(moved, both_sides, then, left) -> None:
+    """The source's INSERT left a tombstone above the copied elements, so the repair must raise their timestamps."""
+    process, session, move = moved
+    source, target = both_sides
+    session.execute("CREATE TABLE carts (id int PRIMARY KEY, tags list<int>)", timeout=60)
+    session.execute("INSERT INTO carts (id, tags) VALUES (1, [1, 2, 3])")
+    move()
+    session.execute("UPDATE carts SET tags[1] = 5 WHERE id = 1")
+    process.settled()
+    assert rows(source, "SELECT id, tags FROM carts") == [(1, [1, 5, 3])]
+
+    session.execute(then)
+    process.settled()
+    assert rows(source, "SELECT id, tags FROM carts") == rows(target, "SELECT id, tags FROM carts") == left

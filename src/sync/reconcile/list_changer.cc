@@ -161,8 +161,12 @@ Task<Status> ListChanger::change(const WholeImage* there) {
     if (steps.remove_count > 0) {
         auto deletes =
             plan_list_deletes(*shape_, key_, column_, steps.remove_first, steps.remove_count, time_of_deletion(*there));
+        const auto newest_before = newest_sent_;
         for (auto& one : deletes) {
             auto done = co_await send(std::move(one));
+            // Later elements must not inherit kAhead: they would survive the client's next overwrite or deletion.
+            if (there->times.empty())
+                newest_sent_ = in_doubt_ ? std::max(newest_before, work_.wall_micros()) : newest_before;
             CO_TRY(std::move(done));
         }
     }
