@@ -88,9 +88,15 @@ class ListTable {
         return fail(Errc::timeout, "as the test said");
     }
     /// UPDATE … USING TTL ? SET l = l + ?, or = ?, WHERE k = ?; of a batch the time is the first value.
+    /// DELETE l[?], … removes elements by index.
     void apply(const testing::FakeSession::Asked& asked) {
         const auto values = asked.values.size();
         const auto k = cql::decode_int(*asked.values[values - 1]).value();
+        if (asked.text.starts_with("DELETE")) {
+            for (std::size_t i = 0; i + 1 < values; ++i)
+                lists[k].erase(lists[k].begin() + cql::decode_int(*asked.values[i]).value());
+            return;
+        }
         const auto at = asked.timestamp ? *asked.timestamp : cql::decode_bigint(*asked.values[0]).value();
         if (asked.text.find("+ ?") == std::string::npos) {
             lists[k].clear();
