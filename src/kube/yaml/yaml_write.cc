@@ -73,13 +73,13 @@ class Writer {
     /// `on_dash`: the cursor stands behind a "- ", so the first line brings neither indentation nor comments of its
     /// own.
     void node(const Node& node, int indent, bool on_dash = false) {
-        if (node.is_map()) {
+        if (node.is_map() && !node.empty()) {
             for (const auto& entry : node.entries) {
                 if (!on_dash) comments(entry.value, indent), pad(indent);
                 on_dash = false;
                 after_key(text_scalar(entry.key) + ":", entry.value, indent);
             }
-        } else if (node.is_list()) {
+        } else if (node.is_list() && !node.empty()) {
             for (const auto& item : node.items) {
                 if (!on_dash) comments_of_item(item, indent), pad(indent);
                 on_dash = false;

@@ -54,6 +54,11 @@ TEST(Yaml, ScalarsHaveTheTypesThatKubernetesSees) {
     EXPECT_EQ(node.find("j")->scalar_type(), ScalarType::string);
 }
 
+TEST(Yaml, AnEmptyDocumentKeepsItsKind) {
+    EXPECT_EQ(write_yaml(one("{\n}")), "{}\n");
+    EXPECT_EQ(write_yaml(one("[]")), "[]\n");
+}
+
 TEST(Yaml, CommentsStayWhereTheyBelong) {
     const std::string text =
         "# top\nkind: X # the kind\nspec:\n  # about a\n  a: 1\n  list:\n    # first\n    - one # trailing\n    # "
