@@ -9,8 +9,7 @@ namespace penumbra::sync {
 
 namespace {
 
-/// Where the shadow shows no times: a tombstone of a single element harms nobody, however far ahead it lies, and a
-/// client's clock may be ahead of ours.
+/// The lead of a client's clock that a deletion can overcome on a shadow that hides the timestamps of elements.
 constexpr std::int64_t kAhead = 10'000'000;
 
 Result<std::vector<BytesView>> elements_of(const cql::DataType& type, const WholeImage* list) {
@@ -91,7 +90,9 @@ std::optional<std::int64_t> ListChanger::time_of_write(BytesView element) {
 }
 
 std::int64_t ListChanger::time_of_deletion(const WholeImage& there) const {
-    if (there.times.empty()) return work_.wall_micros() + kAhead;
+    // A deletion by index that arrives late removes whichever older element is then at that index. It is therefore
+    // ahead of the clock only after a deletion at the current time has left elements behind.
+    if (there.times.empty()) return work_.wall_micros() + (has_deleted_ ? kAhead : 0);
     return std::ranges::max(there.times, {}, &Times::written).written;
 }
 
@@ -169,6 +170,7 @@ Task<Status> ListChanger::change(const WholeImage* there) {
                 newest_sent_ = in_doubt_ ? std::max(newest_before, work_.wall_micros()) : newest_before;
             CO_TRY(std::move(done));
         }
+        has_deleted_ = true;
     }
     if (steps.add_count == 0) co_return ok();
     const auto begin = wanted.begin() + static_cast<std::ptrdiff_t>(steps.add_first);

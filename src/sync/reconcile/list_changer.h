@@ -66,6 +66,7 @@ class ListChanger {
     std::optional<ListTimes> further_;
     int tries_ = 0;
     bool in_doubt_ = false;
+    bool has_deleted_ = false;
     std::int64_t newest_sent_ = 0;
 };
 

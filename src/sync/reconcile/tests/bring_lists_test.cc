@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/clock.h"
 #include "cluster/tests/support/loop.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
@@ -49,6 +50,8 @@ class ListTable {
     }
 
     std::map<int, List> lists;
+    /// The newest timestamp of each list's elements. Reads do not show it.
+    std::map<int, std::int64_t> written;
     /// So many writes get no answer, and happen at arrive().
     int late = 0;
     void arrive() {
@@ -93,6 +96,7 @@ class ListTable {
         const auto values = asked.values.size();
         const auto k = cql::decode_int(*asked.values[values - 1]).value();
         if (asked.text.starts_with("DELETE")) {
+            if (*asked.timestamp < written[k]) return;
             for (std::size_t i = 0; i + 1 < values; ++i)
                 lists[k].erase(lists[k].begin() + cql::decode_int(*asked.values[i]).value());
             return;
@@ -104,6 +108,7 @@ class ListTable {
         }
         if (const auto deleted = deleted_.find(k); deleted != deleted_.end() && at <= deleted->second) return;
         for (const int element : decoded(*asked.values[values - 2])) lists[k].push_back(element);
+        written[k] = std::max(written[k], at);
     }
 
     std::vector<testing::FakeSession::Asked> on_their_way_;
@@ -171,6 +176,25 @@ TEST_F(BringListsTest, AnAppendThatComesLateIsNotThereTwice) {
     bring();
     EXPECT_EQ(target.lists, source.lists);
     target.arrive();
+    EXPECT_EQ(target.lists, source.lists);
+}
+
+TEST_F(BringListsTest, ALateDeletionByIndexRemovesNothingFromTheRepairedList) {
+    target.lists = source.lists;
+    target.lists[8] = {1, 8, 9, 8};
+    target.late = 1;
+    bring();
+    EXPECT_EQ(target.lists, source.lists);
+    EXPECT_LE(target.written[8], Clock::system().wall_micros() + 1) << "the client's next overwrite must win";
+    target.arrive();
+    EXPECT_EQ(target.lists, source.lists);
+}
+
+TEST_F(BringListsTest, AnElementFromAClientWhoseClockIsAheadIsRemoved) {
+    target.lists = source.lists;
+    target.lists[8] = {1, 8, 9, 8};
+    target.written[8] = Clock::system().wall_micros() + 9'000'000;
+    bring();
     EXPECT_EQ(target.lists, source.lists);
 }
 
