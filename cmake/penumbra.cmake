@@ -158,7 +158,11 @@ function(penumbra_module path)
       endif()
       target_link_libraries(${name}_test PRIVATE penumbra_${name} ${ARG_LIBS} ${ARG_TEST_LIBS} GTest::gmock GTest::gtest GTest::gtest_main)
       add_test(NAME ${name} COMMAND ${name}_test)
-      set_tests_properties(${name} PROPERTIES TIMEOUT 300
+      set(timeout 300)
+      if(CMAKE_CROSSCOMPILING_EMULATOR)
+        set(timeout 900)  # An emulated test of the codec runs for up to five minutes on a busy machine.
+      endif()
+      set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout}
         ENVIRONMENT "PENUMBRA_SOURCE_DIR=${CMAKE_SOURCE_DIR}")
     endif()
   endif()
