@@ -159,8 +159,8 @@ function(penumbra_module path)
       target_link_libraries(${name}_test PRIVATE penumbra_${name} ${ARG_LIBS} ${ARG_TEST_LIBS} GTest::gmock GTest::gtest GTest::gtest_main)
       add_test(NAME ${name} COMMAND ${name}_test)
       set(timeout 300)
-      if(CMAKE_CROSSCOMPILING_EMULATOR)
-        set(timeout 900)  # An emulated test of the codec runs for up to five minutes on a busy machine.
+      if(CMAKE_CROSSCOMPILING_EMULATOR OR PENUMBRA_SANITIZE)
+        set(timeout 900)  # An emulated or sanitized module can run for five minutes on a busy machine.
       endif()
       set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout}
         ENVIRONMENT "PENUMBRA_SOURCE_DIR=${CMAKE_SOURCE_DIR}")
