@@ -79,7 +79,8 @@ def prepare(session: Session, text: str) -> PreparedStatement:
 def make_table(session: Session, keyspace: str, replication: str) -> tuple[PreparedStatement, PreparedStatement]:
     """A table there; its read and its write by key."""
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication}", timeout=120)
-    # With every read asked of all replicas, a coordinator never waits for one that died: what fails is ours to explain.
+    # A coordinator reads the data from two replicas, so it never waits for one that died. This requires a third replica:
+    # with two, Cassandra asks one for the data and the other for a digest.
     session.execute(f"CREATE TABLE {keyspace}.k (id int PRIMARY KEY, v int) WITH speculative_retry = 'ALWAYS'", timeout=120)
     return (prepare(session, f"SELECT v FROM {keyspace}.k WHERE id = ?"),
             prepare(session, f"INSERT INTO {keyspace}.k (id, v) VALUES (?, ?)"))
@@ -174,11 +175,9 @@ def test_a_node_dies_under_load_and_comes_back(penumbra, connect, source, keyspa
     session = connect(process)
     notices = _Notices()
     session.cluster.register_listener(notices)
-    read, write = make_table(session, keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 2}")
-    ranges = endpoints_by_token(source, keyspace)
-    victim = node_address(source, VICTIM)
-    held = next(key for key in range(1000) if victim in replicas_of(ranges, key))
-    eventually(lambda: coordinator(session, read, (held,)) == victim, f"{victim} coordinates", 60)
+    read, write = make_table(session, keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+    victim, keys = node_address(source, VICTIM), itertools.count()
+    eventually(lambda: coordinator(session, read, (next(keys),)) == victim, f"{victim} coordinates", 60)
 
     clients = [_Client(number, session, read, write) for number in range(8)]
 
@@ -192,17 +191,19 @@ def test_a_node_dies_under_load_and_comes_back(penumbra, connect, source, keyspa
         more(100)
         source.do("kill", "--node", str(VICTIM))
         died = time.monotonic()
-        more(200)
-        # The rule: a request may fail, as one whose outcome is unknown, only if it was in flight on the node that died.
-        # A client has one in flight at a time: at most one failure each, of a request begun before the node was gone.
-        for client in clients:
-            assert len(client.failures) <= 1, client.failures
-            for began, error in client.failures:
-                assert isinstance(error, ReadTimeout | WriteTimeout), error
-                assert began < died, error
-        source.do("restart", "--node", str(VICTIM))
+        try:
+            more(200)
+            # The rule: a request may fail, as one whose outcome is unknown, only if it was in flight on the node that died.
+            # A client has one in flight at a time: at most one failure each, of a request begun before the node was gone.
+            for client in clients:
+                assert len(client.failures) <= 1, client.failures
+                for began, error in client.failures:
+                    assert isinstance(error, ReadTimeout | WriteTimeout), error
+                    assert began < died, error
+        finally:
+            source.do("restart", "--node", str(VICTIM))
         failed = [len(client.failures) for client in clients]
-        eventually(lambda: coordinator(session, read, (held,)) == victim, f"{victim} coordinates again", 120)
+        eventually(lambda: coordinator(session, read, (next(keys),)) == victim, f"{victim} coordinates again", 120)
         more(100)
         assert [len(client.failures) for client in clients] == failed, [client.failures for client in clients]
     finally:
