@@ -54,6 +54,8 @@ class ListTable {
     std::map<int, std::int64_t> written;
     /// So many writes get no answer, and happen at arrive().
     int late = 0;
+    /// The number of writes that succeed before the late ones.
+    int on_time = 0;
     void arrive() {
         for (const auto& asked : std::exchange(on_their_way_, {})) apply(asked);
     }
@@ -82,7 +84,7 @@ class ListTable {
         return testing::answered(rows);
     }
     Result<cql::Rows> write(const testing::FakeSession::Asked& asked) {
-        if (late == 0) {
+        if (on_time-- > 0 || late == 0) {
             apply(asked);
             return cql::Rows();
         }
@@ -196,6 +198,19 @@ TEST_F(BringListsTest, AnElementFromAClientWhoseClockIsAheadIsRemoved) {
     target.written[8] = Clock::system().wall_micros() + 9'000'000;
     bring();
     EXPECT_EQ(target.lists, source.lists);
+}
+
+TEST_F(BringListsTest, ARewriteDoesNotInheritTheFutureTimestampOfADeletion) {
+    target.lists = source.lists;
+    target.lists[8] = {1, 8, 9, 8};
+    target.written[8] = Clock::system().wall_micros() + 9'000'000;
+    target.on_time = 1;
+    target.late = 1;
+    bring();
+    const auto rewrite =
+        std::ranges::find_if(to.asked, [](const auto& asked) { return asked.text.starts_with("UPDATE"); });
+    ASSERT_NE(rewrite, to.asked.end());
+    EXPECT_LE(rewrite->timestamp.value(), Clock::system().wall_micros() + 1);
 }
 
 }  // namespace
