@@ -1,0 +1,106 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "sim/cluster/change.h"
+#include "sim/cluster/cluster_options.h"
+#include "sim/store/catalog.h"
+#include "sim/store/result_set.h"
+
+namespace penumbra::sim {
+
+struct ClusterState;
+struct ClusterFiles;
+
+/// The schema and the data of every replica at one moment.
+using Snapshot = std::shared_ptr<const ClusterFiles>;
+
+/// A simulated Cassandra cluster in one data centre. Nodes are numbered from 0, in the order of ClusterOptions::nodes.
+///
+/// The object holds what real nodes keep on disk, so it outlives the processes that call serve(). It has no locks: its
+/// callers must never run at the same time. Only serve() and serve_all() block. Late writes and hints need no timer,
+/// because each request and each call first applies those that are due.
+class Cluster {
+  public:
+    explicit Cluster(ClusterOptions options);
+    ~Cluster();
+    Cluster(const Cluster&) = delete;
+    Cluster& operator=(const Cluster&) = delete;
+
+    const ClusterOptions& options() const;
+    std::size_t size() const { return options().nodes.size(); }
+
+    /// The main function of one node. Each call is a restart: the node is marked up, has a new gossip generation and
+    /// knows no prepared statements. Returns only if the node cannot listen.
+    int serve(std::size_t node);
+    /// Serves all nodes on the calling thread.
+    int serve_all();
+
+    // Faults. A fault with a duration replaces the node's earlier fault of the same kind.
+
+    /// The other nodes report the node as down and keep hints for it. If its process still runs, it reaches only its
+    /// own replica. Until this call, a killed node still counts as a working replica.
+    void mark_down(std::size_t node);
+    void mark_up(std::size_t node);
+    /// The replica drops the writes that it receives. They are not acknowledged, and coordinators keep hints.
+    void miss_writes(std::size_t node, Nanos duration);
+    /// The replica applies and acknowledges each write after `delay`.
+    void delay_writes(std::size_t node, Nanos delay, Nanos duration);
+    /// The replica answers no reads. A read times out if too few other replicas remain.
+    void miss_reads(std::size_t node, Nanos duration);
+    /// The next `count` writes of clients are answered with WriteTimeout after ClusterOptions::write_timeout. All
+    /// replicas apply each write `applied_after` its arrival, or never.
+    void time_out_writes(std::size_t count, std::optional<Nanos> applied_after);
+    /// The node answers Overloaded to reads and writes of user tables.
+    void overload(std::size_t node, Nanos duration);
+    /// A hint is delivered this long after its write, or after its replica is marked up. The default is 10 s. Without
+    /// a delay, no new hints are kept.
+    void set_hint_delay(std::optional<Nanos> delay);
+    /// An index or a view is built this long after its creation. The default is 0. Until then, reads by the index fail
+    /// and the view lacks the partitions that were not written since its creation.
+    void set_build_time(Nanos duration);
+    /// Ends the faults that have a duration or a count. Nodes that are marked down stay down.
+    void heal();
+
+    /// Every replica loses what it applied in the last `window`, at most one minute. Pending writes and hints are lost
+    /// too. DDL and TRUNCATE survive. Restart the nodes to complete the power loss.
+    void lose_last_writes(Nanos window);
+    Snapshot snapshot();
+    /// Returns to the schema and the data of the snapshot. Host ids stay.
+    void restore(const Snapshot& snapshot);
+    /// The same for one keyspace, which is dropped if the snapshot lacks it.
+    void restore(const Snapshot& snapshot, std::string_view keyspace);
+    /// Removes all keyspaces and gives each node a new host id. Restart the nodes to complete the rebuild.
+    void rebuild();
+    /// Gives each replica everything that any replica of its partitions has.
+    void repair();
+    /// Each replica forgets the tombstones and expired cells that are older than gc_grace_seconds.
+    void purge();
+
+    // Inspection. Errors are those of Database.
+
+    /// Runs any statement on all replicas, whatever their faults. Clients get schema events. The observer is not called.
+    Result<ResultSet> execute(std::string_view cql);
+    /// Runs a SELECT on the merged replicas, and repairs nothing.
+    Result<ResultSet> read(std::string_view cql);
+    /// Runs a SELECT on one replica alone.
+    Result<ResultSet> read_replica(std::size_t node, std::string_view cql);
+    const Catalog& catalog() const;
+    /// The number of late writes and hints that replicas have yet to apply.
+    std::size_t pending_writes();
+    void observe(Observer observer);
+    /// The statements of clients that the cluster does not model, each with the reason. The client got a server error.
+    /// A simulation must fail if this is not empty.
+    const std::vector<std::string>& unsupported() const;
+
+  private:
+    std::unique_ptr<ClusterState> state_;
+};
+
+}  // namespace penumbra::sim

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cql/types/cell.h"
+
+namespace penumbra::sim {
+
+/// What a request carries besides its text.
+struct Options {
+    /// The server's clock in microseconds. TTLs count from it. Conditional writes and counters are stamped with it.
+    std::int64_t now = 0;
+    /// The protocol's default timestamp. Without one, writes are stamped with `now`.
+    std::optional<std::int64_t> timestamp = {};
+    std::string keyspace = {};               ///< completes unqualified names
+    std::vector<cql::CellView> values = {};  ///< one for each bind marker
+    std::int32_t page_size = 0;              ///< 0: no paging
+    std::optional<Bytes> paging_state = {};
+};
+
+}  // namespace penumbra::sim
