@@ -39,7 +39,7 @@ class Host {
     void resume_disk() const;
 
     /// Kills the host's processes, and drops shared memory and writes that were not synced. The host is up again at
-    /// once. A peer gets a reset when it next sends, or when its keepalive fires.
+    /// once. A peer notices nothing until it sends, and then gets a reset.
     void power_loss(Unsynced unsynced = Unsynced::partly_lost) const;
     /// A power loss that leaves an empty disk.
     void lose_disk() const;
