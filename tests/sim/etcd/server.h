@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -56,7 +55,7 @@ class EtcdServer {
     void restore(EtcdStore snapshot);
 
   private:
-    void serve(int listener);
+    [[noreturn]] void serve(int listener);
     void serve_connection(int socket);
 
     Host host_;

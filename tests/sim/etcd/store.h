@@ -29,7 +29,7 @@ class EtcdStore {
     };
 
     Revision revision() const { return revision_; }
-    /// Revisions below this one cannot be read.
+    /// Revisions below this one cannot be read. It is -1 before the first compaction.
     Revision compacted() const { return compacted_; }
     /// The size of all keys and values, with their history.
     std::size_t bytes() const;
@@ -60,7 +60,7 @@ class EtcdStore {
     std::map<std::string, std::vector<Entry>> history_;
     std::map<LeaseId, Lease> leases_;
     Revision revision_ = 1;
-    Revision compacted_ = 0;
+    Revision compacted_ = -1;
     bool has_changes_ = false;
 };
 
