@@ -6,6 +6,8 @@ WORKDIR /src
 COPY tools/packages.txt tools/setup tools/
 RUN tools/setup build
 COPY . .
+# 1 builds with a profile, as a release does.
+ARG PENUMBRA_TRAIN=0
 RUN tools/build ship package
 
 # The archive and the package: docker build --target files --output DIR .

@@ -33,6 +33,7 @@ if(PENUMBRA_TESTS)
     ${CMAKE_SOURCE_DIR}/src/cql/protocol/tests/allocations.cc)
   target_link_libraries(bench_test PRIVATE penumbra_null_server penumbra_load penumbra_proxy penumbra_cluster
     penumbra_journal penumbra_routing GTest::gtest GTest::gtest_main)
+  penumbra_compile_as(bench_test test)
   add_test(NAME bench COMMAND bench_test)
   # Alone, since what happens by time is counted by requests, of which a busy machine has fewer.
   set_tests_properties(bench PROPERTIES TIMEOUT 300 RUN_SERIAL TRUE)

@@ -50,7 +50,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="penumbra-train-") as directory:
             train(Path(directory))
     except CannotMeasure as why:
-        print(f"the training load failed: {why}\nPENUMBRA_TRAIN=0 builds the package without it", file=sys.stderr)
+        print(f"the training load failed: {why}\nUnset PENUMBRA_TRAIN to build the package without it", file=sys.stderr)
         return 1
     return 0
 

@@ -9,7 +9,7 @@ option(PENUMBRA_SHIP "Build what is installed: the program alone, hardened" OFF)
 option(PENUMBRA_STATIC "With PENUMBRA_SHIP: link every library but libc statically, and make the packages" OFF)
 option(PENUMBRA_OPTIMIZE "Optimize as the build type says; OFF compiles quicker" ON)
 option(PENUMBRA_UNITE "Compile several sources at a time: quicker from nothing, slower after a change" OFF)
-option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries: quicker after a change" OFF)
+option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries" OFF)
 set(PENUMBRA_PROFILE "" CACHE STRING "Stage of the profile-guided build: generate, use, or empty for none")
 set(PENUMBRA_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, empty for none")
 
@@ -73,23 +73,52 @@ if(PENUMBRA_UNITE)
     -fmacro-prefix-map=${CMAKE_SOURCE_DIR}=.)  # groups include absolute paths, and checkouts must share ccache
 endif()
 
-# Makes `target` use the precompiled headers of its kind (library or test), which all modules share.
-function(penumbra_precompile target kind)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC collects its garbage less often. A compiler then takes up to 2 GB.
+  target_compile_options(penumbra_options INTERFACE --param=ggc-min-heapsize=1048576 --param=ggc-min-expand=50)
+endif()
+
+# The options of each kind of target. Only `hot` code runs for each request or row, so the rest is compiled cheaply.
+if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND PENUMBRA_OPTIMIZE)
+  # Task relies on tail calls, which GCC makes only from -O2 unless it is told to.
+  set(PENUMBRA_OPTIONS_cold -O1 -foptimize-sibling-calls)
+endif()
+if(CMAKE_BUILD_TYPE)
+  # Optimizing a test takes longer than running it.
+  set(PENUMBRA_OPTIONS_test $<IF:$<CONFIG:Debug>,-O0,-Og> -g0)
+endif()
+
+# Compiles `target` as its kind (hot, cold or test) requires. All targets of a kind share one precompiled header.
+function(penumbra_compile_as target kind)
+  if(kind STREQUAL "cold" AND NOT PENUMBRA_OPTIONS_cold)
+    set(kind hot)
+  endif()
+  # Options of a linked library follow the target's own, so they win: PENUMBRA_OPTIMIZE=OFF is among them.
+  target_compile_options(${target} PRIVATE ${PENUMBRA_OPTIONS_${kind}})
   if(NOT PENUMBRA_PRECOMPILE)
     return()
   endif()
+  # GCC uses a precompiled header only with the definitions that it was compiled with.
+  set(definitions $<TARGET_PROPERTY:fmt::fmt,INTERFACE_COMPILE_DEFINITIONS>
+    $<TARGET_PROPERTY:Boost::json,INTERFACE_COMPILE_DEFINITIONS>)
+  target_compile_definitions(${target} PRIVATE ${definitions})
   if(NOT TARGET precompiled_${kind})
     file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
     add_library(precompiled_${kind} OBJECT ${CMAKE_BINARY_DIR}/empty.cc)
-    target_link_libraries(precompiled_${kind} PRIVATE penumbra_options fmt::fmt $<TARGET_NAME_IF_EXISTS:GTest::gmock>)
-    target_precompile_headers(precompiled_${kind} PRIVATE ${PENUMBRA_HEADERS_${kind}})
+    target_compile_options(precompiled_${kind} PRIVATE ${PENUMBRA_OPTIONS_${kind}})
+    target_compile_definitions(precompiled_${kind} PRIVATE ${definitions})
+    target_link_libraries(precompiled_${kind} PRIVATE penumbra_options)
+    target_precompile_headers(precompiled_${kind} PRIVATE ${PENUMBRA_HEADERS})
+    if(kind STREQUAL "test")
+      target_link_libraries(precompiled_test PRIVATE GTest::gmock)
+      target_precompile_headers(precompiled_test PRIVATE <future> <gmock/gmock.h>)
+    endif()
   endif()
   target_precompile_headers(${target} REUSE_FROM precompiled_${kind})
 endfunction()
-set(PENUMBRA_HEADERS_library <algorithm> <atomic> <chrono> <coroutine> <deque> <filesystem> <functional> <map> <memory>
+set(PENUMBRA_HEADERS <algorithm> <atomic> <chrono> <coroutine> <deque> <filesystem> <functional> <map> <memory>
   <mutex> <optional> <random> <set> <span> <thread> <unordered_map> <variant> <boost/container/small_vector.hpp>
   <boost/intrusive/list.hpp> <boost/json.hpp> <boost/outcome/basic_result.hpp> <fmt/format.h>)
-set(PENUMBRA_HEADERS_test ${PENUMBRA_HEADERS_library} <future> <gmock/gmock.h>)
 
 # Compiles the sources of `target` several at a time, since most of the time goes into headers that they share.
 function(penumbra_unite target)
@@ -106,7 +135,8 @@ function(penumbra_unite target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 endfunction()
 
-# penumbra_module(NAME USES module... FOLDERS layer... LIBS third-party...)
+# penumbra_module(NAME [COLD] USES module... FOLDERS layer... LIBS third-party...)
+# COLD marks a module that does no work for each request or row.
 # FOLDERS lists the subfolders bottom first; tools/check-layers describes it.
 # NAME is the folder below src/. A part of a module is named with its path (cql/types) and makes penumbra_cql_types.
 # Sources are *.cc of the folder and of its sub-folders, except tests/, bench/ and fuzz/. tests/*_test.cc become one test
@@ -114,7 +144,7 @@ endfunction()
 function(penumbra_module path)
   string(REPLACE "/" "_" name ${path})
   string(REGEX REPLACE "/.*" "" layer ${path})
-  cmake_parse_arguments(ARG "" "" "USES;FOLDERS;LIBS;TEST_LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "COLD" "" "USES;FOLDERS;LIBS;TEST_LIBS" ${ARGN})
   file(GLOB_RECURSE all CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc *.h)
   set(sources ${all})
   list(FILTER sources EXCLUDE REGEX "(^|/)(tests|bench|fuzz)/|(^|/)main\\.cc$")
@@ -125,7 +155,11 @@ function(penumbra_module path)
   if(compiled)
     add_library(penumbra_${name} STATIC ${compiled})
     target_link_libraries(penumbra_${name} PUBLIC penumbra_options ${uses} PRIVATE ${ARG_LIBS})
-    penumbra_precompile(penumbra_${name} library)
+    if(ARG_COLD)
+      penumbra_compile_as(penumbra_${name} cold)
+    else()
+      penumbra_compile_as(penumbra_${name} hot)
+    endif()
     if(PENUMBRA_UNITE)
       penumbra_unite(penumbra_${name} ${compiled})
     endif()
@@ -148,13 +182,9 @@ function(penumbra_module path)
     list(FILTER tests INCLUDE REGEX "(^|/)tests/.*\\.(cc)$")
     if(tests)
       add_executable(${name}_test ${tests})
-      penumbra_precompile(${name}_test test)
+      penumbra_compile_as(${name}_test test)
       if(PENUMBRA_UNITE)
         penumbra_unite(${name}_test ${tests})
-      endif()
-      if(CMAKE_BUILD_TYPE)
-        # Optimizing a test takes longer than running it.
-        target_compile_options(${name}_test PRIVATE $<IF:$<CONFIG:Debug>,-O0,-Og> -g0)
       endif()
       target_link_libraries(${name}_test PRIVATE penumbra_${name} ${ARG_LIBS} ${ARG_TEST_LIBS} GTest::gmock GTest::gtest GTest::gtest_main)
       add_test(NAME ${name} COMMAND ${name}_test)

@@ -6,6 +6,8 @@ list(TRANSFORM data_path PREPEND penumbra_)
 # A profile identifies a function by the path of its header. ccache makes that path relative in the first stage, but
 # not in the second, where it does not know -fprofile-partial-training and runs the command unchanged.
 set_target_properties(${data_path} PROPERTIES CXX_COMPILER_LAUNCHER "")
+# The shared precompiled header does not have the options below.
+set_target_properties(${data_path} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 
 if(PENUMBRA_PROFILE STREQUAL "generate")
   foreach(library ${data_path})

@@ -28,8 +28,8 @@ jobs:
           persist-credentials: false
       - name: Build the archive, the package and the image
         run: |
-          docker build --target files --output "$RUNNER_TEMP/dist" .
-          docker build --tag "penumbra:$ARCH" .
+          docker build --build-arg PENUMBRA_TRAIN=1 --target files --output "$RUNNER_TEMP/dist" .
+          docker build --build-arg PENUMBRA_TRAIN=1 --tag "penumbra:$ARCH" .
           docker save --output "$RUNNER_TEMP/dist/image-$ARCH.tar" "penumbra:$ARCH"
       - name: Run each of them
         working-directory: ${{ runner.temp }}

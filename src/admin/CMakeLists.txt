@@ -1,4 +1,4 @@
-penumbra_module(admin
+penumbra_module(admin COLD
   USES base runtime http config metrics cql routing cluster journal sync schema proxy control
   FOLDERS routes documents handlers .
   LIBS fmt::fmt Boost::json OpenSSL::Crypto Threads::Threads)

@@ -1,4 +1,4 @@
-penumbra_module(app
+penumbra_module(app COLD
   USES base runtime storage http etcd config metrics cql routing cluster journal sync schema fleet proxy control member admin kube cli
   FOLDERS process settings commands .
   LIBS fmt::fmt yaml-cpp Boost::json)
@@ -12,3 +12,4 @@ add_custom_target(penumbra_version BYPRODUCTS ${version_file} VERBATIM COMMENT "
 add_executable(penumbra main.cc ${version_file})
 add_dependencies(penumbra penumbra_version)
 target_link_libraries(penumbra PRIVATE penumbra_app)
+penumbra_compile_as(penumbra cold)

@@ -1,1 +1,1 @@
-penumbra_module(etcd USES base runtime storage http LIBS fmt::fmt Boost::json OpenSSL::Crypto)
+penumbra_module(etcd COLD USES base runtime storage http LIBS fmt::fmt Boost::json OpenSSL::Crypto)

@@ -1,1 +1,1 @@
-penumbra_module(http USES base runtime metrics LIBS fmt::fmt Boost::json OpenSSL::Crypto Threads::Threads)
+penumbra_module(http COLD USES base runtime metrics LIBS fmt::fmt Boost::json OpenSSL::Crypto Threads::Threads)

@@ -1,4 +1,4 @@
-penumbra_module(kube
+penumbra_module(kube COLD
   USES base
   FOLDERS yaml model validate convert plan manifests .
   LIBS yaml-cpp fmt::fmt CLI11::CLI11)

@@ -1,1 +1,1 @@
-penumbra_module(schema USES base runtime storage cql routing cluster sync LIBS fmt::fmt)
+penumbra_module(schema COLD USES base runtime storage cql routing cluster sync LIBS fmt::fmt)

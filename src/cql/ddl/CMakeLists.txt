@@ -1,1 +1,1 @@
-penumbra_module(cql/ddl USES base cql/language cql/schema cql/types LIBS fmt::fmt)
+penumbra_module(cql/ddl COLD USES base cql/language cql/schema cql/types LIBS fmt::fmt)
