@@ -450,7 +450,7 @@ def run(options: argparse.Namespace, story: Story, stack: ExitStack) -> int:
 
     binary = options.penumbra.resolve()
     if not os.access(binary, os.X_OK):
-        raise Failed(f"{binary} is missing: build it with tools/build ship penumbra, or set --penumbra")
+        raise Failed(f"{binary} is missing: build it with tools/build demo penumbra, or set --penumbra")
     clusters = Clusters(places)
     clusters.down()   # What a demo that was killed may have left: nobody else uses these names while we hold the lock.
     remedy = "stop it, or use other addresses, such as --base 127.0.40"
@@ -634,8 +634,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--preload", type=int, default=2000, help="rows to preload for each tenant (2000)")
     parser.add_argument("--base", default="127.0.0", metavar="A.B.C",
                         help="address prefix: source, target and Penumbra listen on .1, .2 and .9 (127.0.0)")
-    parser.add_argument("--penumbra", type=Path, default=ROOT / "build" / "ship" / "penumbra", metavar="FILE",
-                        help="the penumbra binary (the installed one, or build/ship/penumbra)")
+    parser.add_argument("--penumbra", type=Path, default=ROOT / "build" / "demo" / "penumbra", metavar="FILE",
+                        help="the penumbra binary (the installed one, or build/demo/penumbra)")
     parser.add_argument("--penumbra-flag", action="append", default=[], metavar="FLAG",
                         help="an extra flag for penumbra serve, such as --penumbra-flag=--log-level=debug; repeatable")
     parser.add_argument("--out", type=Path, default=ROOT / "out" / "demo.json", metavar="FILE")
