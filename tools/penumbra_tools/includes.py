@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 def _includes(file: Path) -> frozenset[Path]:
     """The project's own headers that `file` names."""
     names = re.findall(r'^\s*#\s*include\s*"([^"]+)"', file.read_text(encoding="utf-8"), re.MULTILINE)
-    found = (folder / name for name in names for folder in (file.parent, ROOT / "src", ROOT / "bench"))
+    found = (folder / name for name in names for folder in (file.parent, ROOT / "src", ROOT / "bench", ROOT / "tests"))
     return frozenset(header.resolve() for header in found if header.is_file())
 
 
