@@ -43,7 +43,8 @@ struct Refusal {
 
     EtcdAnswer answer() const {
         const auto message = fmt::format("etcdserver: {}", reason);
-        return {code.http, json::serialize(json::object{{"error", message}, {"message", message}, {"code", code.grpc}})};
+        return {code.http,
+                json::serialize(json::object{{"error", message}, {"message", message}, {"code", code.grpc}})};
     }
 };
 
@@ -84,7 +85,8 @@ class Keys {
     }
 
     json::object range(const json::value& request) const {
-        auto found = store_.range(bytes_in(request, "key"), bytes_in(request, "range_end"), number(request, "revision"));
+        auto found =
+            store_.range(bytes_in(request, "key"), bytes_in(request, "range_end"), number(request, "revision"));
         json::object answer;
         set_number(answer, "count", std::ssize(found));
         if (flag(request, "count_only")) return answer;

@@ -40,8 +40,9 @@ std::optional<HttpConnection::Request> HttpConnection::receive() {
 }
 
 bool HttpConnection::respond(unsigned status, std::string_view json) const {
-    const auto response = fmt::format("HTTP/1.1 {} {}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{}",
-                                      status, status == 200 ? "OK" : "Error", json.size(), json);
+    const auto response =
+        fmt::format("HTTP/1.1 {} {}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{}", status,
+                    status == 200 ? "OK" : "Error", json.size(), json);
     return send(socket_, response.data(), response.size(), MSG_NOSIGNAL) == std::ssize(response);
 }
 

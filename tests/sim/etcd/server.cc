@@ -68,7 +68,9 @@ void EtcdServer::serve(int listener) {
             store_.expire(Clock::system().now());
         }
     }).detach();
-    for (;;) std::thread(&EtcdServer::serve_connection, this, checked(accept(listener, nullptr, nullptr), "accept")).detach();
+    for (;;)
+        std::thread(&EtcdServer::serve_connection, this, checked(accept(listener, nullptr, nullptr), "accept"))
+            .detach();
 }
 
 // The store needs no lock. A simulated thread loses the processor only in a call of the operating system, and

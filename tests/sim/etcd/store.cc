@@ -28,7 +28,8 @@ std::vector<const Entry*> EtcdStore::range(const std::string& key, const std::st
     const bool is_unbounded = end.size() == 1 && end[0] == '\0';
     const auto bound = end.empty() ? key + '\0' : end;
     std::vector<const Entry*> found;
-    for (auto next = history_.lower_bound(key); next != history_.end() && (is_unbounded || next->first < bound); ++next) {
+    for (auto next = history_.lower_bound(key); next != history_.end() && (is_unbounded || next->first < bound);
+         ++next) {
         const auto& versions = next->second;
         const auto after = at == 0 ? versions.end() : first_after(versions, at);
         if (after != versions.begin() && std::prev(after)->version != 0) found.push_back(&*std::prev(after));

@@ -30,7 +30,8 @@ class Host {
     void set_clock_offset(Nanos offset) const;
     Nanos clock_offset() const;
 
-    /// "/sim/NAME", the root of the host's disk. The files are in memory. Every process can use them with ordinary calls.
+    /// "/sim/NAME", the root of the host's disk. The files are in memory. Every process can use them with ordinary
+    /// calls.
     std::filesystem::path directory() const;
     /// How long fsync takes. The default is 500 microseconds.
     void set_sync_latency(Nanos latency) const;

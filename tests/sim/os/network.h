@@ -10,7 +10,8 @@
 /// The links between hosts. Each starts open, with a delay of 100 microseconds and a jitter of 50.
 namespace penumbra::sim::network {
 
-/// Sets the one-way delay of both directions. Each packet takes `delay` plus up to `jitter`. A connection keeps its order.
+/// Sets the one-way delay of both directions. Each packet takes `delay` plus up to `jitter`. A connection keeps its
+/// order.
 void set_delay(Host a, Host b, Nanos delay, Nanos jitter = {});
 
 /// Resets the connections between the hosts and refuses new ones, until open().

@@ -43,7 +43,8 @@ Nanos elapsed();
 std::uint64_t trace_hash();
 
 /// Executes the program again without address space randomization, unless that is already off. Call it first in main().
-/// Returns false if the kernel refuses. Code that orders objects by address may then differ between runs.
+/// Returns false if the kernel refuses. Objects from `new` have the same order in each run even then, but code that
+/// hashes an address may differ.
 bool fix_addresses(char** argv);
 
 }  // namespace penumbra::sim

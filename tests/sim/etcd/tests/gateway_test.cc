@@ -62,7 +62,9 @@ class EtcdGatewayTest : public ::testing::Test {
         if (draw(2) == 0) keys["range_end"] = draw_key();
         return keys;
     }
-    json::object draw_put() { return {{"key", draw_key()}, {"value", draw_value()}, {"lease", draw(4) ? "0" : "LEASE"}}; }
+    json::object draw_put() {
+        return {{"key", draw_key()}, {"value", draw_value()}, {"lease", draw(4) ? "0" : "LEASE"}};
+    }
     json::object draw_range() {
         auto range = draw_keys();
         range["limit"] = std::to_string(draw(4));
@@ -80,7 +82,8 @@ class EtcdGatewayTest : public ::testing::Test {
                                   {"mod_revision", draw(2) ? "0" : draw_revision()}});
         }
         if (draw(3) == 0)
-            conditions.push_back({{"key", draw_key()}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", draw_value()}});
+            conditions.push_back(
+                {{"key", draw_key()}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", draw_value()}});
         return conditions;
     }
     json::array draw_branch() {
@@ -120,7 +123,8 @@ TEST_F(EtcdGatewayTest, AnswersRandomRequestsAsEtcdDoes) {
         if (kind > 5 && kind < 10) compare("/v3/kv/put", draw_put());
         if (kind >= 10 && kind < 25) compare("/v3/kv/range", draw_range());
         if (kind >= 25)
-            compare("/v3/kv/txn", {{"compare", draw_conditions()}, {"success", draw_branch()}, {"failure", draw_branch()}});
+            compare("/v3/kv/txn",
+                    {{"compare", draw_conditions()}, {"success", draw_branch()}, {"failure", draw_branch()}});
     }
 }
 
@@ -144,7 +148,8 @@ TEST_F(EtcdGatewayTest, HasTheLimitsOfEtcd) {
 TEST(EtcdGatewaySupportTest, RejectsWhatItDoesNotSimulate) {
     EtcdStore store;
     EXPECT_THROW(answer_etcd_request(store, "/v3/watch", "{}", {}), std::invalid_argument);
-    EXPECT_THROW(answer_etcd_request(store, "/v3/kv/put", R"({"key": "YQ==", "prev_kv": true})", {}), std::invalid_argument);
+    EXPECT_THROW(answer_etcd_request(store, "/v3/kv/put", R"({"key": "YQ==", "prev_kv": true})", {}),
+                 std::invalid_argument);
 }
 
 }  // namespace

@@ -7,8 +7,8 @@
 
 namespace penumbra::sim::kernel {
 
-/// What the steady clocks show when the simulation starts. It is not zero, because code takes a default SteadyTime for a
-/// time long ago.
+/// What the steady clocks show when the simulation starts. It is not zero, because code takes a default SteadyTime for
+/// a time long ago.
 inline constexpr Nanos kSteadyOrigin = std::chrono::hours(240);
 
 /// The machine's wall clock minus the virtual time.

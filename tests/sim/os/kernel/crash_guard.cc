@@ -32,7 +32,8 @@ void on_signal(int number) {
     if (!kernel) return;
     const auto steps = kernel->scheduler().steps();
     if (std::exchange(steps_at_last_alarm, steps) != steps) return;
-    kernel->scheduler().fail(fmt::format("livelock: the thread has computed for {} s without a call", kWatchdogSeconds));
+    kernel->scheduler().fail(
+        fmt::format("livelock: the thread has computed for {} s without a call", kWatchdogSeconds));
 }
 
 [[noreturn]] void on_terminate() {

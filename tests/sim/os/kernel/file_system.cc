@@ -65,8 +65,8 @@ int FileSystem::open(const std::string& path, int flags, mode_t mode) {
     if (!place.inode) place.inode = create(place, S_IFREG | (mode & ALLPERMS));
     if (place.inode->is_directory() && (flags & O_ACCMODE) != O_RDONLY) return -EISDIR;
     if (!place.inode->is_directory() && (flags & O_DIRECTORY) != 0) return -ENOTDIR;
-    auto& file =
-        descriptors_.open<OpenFile>(*scheduler_.current().program, scheduler_, *place.machine, place.inode, path, flags);
+    auto& file = descriptors_.open<OpenFile>(*scheduler_.current().program, scheduler_, *place.machine, place.inode,
+                                             path, flags);
     if ((flags & O_TRUNC) != 0 && file.size() > 0) file.resize(0);
     return file.number();
 }

@@ -149,9 +149,12 @@ void Kernel::capture(int descriptor, std::string_view text) {
     const auto last_end = captured.rfind('\n', captured.size() - text.size() - 1);
     std::size_t begin = captured.size() == text.size() || last_end == std::string::npos ? 0 : last_end + 1;
     for (std::size_t end = 0; (end = captured.find('\n', begin)) != std::string::npos; begin = end + 1) {
-        write_real(STDERR_FILENO,
-                   fmt::format("[{:11.6f} {}] {}\n", std::chrono::duration<double>(scheduler_.now()).count(),
-                               program().name, std::string_view(captured).substr(begin, end - begin)));
+        // This allocates nothing, so that the echo does not change the addresses of objects.
+        std::array<char, 80> prefix{};
+        const auto seconds = std::chrono::duration<double>(scheduler_.now()).count();
+        const auto written = fmt::format_to_n(prefix.data(), prefix.size(), "[{:11.6f} {}] ", seconds, program().name);
+        write_real(STDERR_FILENO, {prefix.data(), written.out});
+        write_real(STDERR_FILENO, std::string_view(captured).substr(begin, end + 1 - begin));
     }
 }
 

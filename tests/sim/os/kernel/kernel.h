@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "sim/os/kernel/file_system.h"
+#include "sim/os/kernel/heap.h"
 #include "sim/os/kernel/network.h"
 #include "sim/os/kernel/program.h"
 #include "sim/os/simulation.h"
@@ -22,6 +23,7 @@ class Kernel {
     /// Asserts that the caller is in a simulation.
     static Kernel& get();
 
+    Heap& heap() { return heap_; }
     Scheduler& scheduler() { return scheduler_; }
     DescriptorTable& descriptors() { return descriptors_; }
     Network& network() { return network_; }
@@ -62,6 +64,7 @@ class Kernel {
     static inline constinit thread_local Kernel* running_ = nullptr;
 
     const SimulationOptions options_;
+    Heap heap_;
     // Each part draws from its own generator, so that a draw in one does not shift the others.
     Random seeds_;
     Random entropy_;

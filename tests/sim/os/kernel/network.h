@@ -45,7 +45,6 @@ class Network {
     Network(Scheduler& scheduler, DescriptorTable& descriptors, std::uint64_t seed)
         : scheduler_(scheduler), descriptors_(descriptors), random_(seed) {}
 
-
     void attach(Machine& machine) { machines_.emplace(machine.ip, &machine); }
     /// The machine that `from` reaches at this address, or null.
     Machine* machine_at(Address address, Machine& from) const;

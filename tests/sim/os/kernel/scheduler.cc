@@ -47,8 +47,8 @@ void Scheduler::run() {
     }
     outside.load();
     if (failure_.empty()) return;
-    throw SimulationError(fmt::format("{} (at {:.6f} s)\n{}", failure_, std::chrono::duration<double>(now_).count(),
-                                      describe_threads()));
+    throw SimulationError(
+        fmt::format("{} (at {:.6f} s)\n{}", failure_, std::chrono::duration<double>(now_).count(), describe_threads()));
 }
 
 void Scheduler::loop() {
@@ -215,6 +215,10 @@ void Scheduler::wake(Thread& thread) {
 void Scheduler::wake_all(WaitQueue& queue) {
     for (Thread* thread : queue) wake(*thread);
     queue.clear();
+}
+
+void Scheduler::wake_all_at(const void* address) {
+    if (const auto found = by_address_.find(address); found != by_address_.end()) wake_all(found->second);
 }
 
 void Scheduler::wake_one(WaitQueue& queue) {

@@ -20,8 +20,8 @@ namespace penumbra::sim::kernel {
 /// A step runs one thread, drawn from the runnable ones, until it blocks or yields. When no thread is runnable, time
 /// jumps to the next timer. Timers fire between steps and must not block.
 ///
-/// It uses Boost's fcontext and not its `fiber`, because that class unwinds a stack that is dropped, and a killed thread
-/// must run no destructor.
+/// It uses Boost's fcontext and not its `fiber`, because that class unwinds a stack that is dropped, and a killed
+/// thread must run no destructor.
 class Scheduler {
   public:
     Scheduler(std::uint64_t seed, Time limit) : random_(seed), limit_(limit) {}
@@ -53,6 +53,7 @@ class Scheduler {
     void wake_one(WaitQueue& queue);
     /// The queue of a mutex, a condition variable or a futex.
     WaitQueue& queue_at(const void* address) { return by_address_[address]; }
+    void wake_all_at(const void* address);
     void yield();
     /// Sometimes lets other threads run first. Calls with an effect on other threads use it.
     void maybe_preempt();

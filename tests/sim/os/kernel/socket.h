@@ -44,7 +44,9 @@ class Socket final : public Descriptor {
     Address remote() const { return remote_; }
     bool is_listening() const { return state_ == State::listening; }
     bool is_connected() const { return state_ == State::connected; }
-    bool connects(const Machine& from, const Machine& to) const { return &machine() == &from && remote_machine_ == &to; }
+    bool connects(const Machine& from, const Machine& to) const {
+        return &machine() == &from && remote_machine_ == &to;
+    }
 
     /// Ends the connection at this end. Sends nothing.
     void on_reset();
@@ -77,7 +79,7 @@ class Socket final : public Descriptor {
     std::deque<Socket*> backlog_;
     std::optional<TimerKey> connect_timer_;
 
-    Time last_arrival_{};      // of the packets sent, which keeps their order
+    Time last_arrival_{};        // of the packets sent, which keeps their order
     std::size_t in_window_ = 0;  // bytes sent that the peer has not read
     bool has_sent_end_ = false;
 

@@ -13,7 +13,8 @@ void* find_original(const char* name) {
 
 std::string gather(const iovec* parts, std::size_t count) {
     std::string bytes;
-    for (const auto& part : std::span(parts, count)) bytes.append(static_cast<const char*>(part.iov_base), part.iov_len);
+    for (const auto& part : std::span(parts, count))
+        bytes.append(static_cast<const char*>(part.iov_base), part.iov_len);
     return bytes;
 }
 

@@ -20,10 +20,10 @@ using namespace kernel;
 void* find_original(const char* name);
 
 /// The original of the function `name`.
-#define REAL(name)                                                     \
-    (reinterpret_cast<decltype(&::name)>([] {                          \
+#define REAL(name)                                                                 \
+    (reinterpret_cast<decltype(&::name)>([] {                                      \
         static void* const original = ::penumbra::sim::libc::find_original(#name); \
-        return original;                                               \
+        return original;                                                           \
     }()))
 
 /// Turns the kernel's negated errno into libc's -1 and errno.

@@ -30,8 +30,7 @@ bool wait_at(const void* address, Time deadline, const char* waits_for) {
 }
 
 void wake_all_at(const void* address) {
-    auto& scheduler = Kernel::running()->scheduler();
-    scheduler.wake_all(scheduler.queue_at(address));
+    Kernel::running()->scheduler().wake_all_at(address);
 }
 
 bool try_lock(pthread_mutex_t* mutex, Thread& thread) {

@@ -1,8 +1,8 @@
 // Calls that take a path, and directory streams.
 //
-// A process sees the simulated files below /sim, /tmp and /dev/shm. It finds nothing in /proc, /sys and the rest of /dev,
-// because their contents differ between runs. It may read other real files, such as certificates, but not change them.
-// The first process sees the real file system everywhere outside /sim.
+// A process sees the simulated files below /sim, /tmp and /dev/shm. It finds nothing in /proc, /sys and the rest of
+// /dev, because their contents differ between runs. It may read other real files, such as certificates, but not change
+// them. The first process sees the real file system everywhere outside /sim.
 
 #include <algorithm>
 #include <array>

@@ -36,7 +36,8 @@ int pthread_join(pthread_t id, void** result) {
     Thread* const thread = system->scheduler().find(id);
     if (!thread) return ESRCH;
     if (thread == &system->thread()) return EDEADLK;
-    while (thread->state != Thread::State::ended) system->scheduler().wait(thread->joiners, kNever, "the end of a thread");
+    while (thread->state != Thread::State::ended)
+        system->scheduler().wait(thread->joiners, kNever, "the end of a thread");
     if (result) *result = thread->result;
     return 0;
 }

@@ -38,7 +38,8 @@ TEST(DiskTest, ServesStreamsAndTheFilesystemLibrary) {
         EXPECT_EQ(fs::remove_all(root / "a"), 3u);
         fs::rename(root / "copy", root / "a");
         EXPECT_EQ(contents_of(root / "a/z"), "one two");
-        EXPECT_THAT(std::vector<fs::path>(fs::directory_iterator(root / "a"), {}), ElementsAre(root / "a/b", root / "a/z"));
+        EXPECT_THAT(std::vector<fs::path>(fs::directory_iterator(root / "a"), {}),
+                    ElementsAre(root / "a/b", root / "a/z"));
     });
     EXPECT_FALSE(fs::exists("/sim/host"));
 }
@@ -75,7 +76,8 @@ TEST(DiskTest, SyncsTakeTimeAndCanStall) {
     with_host([](Host host, const fs::path& root) {
         host.set_sync_latency(1s);
         host.stall_disk();
-        const auto writer = Process::spawn(host, "writer", [&] { return storage::write_whole(root / "file", "x") ? 0 : 1; });
+        const auto writer =
+            Process::spawn(host, "writer", [&] { return storage::write_whole(root / "file", "x") ? 0 : 1; });
         EXPECT_FALSE(writer.wait(1min));
         host.resume_disk();
         EXPECT_FALSE(writer.wait(1900ms));

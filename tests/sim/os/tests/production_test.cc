@@ -69,7 +69,8 @@ void expect_durable(void (*write)(const std::filesystem::path&, int&), int (*cou
             const auto host = Host::add("host", "10.0.0.1");
             int acknowledged = 0;
             for (int round = 0; round < 6; ++round) {
-                const auto writer = Process::spawn(host, "writer", [&] { return write(host.directory(), acknowledged), 0; });
+                const auto writer =
+                    Process::spawn(host, "writer", [&] { return write(host.directory(), acknowledged), 0; });
                 ASSERT_FALSE(writer.wait(Micros(std::random_device()() % 30'000))) << writer.errors();
                 round % 2 == 0 ? writer.kill() : host.power_loss();
                 const auto reader = Process::spawn(host, "reader", [&] { return count(host.directory()); });
@@ -91,7 +92,8 @@ TEST(ProductionTest, TheJournalKeepsWhatItAcknowledged) {
         Shard shard("shard");
         for (;; ++acknowledged) {
             bool is_durable = false;
-            shard.post([&] { opened->append(0, 1, bytes_of("entry"), [&](const auto& id) { is_durable = bool(id); }); });
+            shard.post(
+                [&] { opened->append(0, 1, bytes_of("entry"), [&](const auto& id) { is_durable = bool(id); }); });
             shard.run([&] { return is_durable; });
         }
     };

@@ -1,6 +1,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <future>
+#include <map>
 #include <mutex>
 #include <random>
 #include <set>
@@ -85,6 +86,23 @@ TEST(SchedulerTest, TheSeedDecidesRandomNumbers) {
     };
     EXPECT_EQ(draw(1), draw(1));
     EXPECT_NE(draw(1), draw(2));
+}
+
+TEST(SchedulerTest, EarlierAllocationsDoNotChangeTheOrderOfAddresses) {
+    const auto order_of_blocks = [] {
+        std::string order;
+        simulate(1, [&] {
+            std::map<std::unique_ptr<char[]>, char> blocks;
+            for (int i = 0; i < 50; ++i) blocks.emplace(std::make_unique<char[]>(i * 37 % 200), 'A' + i);
+            for (const auto& [block, name] : blocks) order += name;
+        });
+        return order;
+    };
+    const auto first = order_of_blocks();
+    std::vector<std::string> holes;
+    for (std::size_t size = 0; size < 200; ++size) holes.emplace_back(size, 'x');
+    std::erase_if(holes, [](const auto& hole) { return hole.size() % 3 == 0; });
+    EXPECT_EQ(order_of_blocks(), first);
 }
 
 TEST(SchedulerTest, ReportsADeadlockWithTheNamesOfThreads) {
