@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Any
 
 from support import eventually
@@ -30,33 +30,40 @@ def missing_journals(ask: Ask) -> list[Any]:
     return [journal for journal in fleet["journals"] if journal["state"] == "missing"]
 
 
-def unfinished(ask: Ask) -> str:
-    """Describes what the fleet still has to do by itself. Empty if it has recovered."""
+def unfinished(ask: Ask, differing: Container[str] = ()) -> str:
+    """Describes what the fleet still has to do by itself. Empty if it has recovered.
+
+    The migrations in `differing` may stay `unknown`, because their differences wait for an operator.
+    """
     status, answer = ask("GET", "/v1/migrations")
     if status != 200:
         return f"no leader answers: {answer}"
     for each in answer["migrations"]:
-        if each["owed"] or each["health"]["sync"] == "unknown" or each["verify"]["state"] == "running":
+        is_unknown = each["health"]["sync"] == "unknown" and each["name"] not in differing
+        if each["owed"] or is_unknown or each["verify"]["state"] == "running":
             return f"{each['name']} has {each['owed']} pending writes; {each['health']}; verify {each['verify']}"
     if journals := missing_journals(ask):
         return f"journals are missing: {journals}"
     for each in answer["migrations"]:
-        if each["phase"] in CHANGE_OF_PRIMARY and each["health"]["sync"] != "not_copied":
+        may_switch = each["health"]["sync"] != "not_copied" and each["name"] not in differing
+        if each["phase"] in CHANGE_OF_PRIMARY and may_switch:
             closed = {"in_step", "no_job_running"} - open_gates(ask, each["name"], each["phase"])
             if closed:
                 return f"{each['name']} has the closed gates {closed}; {each['health']}; verify {each['verify']}"
     return ""
 
 
-def wait_recovered(ask: Ask, within: float = 120, meanwhile: Callable[[], None] = lambda: None) -> None:
+def wait_recovered(
+    ask: Ask, within: float = 120, meanwhile: Callable[[], None] = lambda: None, differing: Container[str] = ()
+) -> None:
     """`meanwhile` runs after each poll, also after the last one."""
 
     def recovered() -> bool:
-        left = unfinished(ask)
+        left = unfinished(ask, differing)
         meanwhile()
         return not left
 
     try:
         eventually(recovered, "the fleet recovers by itself", within, interval=0.5)
     except AssertionError as error:
-        raise AssertionError(f"{error}\n{unfinished(ask)}") from None
+        raise AssertionError(f"{error}\n{unfinished(ask, differing)}") from None

@@ -20,7 +20,7 @@ from .report import Report
 from .schema import Key, Table
 from .spelling import describe
 from .verdict import Wrong
-from .writes import Write, delete_partition
+from .writes import Sent, Write, delete_partition
 
 # Cassandra dates some writes by the millisecond. This gap keeps timestamps in the order of the statements.
 WRITE_GAP = 0.004
@@ -43,6 +43,7 @@ class Application:
         self._model = Model()
         self._undecided: list[Write] = []
         self._present: dict[tuple[Table, Key], set[Key]] = {}  # Rows of the last plain read, and rows written since.
+        self.sent: list[Sent] = []
         self.at_risk = AtRisk()
         self.disturbed = False  # A fault may end connections now.
 
@@ -59,6 +60,7 @@ class Application:
         except UnknownOutcome:
             self._model.unknown(write.changes, began)
             self._undecided.append(write)
+            self.sent.append(Sent(write, Span(began, time.time()), acknowledged=False))
             self._report.figures["writes of unknown outcome"] += 1
 
     def read_back(self, write: Write) -> None:
@@ -145,6 +147,7 @@ class Application:
             self._record(verdict.judge_condition(self._model, write, applied, when), table, write.request, "write")
         if applied:
             self._model.acknowledged(write.changes, when)
+            self.sent.append(Sent(write, when, acknowledged=True))
         self._report.figures["writes acknowledged"] += 1
         changes = write.changes if applied else []
         self._report.note(f"{'ok' if applied else 'not applied'}: {describe(write.request)}", changes)

@@ -22,7 +22,7 @@ class AtRisk:
             self._keys[table] |= {each for each in partitions if int(tokens[1]) < token(table, each) <= int(tokens[2])}
         elif not listed:
             self._keys[table] |= set(partitions)
-        elif (key := _parse(table, listed))[: len(table.partition_key)] in partitions:
+        elif (key := parse_key(table, listed))[: len(table.partition_key)] in partitions:
             self._keys[table].add(key)
 
     def covers(self, table: Table, key: Key) -> bool:
@@ -33,7 +33,8 @@ class AtRisk:
         )
 
 
-def _parse(table: Table, listed: str) -> Key:
+def parse_key(table: Table, listed: str) -> Key:
+    """`listed` is the key of a row or partition, as the admin API shows it."""
     key = []
     for column, part in zip(table.key, listed.split(", "), strict=False):
         spellings = {
@@ -41,6 +42,6 @@ def _parse(table: Table, listed: str) -> Key:
             for value in table.domain(column)
             for text in (value, literal(table.types[column], value))
         }
-        assert part in spellings, f"the at-risk list has an unknown key of {table.name}: {listed}"
+        assert part in spellings, f"the admin API shows an unknown key of {table.name}: {listed}"
         key.append(spellings[part])
     return tuple(key)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import http.client
 import random
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -52,6 +52,7 @@ class Operator:
         self._process, self.migrations, self._report = process, migrations, report
         self.target_may_answer = False  # A switch of a tenant to the target was requested.
         self._at_risk: list[Any] = []
+        self._ended_jobs: set[int] = set()
 
     def migration_of(self, table: Table, partition: Key) -> Migration | None:
         tenant = table.tenant_of(partition)
@@ -87,8 +88,8 @@ class Operator:
         sync = {each["name"]: each["health"]["sync"] for each in self._status()["migrations"]}
         return [each for each in self.migrations if sync.get(each.name) in ("in_step", "behind", "unknown")]
 
-    def unknown(self) -> list[str]:
-        return [each["name"] for each in self._status()["migrations"] if each["health"]["sync"] == "unknown"]
+    def unknown(self) -> set[str]:
+        return {each["name"] for each in self._status()["migrations"] if each["health"]["sync"] == "unknown"}
 
     def pending(self, migrations: list[Migration]) -> int:
         names = {each.name for each in migrations}
@@ -97,11 +98,13 @@ class Operator:
     def wait_until_up(self, side: str) -> None:
         eventually(lambda: self._status()["clusters"][side]["state"] == "up", f"the {side} is up", 60)
 
-    def fail_over(self, survivor: str) -> None:
+    def fail_over(self, survivor: str, left_out: Collection[str]) -> None:
         """A refusal is not legal here. Returns when the pending writes are applied."""
         self.wait_until_up(survivor)
         self.target_may_answer |= survivor == "target"
-        status, answer = self._process.ask("POST", "/v1/failover", {"to": survivor, "all": True})
+        names = [each.name for each in self.migrations if each.exists and each.name not in left_out]
+        chosen = {"migrations": names} if left_out else {"all": True}
+        status, answer = self._process.ask("POST", "/v1/failover", {"to": survivor, **chosen})
         assert status == 200, f"the failover to the {survivor} was refused: {answer}"
         moved = {each["name"]: each["verdict"] for each in answer["migrations"] if each["moved"]}
         self._report.note(f"failover to the {survivor}: {moved}", subject="all")
@@ -121,6 +124,15 @@ class Operator:
             new = [entry for entry in page if entry not in self._at_risk]
             self._at_risk += new
             yield from new
+
+    def newly_ended_jobs(self) -> Iterator[Any]:
+        """Includes the jobs that Penumbra started. The API lists only the last of each migration, but ids count up."""
+        last = max((job["id"] for job in self._process.must("GET", "/v1/jobs")["jobs"]), default=0)
+        for number in sorted(set(range(1, last + 1)) - self._ended_jobs):
+            job = self._process.must("GET", f"/v1/jobs/{number}")
+            if job["state"] != "running":
+                self._ended_jobs.add(number)
+                yield job
 
     def change_primary(self, migration: Migration) -> bool:
         """False if the change is refused."""

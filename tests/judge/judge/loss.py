@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import threading
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from faults.stage import Stage
@@ -28,10 +29,12 @@ class ClusterLoss:
     writes: Writes
     report: Report
 
-    def play(self, rng: random.Random, lost: str) -> None:
-        """Both links are open again afterwards."""
+    def play(self, rng: random.Random, lost: str, left_out: Collection[str] = ()) -> None:
+        """Both links are open again afterwards. The migrations in `left_out` get no writes and do not fail over."""
         survivor = OTHER[lost]
-        exposed = [each for each in self.operator.copied() if each.primary == lost]
+        exposed = [each for each in self.operator.copied() if each.primary == lost and each.name not in left_out]
+        if not exposed:
+            return
         self.application.disturbed = True
         self.report.figures["faults"] += 1
         try:
@@ -44,7 +47,7 @@ class ClusterLoss:
             self._write(exposed, self._writes_at_loss())
             loss.join()
             self._set_link(survivor, "open")
-            self.operator.fail_over(survivor)
+            self.operator.fail_over(survivor, left_out)
             if stayed := [each.name for each in exposed if each.primary == lost]:
                 self.report.violation("a failover left copied migrations behind", *stayed)
             self._excuse_listed_keys()

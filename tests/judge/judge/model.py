@@ -46,6 +46,11 @@ class Change:
     remove: dict[str, Any] = field(default_factory=dict)  # Elements.
     ttl: int = 0
 
+    def touches(self, table: Table, key: Key) -> bool:
+        """`key` is the primary key of a row, or a prefix of it."""
+        pairs = zip(self.partition + self.clustering, key, strict=False)
+        return self.table is table and all(wanted in (None, written) for written, wanted in pairs)
+
 
 def facts_of(row: dict[str, Any]) -> Facts:
     facts: set[tuple[str, Any, Any]] = set()

@@ -12,6 +12,7 @@ from .schema import Key, Table
 
 SHOWN_WRITES, SHOWN_EVENTS = 3, 5
 LEADER_CHANGES = "changes of leader with pending writes"
+VERIFIES = "verifies judged"
 
 
 class Event(NamedTuple):
@@ -40,13 +41,8 @@ class Report:
 
     def history(self, table: Table, key: Key, migration: str) -> list[str]:
         """The last writes to a row, among the last faults and commands that concern it."""
-
-        def touches(change: Change) -> bool:
-            pairs = zip(change.partition + change.clustering, key, strict=False)
-            return change.table is table and all(wanted in (None, written) for written, wanted in pairs)
-
         events = list(self.events)
-        writes = [at for at, event in enumerate(events) if any(map(touches, event.changes))]
+        writes = [at for at, event in enumerate(events) if any(each.touches(table, key) for each in event.changes)]
         others = [at for at, event in enumerate(events) if event.subject in ("all", migration)]
         return [events[at].line for at in sorted(writes[-SHOWN_WRITES:] + others[-SHOWN_EVENTS:])]
 
@@ -58,6 +54,6 @@ def reasons_for_no_pass(figures: Counter[str], kind: str, proxies: int = 1) -> l
         "reads judged",
         "migrations that failed over",
         f"{kind} migrations that reached target_only",
-        *([LEADER_CHANGES] if proxies > 1 else []),
+        *([LEADER_CHANGES, VERIFIES] if proxies > 1 else []),
     )
     return [f"no {name}" for name in needed if not figures[name]]

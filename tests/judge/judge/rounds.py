@@ -19,12 +19,14 @@ from . import direct, settings
 from .application import Application
 from .codec import decode
 from .commands import Migration, Operator, plan
+from .limits import Limits
 from .loss import ClusterLoss
 from .model import EXPIRES_LATE
 from .reads import draw_read, plain_read
 from .report import LEADER_CHANGES, Report
 from .schema import GRACE_SECONDS, SHORT_GRACE, Table, draw_tables
-from .takeover import Takeover
+from .takeover import Takeover, await_recovery
+from .verifies import Verifies
 from .writes import SHORT_TTLS, Writes, delete_partition
 
 UNKNOWN_WRITES_PER_STEP = 2  # More would leave few partitions with a certain content.
@@ -46,6 +48,8 @@ class Round:
         addresses = [stage.sides["source"].contact_point] if control else self._process.contact_points
         self._client = direct.new_client(addresses, self._rng("protocol").choice((4, 4, 5)))
         self._application = Application(self._client, self._operator, self.report)
+        limits = Limits(self._application.sent, self._application.at_risk)
+        self._verifies = Verifies(self._operator, self._tables, limits, self.report)
         self._all_expired = 0.0
 
     def run(self) -> None:
@@ -57,6 +61,7 @@ class Round:
                 self._play()
                 self._conclude()
                 if self._fleet:
+                    await_recovery(self._fleet, self._verifies)
                     drawn = self.report.figures[LEADER_CHANGES]
                     self.report.figures["further terms"] += self._fleet.term() - first_term - drawn
                 self._client.close()
@@ -119,7 +124,7 @@ class Round:
             else:
                 self._step(step, faults.get(step))
                 # A loss that is due waits for a migration that can fail over.
-                if losses and losses[0] <= step and (copied := self._operator.copied()):
+                if losses and losses[0] <= step and (copied := self._may_fail_over()):
                     self._lose_primary(self._rng(f"loss {losses.pop(0)}"), copied)
         if self.report.figures["writes acknowledged"] == filled:
             self.report.violation("no write was acknowledged during the migrations")
@@ -142,16 +147,21 @@ class Round:
         if fault:
             self._recover()
         self._operator.refresh()
+        if self._fleet:
+            self._verifies.judge_ended()
         if migration.phase != phase or verb == "repair":
             self._read_partitions(migration)
             self._find_strays()
         if migration.tenants and migration.phase == "target_only" and self._to_shorten:
             self._age(self._to_shorten.pop())
 
+    def _may_fail_over(self) -> list[Migration]:
+        return [each for each in self._operator.copied() if each.name not in self._verifies.differing]
+
     def _lose_primary(self, rng: random.Random, copied: list[Migration]) -> None:
         lost = rng.choice(copied).primary
         parts = self._stage, self._operator, self._application, self._tables, self._writes, self.report
-        loss = Takeover(*parts, self._fleet) if self._fleet else ClusterLoss(*parts)
+        loss = Takeover(*parts, self._fleet, self._verifies) if self._fleet else ClusterLoss(*parts)
         loss.play(rng, lost)
         self._operator.wait_until_up(lost)
         self._recover()

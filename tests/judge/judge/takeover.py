@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import time
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
@@ -13,7 +14,9 @@ from support import eventually
 
 from .commands import Migration
 from .loss import ClusterLoss
+from .model import Span
 from .report import LEADER_CHANGES
+from .verifies import Verifies
 
 JOURNAL_RETURNS = ("killed", "killed and restarted at once", "stopped", "frozen")
 JOURNAL_IS_GIVEN_UP = ("disk lost", "back late")
@@ -21,24 +24,37 @@ MOST_DRAWS = 10
 WANTED_PENDING = 15
 
 
+def await_recovery(fleet: Fleet, verifies: Verifies, meanwhile: Callable[[], None] = lambda: None) -> None:
+    """Judges the verifies as they end. The fleet does not repair what an operator's verify has found."""
+
+    def poll() -> None:
+        verifies.judge_ended()
+        meanwhile()
+
+    wait_recovered(fleet.ask, meanwhile=poll, differing=verifies.differing)
+
+
 @dataclass
 class Takeover(ClusterLoss):
-    """The primary is never lost while a migration is `unknown`, since that double fault may lose writes."""
+    """A migration never fails over while it is `unknown`, since that may lose writes."""
 
     fleet: Fleet
+    verifies: Verifies
 
-    def play(self, rng: random.Random, lost: str) -> None:
-        # No change of leader has happened yet. What an operator's verify has found is the operator's to repair.
-        for migration in self.operator.migrations:
-            if migration.differs:
-                self.operator.job(migration, "verify", repair=True)
-        wait_recovered(self.fleet.ask)
-        super().play(rng, lost)
+    def play(self, rng: random.Random, lost: str, left_out: Collection[str] = ()) -> None:
+        await_recovery(self.fleet, self.verifies)
+        if differing := self.verifies.differing:
+            self.report.figures["migrations left out of a failover for their differences"] += len(differing)
+        super().play(rng, lost, {*left_out, *differing})
 
     def _before_loss(self, rng: random.Random, exposed: list[Migration], survivor: str) -> None:
         kind = rng.choice(JOURNAL_RETURNS + JOURNAL_IS_GIVEN_UP)
+        cut_off = time.time()
         self._disturb_shadow(exposed, survivor, rng.choice(("cut", "cut", "cut", "mute", "deaf")))
         leader = self._change_leader(rng, kind, exposed)
+        if kind in JOURNAL_IS_GIVEN_UP:
+            for migration in exposed:
+                self.verifies.limits.journal_was_given_up(migration.name, Span(cut_off, time.time()))
         self._write(exposed, most=rng.choice((0, 3)))  # These writes overtake the old journal.
         if kind == "frozen":
             leader.thaw()
@@ -47,12 +63,13 @@ class Takeover(ClusterLoss):
         if kind in JOURNAL_RETURNS:
             eventually(lambda: not missing_journals(self.fleet.ask), "the journal is handed over", 60)
             if rng.random() < 0.6:
-                eventually(lambda: not self.operator.unknown(), "no migration is unknown once the journal is back")
+                differing = self.verifies.differing
+                eventually(lambda: self.operator.unknown() <= differing, "the journal leaves no migration unknown")
                 self.report.figures["failovers from a journal that was handed over"] += 1
                 return
         self._set_link(survivor, "open")
         if kind == "back late":
-            wait_recovered(self.fleet.ask)
+            await_recovery(self.fleet, self.verifies)
             self._write(exposed)
             self.fleet.start()
         self._change_primaries([each for each in exposed if each.phase in CHANGE_OF_PRIMARY and rng.random() < 0.4])
@@ -68,11 +85,14 @@ class Takeover(ClusterLoss):
         # The application has one connection. A frozen proxy would block it until the thaw.
         self.application.use(rng.choice(others if kind == "frozen" else self.fleet.all).contact_point)
         self.report.note(f"leader {leader.contact_point} with {pending} pending writes: {kind}", subject="all")
+        began = time.time()
         with ThreadPoolExecutor() as pool:
             fault = pool.submit(self._depose, leader, kind, rng.uniform(0, 0.05))
             self._write(exposed, most=rng.choice((0, 5)))
             fault.result()
         eventually(lambda: self.fleet.term() > term, "a new term begins")
+        if kind != "stopped":
+            self.verifies.limits.leader_was_lost(Span(began, time.time()))
         self.application.use(rng.choice(others).contact_point)
         self.report.note(f"{self.fleet.leader().contact_point} leads", subject="all")
         self.report.figures.update([LEADER_CHANGES, f"{LEADER_CHANGES}: {kind}"])
@@ -114,4 +134,4 @@ class Takeover(ClusterLoss):
                     self.report.figures["changes of primary through the gates after a change of leader"] += 1
                     self._read([migration])
 
-        wait_recovered(self.fleet.ask, meanwhile=attempt)
+        await_recovery(self.fleet, self.verifies, attempt)

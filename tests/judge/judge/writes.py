@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import random
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from faults.client import COUNTER, LOCAL_SERIAL, LOGGED, UNLOGGED, Request, Statement
 
 from .codec import to_json
-from .model import Change
+from .model import Change, Span
 from .schema import COLLECTIONS, NUMBERS, STATIC, TENANT, Key, Table
 from .spelling import Speller, draw_request
 
@@ -38,6 +38,21 @@ class Write:
     refusable: bool = False
     atomic: bool = False  # A logged batch.
     timed: bool = True  # The client gives the timestamp.
+
+    @property
+    def repeatable(self) -> bool:
+        """False for a counter, list or conditional write, which the proxy cannot send again."""
+        return not self.condition and not any(
+            each.table.counts or "items" in each.add or each.assign.get("items") for each in self.changes
+        )
+
+
+class Sent(NamedTuple):
+    """A write that took effect or may have."""
+
+    write: Write
+    when: Span
+    acknowledged: bool
 
 
 def delete_partition(table: Table, partition: Key) -> Write:
