@@ -31,11 +31,10 @@ void DescriptorTable::close(Descriptor& descriptor) {
 }
 
 void DescriptorTable::close_all(const Program& owner) {
-    std::vector<Descriptor*> owned;
-    for (const int number : open_) {
-        if (Descriptor* descriptor = find(number); descriptor->owner_ == &owner) owned.push_back(descriptor);
+    for (const int number : std::vector(open_.begin(), open_.end())) {
+        // Closing a listener also closes the connections that it has not accepted.
+        if (Descriptor* descriptor = find(number); descriptor && descriptor->owner_ == &owner) close(*descriptor);
     }
-    for (Descriptor* descriptor : owned) close(*descriptor);
 }
 
 }  // namespace penumbra::sim::kernel

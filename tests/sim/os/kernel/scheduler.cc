@@ -1,7 +1,9 @@
 #include "sim/os/kernel/scheduler.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
@@ -169,7 +171,7 @@ void Scheduler::leave_if_ended() {
 }
 
 void Scheduler::apply_freezes() {
-    for (Thread* thread : std::exchange(parked_, {})) runnable_.push_back(thread);
+    std::ranges::copy(std::exchange(parked_, {}), std::back_inserter(runnable_));
     for (Thread* thread : std::exchange(runnable_, {})) enqueue(*thread);
     if (current_->program->is_frozen) yield();
 }
@@ -197,8 +199,7 @@ bool Scheduler::wait(std::span<WaitQueue* const> queues, Time deadline, const ch
 }
 
 bool Scheduler::wait(WaitQueue& queue, Time deadline, const char* waits_for) {
-    WaitQueue* const only = &queue;
-    return wait({&only, 1}, deadline, waits_for);
+    return wait(std::array{&queue}, deadline, waits_for);
 }
 
 void Scheduler::sleep_until(Time deadline, const char* waits_for) {

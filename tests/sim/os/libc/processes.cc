@@ -41,6 +41,7 @@ pid_t getpid() noexcept {
     return system ? system->program().pid : REAL(getpid)();
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the report throws only when memory is exhausted
 void abort() noexcept {
     if (auto* system = system_of_thread()) system->crash(SIGABRT, "abort");
     REAL(abort)();

@@ -99,8 +99,8 @@ TEST(SchedulerTest, EarlierAllocationsDoNotChangeTheOrderOfAddresses) {
         return order;
     };
     const auto first = order_of_blocks();
-    std::vector<std::string> holes;
-    for (std::size_t size = 0; size < 200; ++size) holes.emplace_back(size, 'x');
+    std::vector<std::string> holes(200);
+    for (std::size_t size = 0; size < holes.size(); ++size) holes[size].resize(size);
     std::erase_if(holes, [](const auto& hole) { return hole.size() % 3 == 0; });
     EXPECT_EQ(order_of_blocks(), first);
 }
