@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cql/protocol/version.h"
 #include "sim/cluster/change.h"
 #include "sim/cluster/cluster_options.h"
 #include "sim/store/catalog.h"
@@ -41,6 +42,8 @@ class Cluster {
     int serve(std::size_t node);
     /// Serves all nodes on the calling thread.
     int serve_all();
+    /// Runs a statement as if a client had sent it to the node, and returns the answer without its delay.
+    Result<ResultSet> request(std::size_t node, std::string_view cql, cql::Consistency consistency);
 
     // Faults. A fault with a duration replaces the node's earlier fault of the same kind.
 
@@ -63,7 +66,7 @@ class Cluster {
     /// a delay, no new hints are kept.
     void set_hint_delay(std::optional<Nanos> delay);
     /// An index or a view is built this long after its creation. The default is 0. Until then, reads by the index fail
-    /// and the view lacks the partitions that were not written since its creation.
+    /// and the view has only the rows with a timestamp after its creation.
     void set_build_time(Nanos duration);
     /// Ends the faults that have a duration or a count. Nodes that are marked down stay down.
     void heal();

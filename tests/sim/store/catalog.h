@@ -54,6 +54,10 @@ struct Catalog {
     /// Null if there is no such table or view.
     TablePtr table(std::string_view keyspace, std::string_view name) const;
     TablePtr table(const cql::Uuid& id) const;
+    /// A user type, or the refusal of a statement that names it.
+    Result<cql::TypePtr> type(std::string_view keyspace, std::string_view name) const;
+    /// A table, or the refusal of a statement that names it.
+    Result<TablePtr> require_table(std::string_view keyspace, std::string_view name) const;
     /// The tables and views outside the system keyspaces, by keyspace and name.
     std::vector<TablePtr> user_tables() const;
 };

@@ -11,7 +11,7 @@ namespace penumbra::sim {
 
 /// What a request carries besides its text.
 struct Options {
-    /// The server's clock in microseconds. TTLs count from it. Conditional writes and counters are stamped with it.
+    /// The server's clock in microseconds. TTLs count from it. Conditional writes are stamped with it.
     std::int64_t now = 0;
     /// The protocol's default timestamp. Without one, writes are stamped with `now`.
     std::optional<std::int64_t> timestamp = {};
@@ -19,6 +19,9 @@ struct Options {
     std::vector<cql::CellView> values = {};  ///< one for each bind marker
     std::int32_t page_size = 0;              ///< 0: no paging
     std::optional<Bytes> paging_state = {};
+    std::optional<std::int32_t> now_in_seconds = {};  ///< of protocol v5: replaces `now` for TTLs and tombstones
+
+    std::int64_t seconds() const { return now_in_seconds ? *now_in_seconds : now / 1'000'000; }
 };
 
 }  // namespace penumbra::sim

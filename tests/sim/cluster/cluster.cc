@@ -1,0 +1,213 @@
+#include "sim/cluster/cluster.h"
+
+#include <cstdio>
+#include <list>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "sim/cluster/server/node_server.h"
+#include "sim/cluster/state/coordinator.h"
+#include "sim/store/system/system_catalog.h"
+
+namespace penumbra::sim {
+
+struct ClusterFiles {
+    Catalog catalog;
+    std::vector<Replica> replicas;
+    std::map<cql::Uuid, std::int64_t> truncated_at;
+};
+
+namespace {
+
+/// Serves the nodes from `first` up to `end` on the calling thread.
+int serve_nodes(ClusterState& cluster, std::size_t first, std::size_t end) {
+    Shard shard(cluster.options.name, *cluster.options.clock);
+    std::list<NodeServer> servers;
+    bool has_failed = false;
+    shard.post([&] {
+        for (auto node = first; node < end && !has_failed; ++node) {
+            const auto started = servers.emplace_back(cluster, node).start();
+            if (started) continue;
+            fmt::print(stderr, "node {} of {} cannot start: {}\n", node, cluster.options.name, started.error().what);
+            servers.clear();
+            has_failed = true;
+        }
+    });
+    shard.run([&] { return has_failed; });
+    return 1;
+}
+
+Result<ResultSet> rows_of(Result<Answer> result) {
+    TRY(auto answer, std::move(result));
+    auto* rows = std::get_if<ResultSet>(&answer);
+    return rows != nullptr ? std::move(*rows) : ResultSet();
+}
+
+Result<PlanPtr> plan_now(ClusterState& cluster, std::string_view cql) {
+    cluster.replication.apply_due();
+    return cluster.planner.plan(cql, {}, cluster.catalog);
+}
+
+NodeFaults& faults_of(ClusterState& cluster, std::size_t node) {
+    cluster.replication.apply_due();  // a new fault must not affect what was due before it
+    return cluster.nodes.at(node).faults;
+}
+
+}  // namespace
+
+Cluster::Cluster(ClusterOptions options) : state_(std::make_unique<ClusterState>(std::move(options))) {}
+
+Cluster::~Cluster() = default;
+
+const ClusterOptions& Cluster::options() const {
+    return state_->options;
+}
+
+int Cluster::serve(std::size_t node) {
+    return serve_nodes(*state_, node, node + 1);
+}
+
+int Cluster::serve_all() {
+    return serve_nodes(*state_, 0, size());
+}
+
+Result<ResultSet> Cluster::request(std::size_t node, std::string_view cql, cql::Consistency consistency) {
+    TRY(const auto plan, plan_now(*state_, cql));
+    return rows_of(coordinate(*state_, *plan, {.node = node, .consistency = consistency}).answer);
+}
+
+void Cluster::mark_down(std::size_t node) {
+    state_->set_up(node, false);
+}
+
+void Cluster::mark_up(std::size_t node) {
+    state_->set_up(node, true);
+}
+
+void Cluster::miss_writes(std::size_t node, Nanos duration) {
+    faults_of(*state_, node).misses_writes = state_->now() + duration;
+}
+
+void Cluster::delay_writes(std::size_t node, Nanos delay, Nanos duration) {
+    auto& faults = faults_of(*state_, node);
+    faults.delays_writes = state_->now() + duration;
+    faults.write_delay = delay;
+}
+
+void Cluster::miss_reads(std::size_t node, Nanos duration) {
+    faults_of(*state_, node).misses_reads = state_->now() + duration;
+}
+
+void Cluster::time_out_writes(std::size_t count, std::optional<Nanos> applied_after) {
+    state_->write_timeouts = {count, applied_after};
+}
+
+void Cluster::overload(std::size_t node, Nanos duration) {
+    faults_of(*state_, node).overloaded = state_->now() + duration;
+}
+
+void Cluster::set_hint_delay(std::optional<Nanos> delay) {
+    state_->replication.set_hint_delay(delay);
+}
+
+void Cluster::set_build_time(Nanos duration) {
+    state_->build_time = duration;
+}
+
+void Cluster::heal() {
+    for (std::size_t node = 0; node < size(); ++node) faults_of(*state_, node) = {};
+    state_->write_timeouts = {};
+}
+
+void Cluster::lose_last_writes(Nanos window) {
+    state_->replication.apply_due();
+    state_->replication.lose_last_writes(window);
+}
+
+Snapshot Cluster::snapshot() {
+    state_->replication.apply_due();
+    ClusterFiles files{state_->catalog, {}, state_->truncated_at};
+    for (const auto& node : state_->nodes) files.replicas.push_back(node.replica);
+    return std::make_shared<const ClusterFiles>(std::move(files));
+}
+
+void Cluster::restore(const Snapshot& snapshot) {
+    state_->replication.apply_due();
+    for (const auto& table : state_->catalog.user_tables()) state_->replication.forget(table->id);
+    for (std::size_t node = 0; node < size(); ++node) state_->nodes[node].replica = snapshot->replicas.at(node);
+    state_->truncated_at = snapshot->truncated_at;
+    state_->replace_catalog(snapshot->catalog);
+}
+
+void Cluster::restore(const Snapshot& snapshot, std::string_view keyspace) {
+    state_->replication.apply_due();
+    auto catalog = state_->catalog;
+    catalog.keyspaces.erase(std::string(keyspace));
+    catalog.version = state_->ids.random_uuid();
+    if (const auto* saved = snapshot->catalog.keyspace(keyspace)) {
+        catalog.keyspaces.emplace(keyspace, *saved);
+        for (const auto& [name, table] : saved->tables) {
+            state_->replication.forget(table->id);
+            for (std::size_t node = 0; node < size(); ++node)
+                state_->nodes[node].replica.copy_table(table->id, snapshot->replicas.at(node));
+        }
+    }
+    state_->replace_catalog(std::move(catalog));
+}
+
+void Cluster::rebuild() {
+    restore(std::make_shared<const ClusterFiles>(
+        ClusterFiles{system_catalog(options().release), std::vector<Replica>(size()), {}}));
+    for (auto& node : state_->nodes) node.host_id = state_->ids.random_uuid();
+}
+
+void Cluster::repair() {
+    state_->replication.apply_due();
+    for (const auto& table : state_->catalog.user_tables()) {
+        for (const auto& key : state_->all_keys(*table, {})) {
+            if (const auto newest = state_->merged_partition(*table, key))
+                state_->replication.repair(*table, key, *newest, state_->replicas_of(*table, key.token), std::nullopt);
+        }
+    }
+}
+
+void Cluster::purge() {
+    state_->replication.apply_due();
+    for (auto& node : state_->nodes) node.replica.purge(state_->catalog, options().clock->wall_micros() / 1'000'000);
+}
+
+Result<ResultSet> Cluster::execute(std::string_view cql) {
+    TRY(const auto plan, plan_now(*state_, cql));
+    return plan->select ? read(cql) : rows_of(run_directly(*state_, *plan));
+}
+
+Result<ResultSet> Cluster::read(std::string_view cql) {
+    TRY(const auto plan, plan_now(*state_, cql));
+    DirectAccess replicas(*state_);
+    return inspect(*state_, *plan, 0, replicas);
+}
+
+Result<ResultSet> Cluster::read_replica(std::size_t node, std::string_view cql) {
+    TRY(const auto plan, plan_now(*state_, cql));
+    return inspect(*state_, *plan, node, state_->nodes.at(node).replica);
+}
+
+const Catalog& Cluster::catalog() const {
+    return state_->catalog;
+}
+
+std::size_t Cluster::pending_writes() {
+    state_->replication.apply_due();
+    return state_->replication.pending();
+}
+
+void Cluster::observe(Observer observer) {
+    state_->replication.observe(std::move(observer));
+}
+
+const std::vector<std::string>& Cluster::unsupported() const {
+    return state_->unsupported;
+}
+
+}  // namespace penumbra::sim

@@ -1,0 +1,87 @@
+#include "sim/cluster/state/cluster_state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/store/system/system_catalog.h"
+
+namespace penumbra::sim {
+
+ClusterState::ClusterState(ClusterOptions cluster_options)
+    : options(std::move(cluster_options)),
+      ids(options.seed),
+      paging_format(ids.random()),
+      ring(options.nodes.size(), options.tokens_per_node, ids),
+      nodes(options.nodes.size()),
+      catalog(system_catalog(options.release)),
+      planner(options.release) {
+    for (auto& node : nodes) node.host_id = ids.random_uuid();
+}
+
+std::int64_t ClusterState::next_timestamp() {
+    last_timestamp = std::max(last_timestamp + 1, options.clock->wall_micros());
+    return last_timestamp;
+}
+
+std::vector<std::size_t> ClusterState::replicas_of(const Table& table, cql::Token token) const {
+    return ring.replicas(token, catalog.keyspace(table.keyspace)->replication_factor(options.datacenter));
+}
+
+PartitionPtr ClusterState::merged_partition(const Table& table, const PartitionKey& key) const {
+    PartitionPtr all;
+    for (const auto node : replicas_of(table, key.token)) all = merged(table, all, nodes[node].replica.find(table.id, key));
+    return all;
+}
+
+std::vector<PartitionKey> ClusterState::all_keys(const Table& table, TokenRange range) {
+    std::vector<PartitionKey> keys;
+    for (auto& node : nodes) {
+        auto own = node.replica.keys(table, range).value();
+        if (own == keys) continue;
+        std::vector<PartitionKey> both;
+        std::ranges::set_union(keys, own, std::back_inserter(both));
+        keys = std::move(both);
+    }
+    return keys;
+}
+
+void ClusterState::set_up(std::size_t node, bool is_up) {
+    replication.apply_due();
+    if (std::exchange(nodes.at(node).is_up, is_up) == is_up) return;
+    events.emplace_back(StatusEvent{node, is_up});
+    if (is_up) replication.release_hints(node);
+}
+
+void ClusterState::restart(std::size_t node) {
+    auto& one = nodes.at(node);
+    const auto seconds = static_cast<std::int32_t>(options.clock->wall_micros() / 1'000'000);
+    one.gossip_generation = std::max(one.gossip_generation + 1, seconds);
+    one.clients.clear();
+    set_up(node, true);
+}
+
+void ClusterState::replace_catalog(Catalog replacement) {
+    const auto before = std::exchange(catalog, std::move(replacement));
+    const auto announce = [&](std::string_view change, std::string_view target, const std::string& keyspace,
+                              const std::string& name = {}) {
+        events.emplace_back(SchemaEvent{change, target, keyspace, name});
+    };
+    for (const auto& table : before.user_tables()) {
+        if (!catalog.table(table->id)) announce("DROPPED", "TABLE", table->keyspace, table->name);
+    }
+    for (const auto& [name, keyspace] : before.keyspaces) {
+        if (catalog.keyspace(name) == nullptr) announce("DROPPED", "KEYSPACE", name);
+    }
+    for (const auto& [name, keyspace] : catalog.keyspaces) {
+        const auto* old = before.keyspace(name);
+        if (old == nullptr || old->replication != keyspace.replication || old->types != keyspace.types)
+            announce(old == nullptr ? "CREATED" : "UPDATED", "KEYSPACE", name);
+    }
+    for (const auto& table : catalog.user_tables()) {
+        const auto old = before.table(table->id);
+        if (old != table) announce(old ? "UPDATED" : "CREATED", "TABLE", table->keyspace, table->name);
+    }
+    for (auto& node : nodes) node.replica.keep_only(catalog);
+}
+
+}  // namespace penumbra::sim

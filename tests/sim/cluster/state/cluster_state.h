@@ -1,0 +1,72 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "sim/cluster/cluster_options.h"
+#include "sim/cluster/state/node.h"
+#include "sim/cluster/state/replication.h"
+#include "sim/cluster/state/ring.h"
+#include "sim/store/ddl/ddl.h"
+#include "sim/store/query/planner.h"
+
+namespace penumbra::sim {
+
+struct StatusEvent {
+    std::size_t node = 0;
+    bool is_up = true;
+};
+using Event = std::variant<SchemaEvent, StatusEvent>;
+
+/// The fault of Cluster::time_out_writes().
+struct WriteTimeouts {
+    std::size_t remaining = 0;
+    std::optional<Nanos> applied_after;
+};
+
+/// Everything that the nodes of a cluster share. All nodes always agree on the schema.
+struct ClusterState {
+    explicit ClusterState(ClusterOptions cluster_options);
+    ClusterState(const ClusterState&) = delete;
+    ClusterState& operator=(const ClusterState&) = delete;
+
+    SteadyTime now() const { return options.clock->now(); }
+    /// The wall clock in microseconds, but greater than every earlier result.
+    std::int64_t next_timestamp();
+    std::vector<std::size_t> replicas_of(const Table& table, cql::Token token) const;
+    /// What all replicas of the partition have together.
+    PartitionPtr merged_partition(const Table& table, const PartitionKey& key) const;
+    /// The keys that any node has, in ring order.
+    std::vector<PartitionKey> all_keys(const Table& table, TokenRange range);
+
+    void set_up(std::size_t node, bool is_up);
+    /// A node's process starts.
+    void restart(std::size_t node);
+    /// Installs a catalog that no statement has made, and announces the differences.
+    void replace_catalog(Catalog replacement);
+
+    const ClusterOptions options;
+    Ids ids;
+    const std::uint64_t paging_format;
+    const Ring ring;
+    std::vector<Node> nodes;
+    Catalog catalog;
+    std::map<cql::Uuid, std::int64_t> truncated_at;  ///< microseconds, by table id
+    Replication replication{*this};
+    WriteTimeouts write_timeouts;
+    Nanos build_time{};
+    std::int64_t last_timestamp = 0;
+
+    std::vector<Event> events;  ///< only grows; each server remembers how many it has sent
+    std::vector<std::string> unsupported;
+    Planner planner;
+    /// The rows of system_schema by table id, for the catalog of `cached_version`.
+    std::map<cql::Uuid, Replica> cached_schema_rows;
+    cql::Uuid cached_version;
+};
+
+}  // namespace penumbra::sim

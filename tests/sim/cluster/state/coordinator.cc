@@ -1,0 +1,155 @@
+#include "sim/cluster/state/coordinator.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/cluster/state/node_tables.h"
+#include "sim/store/errors.h"
+#include "sim/store/query/select.h"
+#include "sim/store/system/schema_rows.h"
+
+namespace penumbra::sim {
+
+namespace {
+
+using cql::ErrorCode;
+using cql::StatementKind;
+
+Context context_of(ClusterState& cluster, Storage& storage, Ids& ids, const Options& options) {
+    return {cluster.catalog, storage, ids, options, cluster.paging_format,
+            std::chrono::duration_cast<Micros>(cluster.build_time).count()};
+}
+
+Replica& cached_schema_rows(ClusterState& cluster, const Table& table) {
+    auto& cache = cluster.cached_schema_rows;
+    if (std::exchange(cluster.cached_version, cluster.catalog.version) != cluster.catalog.version) cache.clear();
+    const auto [place, is_new] = cache.try_emplace(table.id);
+    if (is_new) place->second = schema_rows(table, cluster.catalog);
+    return place->second;
+}
+
+Result<ResultSet> select(ClusterState& cluster, const SelectPlan& plan, std::size_t node, const Context& context) {
+    const auto& table = *plan.table;
+    if (!is_system_keyspace(table.keyspace)) return run_select(plan, context);
+    Replica own;
+    if (!describes_schema(table)) own = node_rows(table, cluster, node);
+    auto& rows = describes_schema(table) ? cached_schema_rows(cluster, table) : own;
+    return run_select(plan, context_of(cluster, rows, context.ids, context.options));
+}
+
+std::string_view write_type(const WriteRequest& request, const std::vector<Mutation>& mutations) {
+    if (request.is_conditional()) return "CAS";
+    if (!mutations.empty() && mutations.front().table->is_counter) return "COUNTER";
+    if (mutations.size() <= 1) return "SIMPLE";
+    return request.batch == cql::BatchKind::logged ? "BATCH" : "UNLOGGED_BATCH";
+}
+
+Result<Answer> write(ClusterState& cluster, const WriteRequest& request, ReplicaAccess& access, const Options& options) {
+    TRY(auto outcome, run_write(request, context_of(cluster, access, cluster.ids, options)));
+    const auto type = write_type(request, outcome.mutations);
+    TRY(access.write(std::move(outcome.mutations), type));
+    return Answer(std::move(outcome.result));
+}
+
+Result<Answer> change_schema(ClusterState& cluster, const Plan& plan, std::int64_t now) {
+    const DdlContext context{cluster.options.release, cluster.options.datacenter, plan.keyspace, cluster.ids, now};
+    TRY(const auto events, run_ddl(*plan.statement, cluster.catalog, context));
+    if (events.empty()) return Answer();
+    cluster.events.insert(cluster.events.end(), events.begin(), events.end());
+    for (auto& node : cluster.nodes) node.replica.keep_only(cluster.catalog);
+    return Answer(events.back());
+}
+
+Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, ReplicaAccess& access,
+                   const Options& options) {
+    TRY(plan.check_values(options.values));
+    if (plan.is_write()) return write(cluster, plan.write_request(options.values), access, options);
+    const auto& statement = *plan.statement;
+    switch (statement.kind) {
+        case StatementKind::select: {
+            TRY(auto rows, select(cluster, *plan.select, node, context_of(cluster, access, cluster.ids, options)));
+            return Answer(std::move(rows));
+        }
+        case StatementKind::use:
+            if (cluster.catalog.keyspace(statement.keyspace) == nullptr)
+                return invalid("Keyspace '{}' does not exist", statement.keyspace);
+            return Answer(UsedKeyspace{std::string(statement.keyspace)});
+        case StatementKind::truncate: {
+            TRY(const auto table, truncated_table(statement, cluster.catalog, plan.keyspace));
+            TRY(access.truncate(*table));
+            return Answer();
+        }
+        case StatementKind::schema_change:
+            return change_schema(cluster, plan, options.now);
+        case StatementKind::list:
+        case StatementKind::access_control:
+            return refuse(ErrorCode::unauthorized, "You have to be logged in and not anonymous to perform this request");
+        default:
+            return unsupported("{}", statement.verb);
+    }
+}
+
+/// Checks what depends on the node and the consistency levels, and then calls `body` with the access to the replicas.
+template <class Body>
+Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* writes, bool uses_replicas,
+                  std::string_view text, Body body) {
+    cluster.replication.apply_due();
+    if (uses_replicas && cluster.now() < cluster.nodes[request.node].faults.overloaded)
+        return {refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};
+    const bool is_conditional = writes != nullptr && writes->is_conditional();
+    if (writes != nullptr && cql::is_serial(request.consistency))
+        return {invalid("{} is not supported as the consistency of a write", cql::to_string(request.consistency))};
+    if (is_conditional && !cql::is_serial(request.serial_consistency))
+        return {invalid("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")};
+
+    request.options.now = cluster.next_timestamp();
+    std::optional<Origin> origin;
+    if (uses_replicas && cluster.replication.observes(request.client)) origin = {request.client, std::string(text)};
+    QuorumAccess access(cluster, request.node,
+                        {is_conditional ? request.serial_consistency : request.consistency, request.consistency},
+                        std::move(origin));
+    auto answer = body(access);
+    return {std::move(answer), access.detail(), access.delay()};
+}
+
+bool has_code(const Reply& reply, ErrorCode code) {
+    return !reply.answer && reply.answer.error().detail == static_cast<std::int32_t>(code);
+}
+
+}  // namespace
+
+Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
+    const auto writes = plan.write_request(request.options.values);
+    const bool uses_replicas = plan.statement->kind == StatementKind::truncate ||
+                               (!plan.tables.empty() && !is_system_keyspace(plan.tables.front()->keyspace));
+    auto reply = with_quorum(cluster, request, plan.is_write() ? &writes : nullptr, uses_replicas, plan.statement.text(),
+                             [&](auto& access) { return run(cluster, plan, request.node, access, request.options); });
+    if (has_code(reply, ErrorCode::already_exists)) {
+        const auto& name = plan.statement->schema->name;
+        reply.detail = cql::AlreadyExists{plan.keyspace_of(name), name.name};
+    } else if (has_code(reply, ErrorCode::read_failure)) {
+        const auto address = cql::InetAddress::from_bytes(cluster.options.nodes[request.node].address()).value();
+        reply.detail = cql::ReadFailure{request.consistency, 0, 1, {1, {{address, 0}}}, 0};
+    }
+    return reply;
+}
+
+Reply coordinate(ClusterState& cluster, const WriteRequest& batch, std::string_view text, Request request) {
+    return with_quorum(cluster, request, &batch, true, text,
+                       [&](auto& access) { return write(cluster, batch, access, request.options); });
+}
+
+Result<Answer> run_directly(ClusterState& cluster, const Plan& plan) {
+    DirectAccess access(cluster);
+    return run(cluster, plan, 0, access, {.now = cluster.next_timestamp()});
+}
+
+Result<ResultSet> inspect(ClusterState& cluster, const Plan& plan, std::size_t node, Storage& storage) {
+    if (!plan.select) return fail(Errc::invalid_argument, "only a SELECT can inspect a cluster");
+    TRY(plan.check_values({}));
+    auto ids = cluster.ids;
+    const Options options{.now = std::max(cluster.options.clock->wall_micros(), cluster.last_timestamp)};
+    return select(cluster, *plan.select, node, context_of(cluster, storage, ids, options));
+}
+
+}  // namespace penumbra::sim

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+
+#include "base/clock.h"
+#include "runtime/endpoint.h"
+#include "sim/store/data/replica.h"
+
+namespace penumbra::sim {
+
+/// A row of system_views.clients.
+struct ClientInfo {
+    bool is_ready = false;
+    std::string driver_name = {};
+    std::string driver_version = {};
+    std::int32_t protocol_version = 0;
+};
+
+/// Each fault lasts until its time.
+struct NodeFaults {
+    SteadyTime misses_writes;
+    SteadyTime delays_writes;
+    SteadyTime misses_reads;
+    SteadyTime overloaded;
+    Nanos write_delay{};
+};
+
+/// A partition as it was before a write, for the loss of the commit log's tail.
+struct Undo {
+    SteadyTime at;
+    cql::Uuid table;
+    PartitionKey key;
+    PartitionPtr before;
+};
+
+struct Node {
+    cql::Uuid host_id;
+    std::int32_t gossip_generation = 0;
+    bool is_up = true;
+    NodeFaults faults;
+    Replica replica;
+    std::deque<Undo> recent_writes;  ///< oldest first
+    std::map<Endpoint, ClientInfo> clients;
+};
+
+}  // namespace penumbra::sim

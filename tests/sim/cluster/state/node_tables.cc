@@ -1,0 +1,109 @@
+#include "sim/cluster/state/node_tables.h"
+
+#include "cql/types/scalars.h"
+#include "sim/store/data/elements.h"
+#include "sim/store/system/system_rows.h"
+
+namespace penumbra::sim {
+
+namespace {
+
+using cql::encode_int;
+using cql::encode_text;
+
+constexpr std::int32_t kStoragePort = 7000;
+
+/// The columns of system.local, system.peers and system.peers_v2 together.
+SystemRows::Values describe_node(const ClusterState& cluster, std::size_t node) {
+    const auto& options = cluster.options;
+    std::vector<std::string> tokens;
+    for (const auto token : cluster.ring.tokens_of(node)) tokens.push_back(cql::to_string(token));
+    SystemRows::Values values{
+        {"key", encode_text("local")},
+        {"bootstrapped", encode_text("COMPLETED")},
+        {"cluster_name", encode_text(options.name)},
+        {"cql_version", encode_text(cql_version(options.release))},
+        {"data_center", encode_text(options.datacenter)},
+        {"gossip_generation", encode_int(cluster.nodes[node].gossip_generation)},
+        {"host_id", cql::encode_uuid(cluster.nodes[node].host_id)},
+        {"native_protocol_version", encode_text("5")},
+        {"partitioner", encode_text("org.apache.cassandra.dht.Murmur3Partitioner")},
+        {"rack", encode_text("rack1")},
+        {"release_version", encode_text(to_string(options.release))},
+        {"schema_version", cql::encode_uuid(cluster.catalog.version)},
+        {"tokens", cql::encode_text_list(tokens)},
+    };
+    for (const auto* name : {"peer", "broadcast_address", "listen_address", "native_address", "rpc_address"})
+        values.emplace_back(name, options.nodes[node].address());
+    for (const auto* name : {"peer_port", "broadcast_port", "listen_port"}) values.emplace_back(name, encode_int(kStoragePort));
+    for (const auto* name : {"native_port", "rpc_port"}) values.emplace_back(name, encode_int(options.nodes[node].port()));
+    return values;
+}
+
+/// Each value is a position in the commit log, which has 12 bytes, and then the time in milliseconds.
+Bytes truncations(const cql::DataType& type, const ClusterState& cluster) {
+    std::vector<cql::Cell> entries;
+    for (const auto& [table, micros] : cluster.truncated_at) {
+        Bytes record(12);
+        Writer(record).i64(micros / 1000);
+        entries.emplace_back(cql::encode_uuid(table));
+        entries.emplace_back(std::move(record));
+    }
+    return join(type, entries);
+}
+
+void add_builds(SystemRows& rows, const ClusterState& cluster) {
+    const auto now = std::max(cluster.options.clock->wall_micros(), cluster.last_timestamp);
+    const auto is_built = [&](std::int64_t created_at) { return Micros(now - created_at) >= cluster.build_time; };
+    const auto& wanted = rows.table().name;
+    for (const auto& table : cluster.catalog.user_tables()) {
+        for (const auto& [index, created_at] : table->index_created_at) {
+            // The column table_name holds the keyspace.
+            if (wanted == "IndexInfo" && is_built(created_at))
+                rows.add({{"table_name", encode_text(table->keyspace)}, {"index_name", encode_text(index)}});
+        }
+        if (!table->is_view || wanted == "IndexInfo") continue;
+        if (wanted == "built_views" && !is_built(table->created_at)) continue;
+        for (const auto& node : cluster.nodes) {
+            rows.add({{"keyspace_name", encode_text(table->keyspace)},
+                      {"view_name", encode_text(table->name)},
+                      {"status_replicated", cql::encode_boolean(true)},
+                      {"host_id", cql::encode_uuid(node.host_id)},
+                      {"status", encode_text(is_built(table->created_at) ? "SUCCESS" : "STARTED")}});
+        }
+    }
+}
+
+void add_client(SystemRows& rows, const Endpoint& address, const ClientInfo& client) {
+    SystemRows::Values values{{"address", address.address()},
+                              {"port", encode_int(address.port())},
+                              {"connection_stage", encode_text(client.is_ready ? "ready" : "established")},
+                              {"protocol_version", encode_int(client.protocol_version)},
+                              {"ssl_enabled", cql::encode_boolean(false)},
+                              {"username", encode_text("anonymous")}};
+    if (!client.driver_name.empty()) values.emplace_back("driver_name", encode_text(client.driver_name));
+    if (!client.driver_version.empty()) values.emplace_back("driver_version", encode_text(client.driver_version));
+    rows.add(values);
+}
+
+}  // namespace
+
+Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t node) {
+    SystemRows rows(table);
+    if (table.name == "local") {
+        auto values = describe_node(cluster, node);
+        values.emplace_back("truncated_at", truncations(*table.column("truncated_at")->type, cluster));
+        rows.add(values);
+    } else if (table.name == "peers" || table.name == "peers_v2") {
+        for (std::size_t peer = 0; peer < cluster.nodes.size(); ++peer) {
+            if (peer != node) rows.add(describe_node(cluster, peer));
+        }
+    } else if (table.name == "IndexInfo" || table.name == "built_views" || table.name == "view_build_status") {
+        add_builds(rows, cluster);
+    } else if (table.name == "clients") {
+        for (const auto& [address, client] : cluster.nodes[node].clients) add_client(rows, address, client);
+    }
+    return std::move(rows).finish();
+}
+
+}  // namespace penumbra::sim

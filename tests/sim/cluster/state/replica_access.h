@@ -1,0 +1,79 @@
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "cql/protocol/error_message.h"
+#include "sim/cluster/state/cluster_state.h"
+
+namespace penumbra::sim {
+
+/// How one request reads and writes the replicas of user tables.
+class ReplicaAccess : public Storage {
+  public:
+    /// `type` is the protocol's write type, such as SIMPLE or CAS.
+    virtual Status write(std::vector<Mutation> mutations, std::string_view type) = 0;
+    virtual Status truncate(const Table& table) = 0;
+
+  protected:
+    ~ReplicaAccess() = default;
+};
+
+/// Reaches all replicas, whatever their faults, and repairs none.
+class DirectAccess final : public ReplicaAccess {
+  public:
+    explicit DirectAccess(ClusterState& cluster) : cluster_(cluster) {}
+
+    Result<std::vector<PartitionKey>> keys(const Table& table, TokenRange range) override;
+    Result<PartitionPtr> read(const Table& table, const PartitionKey& key, const RowFilter& wanted) override;
+    Status write(std::vector<Mutation> mutations, std::string_view type) override;
+    Status truncate(const Table& table) override;
+
+  private:
+    ClusterState& cluster_;
+};
+
+/// Reaches the replicas as a coordinator does, at a consistency level.
+class QuorumAccess final : public ReplicaAccess {
+  public:
+    struct Levels {
+        cql::Consistency read;
+        cql::Consistency write;
+    };
+    QuorumAccess(ClusterState& cluster, std::size_t coordinator, Levels levels, std::optional<Origin> origin)
+        : cluster_(cluster), coordinator_(coordinator), levels_(levels), origin_(std::move(origin)) {}
+
+    Result<std::vector<PartitionKey>> keys(const Table& table, TokenRange range) override;
+    Result<PartitionPtr> read(const Table& table, const PartitionKey& key, const RowFilter& wanted) override;
+    Status write(std::vector<Mutation> mutations, std::string_view type) override;
+    Status truncate(const Table& table) override;
+
+    /// How long the coordinator waited for the replicas.
+    Nanos delay() const { return delay_; }
+    /// Of the last failure.
+    const cql::ErrorDetail& detail() const { return detail_; }
+
+  private:
+    struct Replicas {
+        std::vector<std::size_t> all;
+        std::size_t required = 0;
+    };
+    bool reaches(std::size_t node) const;
+    /// Fails with Unavailable if too few are up.
+    Result<Replicas> available(const Table& table, cql::Token token, cql::Consistency level);
+    Result<std::vector<std::size_t>> readers(const Table& table, cql::Token token);
+    /// Returns when each replica acknowledges the write, in ascending order.
+    std::vector<Nanos> send(const WritePtr& write, const Replicas& replicas, std::string_view type);
+    Status time_out(std::size_t received, std::size_t required, std::string_view type);
+
+    ClusterState& cluster_;
+    std::size_t coordinator_;
+    Levels levels_;
+    std::optional<Origin> origin_;
+    std::size_t serial_reads_ = 0;
+    Nanos delay_{};
+    cql::ErrorDetail detail_;
+};
+
+}  // namespace penumbra::sim

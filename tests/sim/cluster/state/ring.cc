@@ -1,0 +1,42 @@
+#include "sim/cluster/state/ring.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+
+namespace penumbra::sim {
+
+Ring::Ring(std::size_t nodes, std::size_t tokens_per_node, Ids& ids) : nodes_(nodes) {
+    ASSERT(nodes > 0 && tokens_per_node > 0);
+    while (owners_.size() < nodes * tokens_per_node)
+        owners_.emplace(cql::Token(static_cast<std::int64_t>(ids.random())), owners_.size() % nodes);
+}
+
+std::vector<cql::Token> Ring::tokens_of(std::size_t node) const {
+    std::vector<cql::Token> tokens;
+    for (const auto& [token, owner] : owners_) {
+        if (owner == node) tokens.push_back(token);
+    }
+    return tokens;
+}
+
+std::vector<std::size_t> Ring::replicas(cql::Token token, std::size_t count) const {
+    std::vector<std::size_t> found;
+    for (auto at = owners_.lower_bound(token); found.size() < std::min(count, nodes_); ++at) {
+        if (at == owners_.end()) at = owners_.begin();
+        if (std::ranges::find(found, at->second) == found.end()) found.push_back(at->second);
+    }
+    return found;
+}
+
+std::vector<TokenRange> Ring::split(TokenRange range) const {
+    std::vector<TokenRange> parts;
+    for (auto at = owners_.lower_bound(range.first); at != owners_.end() && at->first < range.last; ++at) {
+        parts.push_back({range.first, at->first});
+        range.first = cql::Token(at->first.value() + 1);
+    }
+    parts.push_back(range);
+    return parts;
+}
+
+}  // namespace penumbra::sim

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <vector>
+
+#include "sim/store/data/storage.h"
+#include "sim/store/ids.h"
+
+namespace penumbra::sim {
+
+/// The tokens of the nodes. All nodes are in one rack, so both replication strategies choose the same replicas.
+class Ring {
+  public:
+    Ring(std::size_t nodes, std::size_t tokens_per_node, Ids& ids);
+
+    std::vector<cql::Token> tokens_of(std::size_t node) const;
+    /// The first `count` nodes at or after the token, or all nodes if there are fewer.
+    std::vector<std::size_t> replicas(cql::Token token, std::size_t count) const;
+    /// Cuts the range at each token of the ring, so that each part has one set of replicas.
+    std::vector<TokenRange> split(TokenRange range) const;
+
+  private:
+    std::size_t nodes_;
+    std::map<cql::Token, std::size_t> owners_;
+};
+
+}  // namespace penumbra::sim

@@ -1,0 +1,1 @@
+penumbra_sim_library(store penumbra_base penumbra_cql)
