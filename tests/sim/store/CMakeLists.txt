@@ -1,1 +1,1 @@
-penumbra_sim_library(store penumbra_base penumbra_cql)
+penumbra_sim_library(store penumbra_base penumbra_cql Boost::json)

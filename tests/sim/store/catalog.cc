@@ -11,9 +11,8 @@ using cql::ColumnDef;
 using cql::ColumnKind;
 
 void Table::arrange() {
-    // Cassandra puts the columns with one cell before those with many.
     const auto order = [](const ColumnDef& column) {
-        return std::tuple(column.kind, column.position, column.type->is_multi_cell(), std::string_view(column.name));
+        return std::tuple(column.kind, column.position, std::string_view(column.name));
     };
     std::ranges::sort(columns, {}, order);
     partition_key_size = partition_key().size();

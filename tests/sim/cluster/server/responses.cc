@@ -94,7 +94,9 @@ void write_error(Bytes& out, const cql::ResponseHead& head, const Error& error, 
     const auto code = error.code == Errc::server      ? static_cast<cql::ErrorCode>(error.detail)
                       : error.code == Errc::malformed ? cql::ErrorCode::protocol_error
                                                       : cql::ErrorCode::server_error;
-    cql::encode_error(out, head, cql::downgraded({code, error.what, detail}, head.version));
+    cql::ErrorMessage message{code, error.what, detail};
+    if (code == cql::ErrorCode::function_failure) message.detail = cql::FunctionFailure{"system", "fromjson", {}};
+    cql::encode_error(out, head, cql::downgraded(message, head.version));
 }
 
 void write_prepared(Bytes& out, const cql::ResponseHead& head, const cql::Md5& id, const Plan& plan) {

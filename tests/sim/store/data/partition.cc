@@ -34,7 +34,7 @@ bool wins(const StoredCell& a, const StoredCell& b, bool is_counter) {
 
 void merge_row(StoredRow& into, const StoredRow& from, bool is_counter) {
     into.tombstone = std::max(into.tombstone, from.tombstone);
-    if (from.marker && (!into.marker || wins(*from.marker, *into.marker, false))) into.marker = from.marker;
+    if (from.marker) merge_marker(into, *from.marker);
     for (const auto& [name, column] : from.columns) {
         auto& target = into.columns[name];
         target.tombstone = std::max(target.tombstone, column.tombstone);
@@ -127,6 +127,10 @@ std::weak_ordering compare_rows(const Table& table, const Clustering& a, const C
 void merge(StoredColumn& into, const Bytes& path, const StoredCell& cell, bool is_counter) {
     const auto [place, is_new] = into.cells.try_emplace(path, cell);
     if (!is_new && wins(cell, place->second, is_counter)) place->second = cell;
+}
+
+void merge_marker(StoredRow& into, const StoredCell& marker) {
+    if (!into.marker || wins(marker, *into.marker, false)) into.marker = marker;
 }
 
 void merge(const Table& table, Partition& into, const Partition& from) {

@@ -107,6 +107,7 @@ std::weak_ordering compare_rows(const Table& table, const Clustering& a, const C
 
 /// Keeps the cell that wins by Cassandra's rules.
 void merge(StoredColumn& into, const Bytes& path, const StoredCell& cell, bool is_counter);
+void merge_marker(StoredRow& into, const StoredCell& marker);
 /// Also removes what the tombstones of either side cover.
 void merge(const Table& table, Partition& into, const Partition& from);
 PartitionPtr merged(const Table& table, const PartitionPtr& a, const PartitionPtr& b);

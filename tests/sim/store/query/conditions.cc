@@ -95,26 +95,29 @@ Result<bool> all_hold(std::span<const ConditionalPart> parts, const LiveRows& li
     return all;
 }
 
-/// Cassandra reads a static or regular column only if a condition names it or the write changes that kind of column.
-/// The others are null in its answer.
+/// Cassandra reads a static column only if a condition names it, or if a statement with a condition writes any static
+/// column. It reads the regular columns only if a statement names a row. The others are null in its answer.
 std::vector<ResultRow> fetched_values(std::span<const ConditionalPart> parts, const Subjects& subjects,
                                       const LiveRows& live, const std::vector<LiveRow>& rows) {
     const auto& table = *parts.front().plan->table;
     const bool writes_statics = std::ranges::any_of(parts, [](const auto& part) {
-        return part.plan->writes(ColumnKind::static_) || (part.plan->deletes_rows() && part.plan->where.clustering.empty());
+        return part.plan->is_conditional() && part.plan->writes(ColumnKind::static_);
     });
+    const bool names_row = table.clustering_size == 0 ||
+                           std::ranges::any_of(parts, [](const auto& part) { return !part.plan->where.clustering.empty(); });
     std::vector<ResultRow> values;
     for (const auto& row : rows) values.push_back(row.values);
     if (rows.empty()) values.push_back(live.static_row().values);
-    bool has_statics = false;
-    for (auto i = table.key_size(); i < table.columns.size() && table.columns[i].kind == ColumnKind::static_; ++i) {
-        if (writes_statics || std::ranges::count(subjects.columns, i) > 0) {
-            has_statics = has_statics || values.front()[i];
+    bool has_values = false;
+    for (auto i = table.key_size(); i < table.columns.size(); ++i) {
+        const bool is_static = table.columns[i].kind == ColumnKind::static_;
+        if ((is_static ? writes_statics : names_row) || std::ranges::count(subjects.columns, i) > 0) {
+            has_values = has_values || values.front()[i];
         } else {
             for (auto& row : values) row[i].reset();
         }
     }
-    if (rows.empty() && !has_statics) values.clear();
+    if (rows.empty() && !has_values) values.clear();
     return values;
 }
 

@@ -6,6 +6,7 @@
 #include "cql/types/scalars.h"
 #include "cql/types/value.h"
 #include "sim/store/errors.h"
+#include "sim/store/query/json.h"
 
 namespace penumbra::sim {
 
@@ -29,7 +30,7 @@ std::int64_t millis_of(TypeKind kind, BytesView value) {
 }
 
 Bytes from_millis(TypeKind kind, std::int64_t millis) {
-    const auto day = floor_divide(millis, kMillisPerDay);
+    const auto day = millis / kMillisPerDay;  // Cassandra rounds towards 1970
     if (kind == TypeKind::date) return cql::encode_int(static_cast<std::int32_t>(day + kEpochDay));
     if (kind == TypeKind::time) return cql::encode_bigint((millis - day * kMillisPerDay) * 1'000'000);
     return cql::encode_bigint(millis);
@@ -83,7 +84,13 @@ Result<Cell> call_function(std::string_view function, const cql::DataType& resul
         return Cell(from_millis(result.kind, context.options.now / 1000));
     }
     const auto& [type, value] = arguments[0];
+    if (function == "tojson") return Cell(cql::encode_text(json_of(*type, value)));
     if (!value) return Cell();
+    if (function == "fromjson") {
+        auto converted = from_json(result, text_of(*value));
+        if (converted || converted.error().code == Errc::unsupported) return converted;
+        return refuse(cql::ErrorCode::function_failure, "{}", converted.error().what);
+    }
     if (function.starts_with("blobas") || function.ends_with("asblob")) {
         TRY(or_invalid(cql::validate(result, *value)));
         return value;

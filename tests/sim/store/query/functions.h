@@ -16,7 +16,7 @@ struct Signature {
     std::vector<cql::TypeKind> argument = {};
 };
 
-/// Nothing for a function that is not modelled, and for token(), whose arguments depend on the table.
+/// Nothing for a function that is not modelled, and for token(), toJson() and fromJson(), whose types vary.
 std::optional<Signature> signature_of(std::string_view function);
 
 Result<cql::Cell> call_function(std::string_view function, const cql::DataType& result,

@@ -47,8 +47,10 @@ Result<Relation> column_relation(const Restriction& restriction, TermCompiler& c
         return invalid("Slice restrictions are not supported on duration columns");
     } else if (restriction.op == Operator::in) {
         TRY(relation.value, compile_in_list(restriction.value, column->type, column->name, compiler));
+        for (const auto& value : relation.value.operands) compiler.note_column_value(value, *column);
     } else {
-        TRY(relation.value, compiler.column_value(restriction.value, *column));
+        TRY(relation.value, compiler.value(restriction.value, column->type, column->name));
+        compiler.note_column_value(relation.value, *column);
     }
     return relation;
 }

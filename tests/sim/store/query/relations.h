@@ -19,6 +19,8 @@ struct Relation {
     std::optional<Expression> key = {};  ///< of `map[key] = value`
 
     bool is_exact() const { return op == cql::Operator::eq || op == cql::Operator::in; }
+    /// Cassandra reads `IN (x)` as `= x`.
+    bool is_real_in() const { return op == cql::Operator::in && value.operands.size() != 1; }
     bool is_lower_bound() const { return op == cql::Operator::gt || op == cql::Operator::ge; }
     bool is_upper_bound() const { return op == cql::Operator::lt || op == cql::Operator::le; }
     bool is_slice() const { return is_lower_bound() || is_upper_bound(); }

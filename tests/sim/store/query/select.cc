@@ -1,10 +1,13 @@
 #include "sim/store/query/select.h"
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
+#include "cql/select/expression.h"
 #include "cql/types/value.h"
 #include "sim/store/errors.h"
+#include "sim/store/query/json.h"
 #include "sim/store/query/paging_state.h"
 #include "sim/store/query/view_rows.h"
 
@@ -42,13 +45,21 @@ Result<std::optional<TokenRange>> token_range(const Where& where, const Scope& s
     return range.first <= range.last ? std::optional(range) : std::nullopt;
 }
 
+/// The number of rows at the front that make one row of the result.
+std::size_t first_group(const SelectPlan& plan, std::span<const LiveRow> rows) {
+    if (plan.group_size == 0) return plan.aggregates ? rows.size() : 1;
+    const auto key_of = [&](const LiveRow& row) { return std::span(row.values).first(plan.group_size); };
+    const auto is_other = [&](const LiveRow& row) { return !std::ranges::equal(key_of(row), key_of(rows.front())); };
+    return static_cast<std::size_t>(std::ranges::find_if(rows, is_other) - rows.begin());
+}
+
 /// One execution of a SELECT: finds the rows of a page.
 class PageReader {
   public:
     PageReader(const SelectPlan& plan, const Scope& scope, Storage& storage)
         : plan_(plan), table_(*plan.table), scope_(scope), storage_(storage) {}
 
-    /// Reads at most `page_size` rows of the `limit` that the statement allows.
+    /// Reads at most `page_size` rows of the `limit` that the statement allows. A group counts as one row.
     Result<std::vector<LiveRow>> read(std::int32_t page_size, std::int32_t limit);
     /// Like Cassandra, promises another page whenever this one is full.
     const std::optional<PagingState>& next_page() const { return next_page_; }
@@ -87,12 +98,13 @@ Result<std::vector<LiveRow>> PageReader::read(std::int32_t page_size, std::int32
     for (const auto& key : keys) {
         auto in_partition = resumes(key) ? start_->remaining_in_partition : plan_.distinct ? 1 : per_partition;
         TRY(auto rows, matching_rows(key));
-        for (auto& row : rows) {
-            if (in_partition == 0) break;
+        for (std::span rest(rows); !rest.empty() && in_partition > 0;) {
+            const auto group = rest.first(first_group(plan_, rest));
+            std::ranges::move(group, std::back_inserter(page));
+            rest = rest.subspan(group.size());
             --in_partition;
-            page.push_back(std::move(row));
             if (--remaining == 0) return page;
-            if (std::cmp_less(page.size(), page_size)) continue;
+            if (--page_size > 0) continue;
             const auto* last = page.back().clustering;
             if (in_partition > 0 || !is_one_partition)
                 next_page_ = {key, last != nullptr ? *last : Clustering(), remaining, in_partition};
@@ -171,7 +183,15 @@ Result<ResultRow> project(const SelectPlan& plan, const Scope& scope) {
         TRY(auto value, scope.evaluate(selector));
         row.push_back(std::move(value));
     }
-    return row;
+    if (!plan.json) return row;
+    std::string object;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+        const auto& name = plan.selectors[i].name;
+        const bool is_plain = std::ranges::none_of(name, [](unsigned char c) { return std::isupper(c) != 0; });
+        object += fmt::format("{}{}: {}", i == 0 ? "" : ", ", cql::json_string(is_plain ? name : '"' + name + '"'),
+                              json_of(*plan.selectors[i].type, row[i]));
+    }
+    return ResultRow{copy_of(bytes_of("{" + object + "}"))};
 }
 
 Result<ResultSet> select_from(const SelectPlan& plan, const Context& context, Storage& storage) {
@@ -184,21 +204,19 @@ Result<ResultSet> select_from(const SelectPlan& plan, const Context& context, St
         return invalid("Cannot page queries with both ORDER BY and a IN restriction on the partition key");
 
     PageReader reader(plan, scope, storage);
-    const bool reads_all = sorts || plan.aggregates;
+    const bool has_one_row = plan.aggregates && plan.group_size == 0;
+    const bool reads_all = sorts || has_one_row;
     TRY(auto rows, reads_all ? reader.read(kUnlimited, kUnlimited) : reader.read(page_size, limit));
-    if (plan.aggregates) {
-        scope.row = rows.empty() ? nullptr : &rows.front();
-        scope.group = rows;
-        TRY(result.rows.emplace_back(), project(plan, scope));
-        return result;
-    }
-    if (sorts) {
+    if (sorts && !has_one_row) {
         sort_across_partitions(plan, rows);
         rows.resize(std::min(rows.size(), static_cast<std::size_t>(limit)));
     }
-    result.rows.reserve(rows.size());
-    for (const auto& row : rows) {
-        scope.row = &row;
+    if (has_one_row && rows.empty()) {
+        TRY(result.rows.emplace_back(), project(plan, scope));
+    }
+    for (std::span<const LiveRow> rest(rows); !rest.empty(); rest = rest.subspan(scope.group.size())) {
+        scope.row = &rest.front();
+        scope.group = rest.first(first_group(plan, rest));
         TRY(result.rows.emplace_back(), project(plan, scope));
     }
     if (reader.next_page()) result.paging_state = reader.next_page()->encode(context.paging_format);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/store/errors.h"
+#include "sim/store/query/json.h"
 
 namespace penumbra::sim {
 
@@ -22,7 +23,13 @@ Status add_selectors(const cql::Statement& select, TermCompiler& compiler, Selec
         if (!selector.alias.empty()) expression.name = selector.alias;
         plan.selectors.push_back(std::move(expression));
     }
-    for (const auto& selector : plan.selectors) plan.columns.push_back({selector.name, selector.type});
+    for (const auto& selector : plan.selectors) {
+        if (plan.json) {
+            TRY(check_json_output(*selector.type));
+        }
+        plan.columns.push_back({selector.name, selector.type});
+    }
+    if (plan.json) plan.columns = {{"[json]", cql::scalar(cql::TypeKind::text)}};
     plan.aggregates = std::ranges::any_of(plan.selectors, &Expression::has_aggregate);
     return ok();
 }
@@ -38,7 +45,7 @@ const cql::Index* index_for(const Table& table, const Relation& relation) {
     if (relation.op == Operator::contains_key) target = fmt::format("keys({})", name);
     for (const auto& index : table.indexes) {
         const bool serves_slices = !index.class_name.empty() && !column.type->is_text();
-        if (index.target == target && relation.op != Operator::in && (!relation.is_slice() || serves_slices))
+        if (index.target == target && !relation.is_real_in() && (!relation.is_slice() || serves_slices))
             return &index;
     }
     return nullptr;
@@ -64,8 +71,7 @@ Status check_filtering(const cql::Statement& select, SelectPlan& plan) {
         if (plan.index.empty() || !index->class_name.empty()) ++served;
         if (plan.index.empty()) plan.index = index->name;
     }
-    const auto is_in = [](const Relation& relation) { return relation.op == Operator::in; };
-    if (!plan.index.empty() && std::ranges::any_of(where.partition, is_in))
+    if (!plan.index.empty() && std::ranges::any_of(where.partition, &Relation::is_real_in))
         return unsupported("IN on the partition key together with an index");
     if (served == filters.size() || select.allow_filtering) return ok();
     return invalid("Cannot execute this query as it might involve data filtering. Use ALLOW FILTERING");
@@ -94,6 +100,27 @@ Status check_selected_columns(const SelectPlan& plan) {
     return ok();
 }
 
+/// ORDER BY and GROUP BY may skip a key column that has only one value.
+bool is_fixed(const SelectPlan& plan, std::size_t column) {
+    const auto& relations = column < plan.table->partition_key_size ? plan.where.partition : plan.where.clustering;
+    return std::ranges::any_of(relations, [&](const auto& relation) {
+        return relation.is_exact() && !relation.is_real_in() && std::ranges::count(relation.columns, column) > 0;
+    });
+}
+
+Status add_groups(const cql::Statement& select, const TermCompiler& compiler, SelectPlan& plan) {
+    auto& next = plan.group_size;
+    for (const auto& term : select.group_by) {
+        if (!term.is(cql::TermKind::column)) return unsupported("GROUP BY on a function");
+        TRY(const auto* column, compiler.column(term.text));
+        const auto index = plan.table->index_of(*column);
+        while (next < index && is_fixed(plan, next)) ++next;
+        if (column->position < 0 || index != next++) return invalid("GROUP BY must follow the order of the PRIMARY KEY");
+    }
+    if (next > 0 && next < plan.table->partition_key_size) return invalid("GROUP BY must cover the partition key");
+    return ok();
+}
+
 Status add_order(const cql::Statement& select, const TermCompiler& compiler, SelectPlan& plan) {
     if (select.order_by.empty()) return ok();
     const auto& table = *plan.table;
@@ -101,50 +128,44 @@ Status add_order(const cql::Statement& select, const TermCompiler& compiler, Sel
     if (!plan.index.empty()) return invalid("ORDER BY with 2ndary indexes is not supported");
     if (!plan.where.names_partitions(table))
         return invalid("ORDER BY is only supported when the partition key is restricted by an EQ or an IN");
-    const auto is_fixed = [&](std::size_t column) {
-        return std::ranges::any_of(plan.where.clustering, [&](const auto& relation) {
-            return relation.op == Operator::eq && std::ranges::count(relation.columns, column) > 0;
-        });
-    };
     std::vector<std::size_t> columns;
     auto next = table.partition_key_size;
     for (const auto& ordering : select.order_by) {
         TRY(const auto* column, compiler.column(ordering.column));
         const auto index = table.index_of(*column);
-        while (next < index && is_fixed(next)) ++next;
+        while (next < index && is_fixed(plan, next)) ++next;
         const bool reversed = (ordering.direction == cql::Ordering::Direction::descending) != column->descending;
         if (column->kind != ColumnKind::clustering || index != next++ || (!columns.empty() && reversed != plan.reversed))
             return invalid("ORDER BY must follow the clustering order or its reverse");
         plan.reversed = reversed;
         columns.push_back(index);
     }
-    // Cassandra reads `IN (x)` as `= x`.
-    const auto names_several = [](const Relation& relation) {
-        return relation.op == Operator::in && relation.value.operands.size() != 1;
-    };
-    if (std::ranges::any_of(plan.where.partition, names_several)) plan.sort_by = std::move(columns);
+    if (std::ranges::any_of(plan.where.partition, &Relation::is_real_in)) plan.sort_by = std::move(columns);
     return ok();
 }
 
 }  // namespace
 
 Result<SelectPlan> plan_select(const cql::Statement& select, TermCompiler& compiler) {
-    if (select.select_json) return unsupported("SELECT JSON");
-    if (!select.group_by.empty()) return unsupported("GROUP BY");
     if (select.bypass_cache || select.mutation_fragments || select.with.timeout)
         return refuse(cql::ErrorCode::syntax_error, "the statement uses the syntax of ScyllaDB");
     SelectPlan plan;
     plan.table = compiler.table();
     plan.distinct = select.distinct;
+    plan.json = select.select_json;
     TRY(add_selectors(select, compiler, plan));
     TRY(plan.where, compile_where(select.where, compiler));
     TRY(plan.limit, compiler.clause(select.limit, cql::TypeKind::int_, "[limit]"));
     TRY(plan.per_partition_limit,
         compiler.clause(select.per_partition_limit, cql::TypeKind::int_, "[per_partition_limit]"));
-    if (plan.aggregates && plan.per_partition_limit) return unsupported("PER PARTITION LIMIT with aggregates");
+    TRY(add_groups(select, compiler, plan));
+    if (plan.aggregates && plan.group_size == 0 && plan.per_partition_limit)
+        return unsupported("PER PARTITION LIMIT with aggregates");
     TRY(check_filtering(select, plan));
     TRY(check_selected_columns(plan));
     TRY(add_order(select, compiler, plan));
+    if (plan.group_size > 0 && (plan.distinct || !plan.sort_by.empty()))
+        return unsupported("GROUP BY with DISTINCT, or with an order across partitions");
     return plan;
 }
 

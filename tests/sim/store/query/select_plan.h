@@ -19,7 +19,9 @@ struct SelectPlan {
     std::optional<Expression> per_partition_limit;
     std::string index;  ///< the secondary index that serves it, if any
     bool distinct = false;
+    bool json = false;  ///< all selectors become one JSON object
     bool aggregates = false;
+    std::size_t group_size = 0;  ///< the number of key columns that GROUP BY compares
     bool reversed = false;
     /// The columns of ORDER BY, if it has to sort the rows of several partitions.
     std::vector<std::size_t> sort_by;

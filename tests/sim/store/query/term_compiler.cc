@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "cql/language/native_functions.h"
+#include "sim/store/query/json.h"
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
 #include "sim/store/data/elements.h"
@@ -38,10 +39,14 @@ bool has_own_type(const Term& term) {
     return term.is(column) || term.is(function) || term.is(cast) || term.is(element) || term.is(field);
 }
 
-bool is_number(TypeKind kind) {
+bool is_json_function(const Term& term, Release release) {
+    const bool has_new_name = release != Release::v4_1 && (term.text == "to_json" || term.text == "from_json");
+    return term.is(TermKind::function) && (term.text == "tojson" || term.text == "fromjson" || has_new_name);
+}
+
+bool is_small_integer(TypeKind kind) {
     using enum TypeKind;
-    return kind == tinyint || kind == smallint || kind == int_ || kind == bigint || kind == varint || kind == counter ||
-           kind == float_ || kind == double_ || kind == decimal;
+    return kind == tinyint || kind == smallint || kind == int_ || kind == bigint || kind == counter;
 }
 
 std::string call_name(std::string_view function, const std::vector<Expression>& operands) {
@@ -70,11 +75,9 @@ Result<Expression> TermCompiler::value(const Term& term, const TypePtr& type, st
     return expression;
 }
 
-Result<Expression> TermCompiler::column_value(const Term& term, const cql::ColumnDef& column) {
-    TRY(auto expression, value(term, column.type, column.name));
-    if (term.is_marker() && column.kind == cql::ColumnKind::partition_key)
-        markers_[term.marker].partition_key_position = table_->index_of(column);
-    return expression;
+void TermCompiler::note_column_value(const Expression& expression, const cql::ColumnDef& column) {
+    if (expression.kind == Kind::marker && column.kind == cql::ColumnKind::partition_key)
+        markers_[expression.index].partition_key_position = table_->index_of(column);
 }
 
 Result<std::optional<Expression>> TermCompiler::clause(const Term& term, TypeKind type, std::string_view receiver) {
@@ -104,6 +107,7 @@ Result<Expression> TermCompiler::field_key(const cql::DataType& whole, std::stri
 
 Result<Expression> TermCompiler::compile(const Term& term, const TypePtr& type, std::string_view receiver) {
     const auto written = term.range.in(text_);
+    if (is_json_function(term, release_)) return json_function(term, type);
     if (has_own_type(term)) {
         TRY(auto expression, typed_by_itself(term, receiver));
         if (type && !is_assignable(*expression.type, *type))
@@ -213,6 +217,7 @@ Result<Expression> TermCompiler::element(const Term& term) {
         const auto receiver = fmt::format("{}({})", type->kind == TypeKind::map ? "key" : "value", whole.name);
         TRY(key, compile(term.elements[1], type->elements[0], receiver));
         result.type = type->elements.back();
+        if (key.kind == Kind::composite) return unsupported("the column name of a selection by a composite literal");
         result.name = fmt::format("{}[{}]", whole.name, key.name);
     }
     result.operands = {std::move(whole), std::move(key)};
@@ -251,13 +256,31 @@ Result<Expression> TermCompiler::aggregate(const Term& term) {
     TRY(auto input, selector(term.elements[0]));
     if (input.has_aggregate()) return invalid("aggregate functions cannot be used as arguments of aggregate functions");
     if (term.text == "sum" || term.text == "avg") {
-        if (!is_number(input.type->kind)) return invalid("Invalid call to function {}", term.text);
-        // Cassandra computes these with compensated sums and running means, whose rounding cql::aggregate() lacks.
-        if (term.text == "avg" || input.type->kind == TypeKind::float_ || input.type->kind == TypeKind::double_)
+        // cql::aggregate() lacks big numbers, and rounds differently from Cassandra.
+        if (term.text == "avg" || !is_small_integer(input.type->kind))
             return unsupported("{}() of {}", term.text, cql::to_cql(*input.type));
     }
+    // Cassandra answers min() and max() of these with another type: a blob, or a legacy class.
+    const bool is_plain = !input.type->has_elements() && input.type->kind != TypeKind::duration;
+    if (term.text != "count" && (input.type->kind == TypeKind::timeuuid || (!is_plain && release_ == Release::v4_1)))
+        return unsupported("{}() of {}", term.text, cql::to_cql(*input.type));
     if (term.text != "count") call.type = input.type;
     call.operands = {std::move(input)};
+    call.name = "system." + call_name(term.text, call.operands);
+    return call;
+}
+
+Result<Expression> TermCompiler::json_function(const Term& term, const TypePtr& type) {
+    const bool reads_json = term.text.starts_with("from");
+    if (term.elements.size() != 1) return invalid("Invalid number of arguments in call to function {}", term.text);
+    if (reads_json != (type != nullptr)) return unsupported("{}() in this place", term.text);
+    const auto& text = scalar(TypeKind::text);
+    TRY(auto operand, compile(term.elements[0], reads_json ? text : nullptr, fmt::format("arg0(system.{})", term.text)));
+    if (!reads_json) {
+        TRY(check_json_output(*operand.type));
+    }
+    Expression call{.kind = Kind::function, .type = reads_json ? type : text, .operands = {std::move(operand)}};
+    call.function = reads_json ? "fromjson" : "tojson";
     call.name = "system." + call_name(term.text, call.operands);
     return call;
 }

@@ -29,14 +29,15 @@ class TermCompiler {
 
     const TablePtr& table() const { return table_; }
     Release release() const { return release_; }
+    std::size_t marker_count() const { return markers_.size(); }
     Result<const cql::ColumnDef*> column(std::string_view name) const;
 
     /// A term that reads no column. `receiver` names its markers.
     Result<Expression> value(const cql::Term& term, const cql::TypePtr& type, std::string_view receiver);
-    /// The value of a whole column. Drivers route by such a marker if the column is in the partition key.
-    Result<Expression> column_value(const cql::Term& term, const cql::ColumnDef& column);
     /// The same for a clause that may be absent, such as LIMIT.
     Result<std::optional<Expression>> clause(const cql::Term& term, cql::TypeKind type, std::string_view receiver);
+    /// The expression is the value of a whole column. Drivers route by such a marker of the partition key.
+    void note_column_value(const Expression& expression, const cql::ColumnDef& column);
     /// Has no effect on other expressions, or on a marker that the text names.
     void rename_marker(const Expression& expression, std::string_view name);
     Result<Expression> selector(const cql::Term& term);
@@ -55,6 +56,8 @@ class TermCompiler {
     Result<Expression> element(const cql::Term& term);
     Result<Expression> cell_time(const cql::Term& term);
     Result<Expression> aggregate(const cql::Term& term);
+    /// `type` is the result of fromJson().
+    Result<Expression> json_function(const cql::Term& term, const cql::TypePtr& type);
     Result<Expression> function(const cql::Term& term);
 
     std::string_view text_;

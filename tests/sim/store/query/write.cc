@@ -5,6 +5,7 @@
 
 #include "sim/store/errors.h"
 #include "sim/store/query/conditions.h"
+#include "sim/store/query/json.h"
 #include "sim/store/query/row_writer.h"
 
 namespace penumbra::sim {
@@ -34,19 +35,37 @@ Result<std::int32_t> ttl_of(const WritePlan& plan, const Scope& scope) {
     return ttl;
 }
 
-/// The rows and ranges that one statement names in each of its partitions.
+/// The values of one statement, and the rows and ranges that it names in each of its partitions.
 struct Targets {
+    std::vector<cql::CellView> values;
+    JsonRow json;  ///< owns some of `values`
     std::vector<PartitionKey> keys;
     std::vector<cql::Predicate> on_clustering;
     std::vector<Clustering> prefixes;
 };
 
-Result<Targets> targets_of(const WritePlan& plan, const Scope& scope) {
-    Targets targets;
+Status bind_json(const WritePlan& plan, const Context& context, Targets& targets) {
+    const Scope scope{context, targets.values};
+    TRY(const auto document, scope.require(*plan.json));
+    TRY(targets.json, row_from_json(*plan.table, text_of(document)));
+    for (std::size_t i = 0; i < targets.json.values.size(); ++i) {
+        const bool is_unset = !targets.json.is_given[i] && plan.json_default == cql::JsonDefault::unset;
+        targets.values.push_back(is_unset ? cql::CellView::unset() : cql::view_of(targets.json.values[i]));
+    }
+    return ok();
+}
+
+Status bind_write(const BoundWrite& write, const Context& context, Targets& targets) {
+    const auto& plan = *write.plan;
+    targets.values.assign(write.values.begin(), write.values.end());
+    if (plan.json) {
+        TRY(bind_json(plan, context, targets));
+    }
+    const Scope scope{context, targets.values};
     TRY(targets.keys, partition_keys(*plan.table, plan.where, scope));
     TRY(targets.on_clustering, bind_relations(plan.where.clustering, scope));
     targets.prefixes = combinations(*plan.table, targets.on_clustering);
-    return targets;
+    return ok();
 }
 
 void delete_rows(const Table& table, const Targets& targets, const Clustering& prefix, Tombstone tombstone,
@@ -73,6 +92,26 @@ Partition& update_of(std::vector<Mutation>& mutations, const TablePtr& table, co
     return mutations.back().update;
 }
 
+/// Paxos dates every deletion of a conditional write one microsecond before the values. Within a row, the statements of
+/// a batch have been merged before that. So a deletion of the row beats a value, but a deletion of a range does not.
+void backdate_deletions(const Table& table, Partition& update, std::int64_t timestamp) {
+    const auto backdate = [&](Tombstone& tombstone) {
+        if (tombstone) tombstone.timestamp = timestamp - 1;
+    };
+    const auto backdate_row = [&](StoredRow& row) {
+        backdate(row.tombstone);
+        for (auto& [name, column] : row.columns) {
+            backdate(column.tombstone);
+            for (auto& [path, cell] : column.cells) cell.timestamp = cell.value ? timestamp : timestamp - 1;
+        }
+    };
+    backdate(update.tombstone);
+    for (auto& entry : update.ranges) backdate(entry.second);
+    merge(table, update, std::exchange(update, {}));
+    backdate_row(update.statics);
+    for (auto& entry : update.rows) backdate_row(entry.second);
+}
+
 Status add_write(const WritePlan& plan, const Targets& targets, const Scope& scope, std::int64_t default_timestamp,
                  std::vector<Mutation>& mutations) {
     const auto& table = *plan.table;
@@ -83,11 +122,8 @@ Status add_write(const WritePlan& plan, const Targets& targets, const Scope& sco
         for (const auto& clustering : targets.prefixes) {
             auto& update = update_of(mutations, plan.table, key);
             if (plan.deletes_rows()) delete_rows(table, targets, clustering, writer.tombstone(), update);
-            if (plan.kind == cql::StatementKind::insert && !plan.only_statics) {
-                Partition marked;
-                marked.rows[clustering].marker = writer.cell(Bytes());
-                merge(table, update, marked);
-            }
+            if (plan.kind == cql::StatementKind::insert && !plan.only_statics)
+                merge_marker(update.rows[clustering], writer.cell(Bytes()));
             for (const auto& operation : plan.operations) {
                 TRY(writer.apply(operation, clustering, update));
             }
@@ -100,10 +136,14 @@ Result<ResultSet> check_request(const WriteRequest& request, const std::vector<T
                                 const Context& context) {
     std::vector<ConditionalPart> parts;
     for (std::size_t i = 0; i < targets.size(); ++i) {
-        const auto& [plan, values] = request.writes[i];
-        if (targets[i].keys.size() != 1 || targets[i].keys != targets[0].keys)
-            return invalid("Batch with conditions cannot span multiple partitions");
-        parts.push_back({plan, {context, values}, std::nullopt});
+        const auto* plan = request.writes[i].plan;
+        if (std::ranges::any_of(plan->where.partition, &Relation::is_real_in) ||
+            std::ranges::any_of(plan->where.clustering, &Relation::is_real_in)) {
+            if (request.batch) return unsupported("IN in a conditional batch");
+            return invalid("IN is not supported with conditional updates");
+        }
+        if (targets[i].keys != targets[0].keys) return invalid("Batch with conditions cannot span multiple partitions");
+        parts.push_back({plan, {context, targets[i].values}, std::nullopt});
         if (plan->is_conditional() && !plan->only_statics) parts.back().row = targets[i].prefixes.front();
     }
     return check_conditions(parts, targets[0].keys[0], request.batch ? InBatch::yes : InBatch::no);
@@ -134,9 +174,9 @@ Status check_batch(const WriteRequest& request) {
 Result<WriteOutcome> run_write(const WriteRequest& request, const Context& context) {
     TRY(check_batch(request));
     const auto& options = context.options;
-    std::vector<Targets> targets;
-    for (const auto& [plan, values] : request.writes) {
-        TRY(targets.emplace_back(), targets_of(*plan, {context, values}));
+    std::vector<Targets> targets(request.writes.size());
+    for (std::size_t i = 0; i < targets.size(); ++i) {
+        TRY(bind_write(request.writes[i], context, targets[i]));
     }
     WriteOutcome outcome;
     TRY(auto timestamp,
@@ -147,10 +187,11 @@ Result<WriteOutcome> run_write(const WriteRequest& request, const Context& conte
         timestamp = options.now;  // the Paxos ballot replaces the client's timestamp
     }
     for (std::size_t i = 0; i < targets.size(); ++i) {
-        const auto& [plan, values] = request.writes[i];
+        const auto* plan = request.writes[i].plan;
         if (request.is_conditional() && plan->timestamp) return unsupported("USING TIMESTAMP in a conditional batch");
-        TRY(add_write(*plan, targets[i], {context, values}, timestamp, outcome.mutations));
+        TRY(add_write(*plan, targets[i], {context, targets[i].values}, timestamp, outcome.mutations));
     }
+    if (request.is_conditional()) backdate_deletions(*outcome.mutations[0].table, outcome.mutations[0].update, timestamp);
     return outcome;
 }
 

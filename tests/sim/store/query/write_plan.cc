@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/store/errors.h"
+#include "sim/store/query/json.h"
 
 namespace penumbra::sim {
 
@@ -126,9 +127,31 @@ Result<ColumnCondition> compile_condition(const cql::Restriction& restriction, T
     return condition;
 }
 
+Status add_json(const cql::Statement& insert, TermCompiler& compiler, WritePlan& plan) {
+    TRY(plan.json, compiler.clause(insert.json, TypeKind::text, "[json]"));
+    plan.json_default = insert.json_default;
+    const auto& table = *plan.table;
+    if (plan.json->value) {
+        TRY(row_from_json(table, text_of(*plan.json->value)));  // Cassandra checks a literal when it prepares
+    }
+    for (std::size_t i = 0; i < table.columns.size(); ++i) {
+        const Expression value{.kind = Expression::Kind::marker,
+                               .type = table.columns[i].type,
+                               .index = compiler.marker_count() + i,
+                               .name = table.columns[i].name};
+        if (i >= table.key_size()) {
+            plan.operations.push_back({Kind::set, i, value});
+        } else {
+            auto& relations = i < table.partition_key_size ? plan.where.partition : plan.where.clustering;
+            relations.push_back({.columns = {i}, .value = value});
+        }
+    }
+    return ok();
+}
+
 Status add_inserted(const cql::Statement& insert, TermCompiler& compiler, WritePlan& plan) {
-    if (insert.json) return unsupported("INSERT JSON");
     if (plan.table->is_counter) return invalid("INSERT statements are not allowed on counter tables, use UPDATE instead");
+    if (insert.json) return add_json(insert, compiler, plan);
     std::vector<cql::Restriction> key;
     for (const auto& assignment : insert.assignments) {
         TRY(const auto* column, compiler.column(assignment.column));
@@ -181,11 +204,6 @@ Status check_rows(WritePlan& plan) {
     const bool may_name_range = plan.deletes_rows() && !plan.is_conditional();
     if (!plan.only_statics && !may_name_range && where.exact_clustering(table) != table.clustering_size)
         return invalid("Some clustering keys are missing");
-
-    const auto names_several = [](const Relation& one) { return one.op == Operator::in && one.value.operands.size() != 1; };
-    if (plan.is_conditional() &&
-        (std::ranges::any_of(where.partition, names_several) || std::ranges::any_of(where.clustering, names_several)))
-        return invalid("IN is not supported with conditional updates");
     return ok();
 }
 
@@ -213,6 +231,8 @@ Result<WritePlan> plan_write(const cql::Statement& write, TermCompiler& compiler
     for (const auto& restriction : write.conditions) {
         TRY(plan.conditions.emplace_back(), compile_condition(restriction, compiler));
     }
+    // A failed write shows the regular columns of its conditions first.
+    std::ranges::stable_partition(plan.conditions, [&](const auto& one) { return table.columns[one.column].kind == ColumnKind::regular; });
     TRY(write.kind == StatementKind::insert ? add_inserted(write, compiler, plan) : add_changes(write, compiler, plan));
     TRY(check_rows(plan));
     return plan;

@@ -43,6 +43,9 @@ struct WritePlan {
     std::vector<ColumnCondition> conditions;
     std::optional<Expression> timestamp;
     std::optional<Expression> ttl;
+    /// The document of INSERT JSON. Its columns are bound as further markers, after those of the text.
+    std::optional<Expression> json;
+    cql::JsonDefault json_default = cql::JsonDefault::null;
     bool only_statics = false;  ///< it names a partition and no row
 
     bool is_conditional() const { return condition != cql::Condition::none; }
