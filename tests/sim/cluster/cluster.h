@@ -88,7 +88,8 @@ class Cluster {
 
     // Inspection. Errors are those of Database.
 
-    /// Runs any statement on all replicas, whatever their faults. Clients get schema events. The observer is not called.
+    /// Runs any statement on all replicas, whatever their faults. Clients get schema events. The observer is not
+    /// called.
     Result<ResultSet> execute(std::string_view cql);
     /// Runs a SELECT on the merged replicas, and repairs nothing.
     Result<ResultSet> read(std::string_view cql);

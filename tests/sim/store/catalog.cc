@@ -57,7 +57,8 @@ Result<cql::TypePtr> Catalog::type(std::string_view keyspace_name, std::string_v
 
 Result<TablePtr> Catalog::require_table(std::string_view keyspace_name, std::string_view name) const {
     if (auto found = table(keyspace_name, name)) return found;
-    if (keyspace_name.empty()) return invalid("No keyspace has been specified. USE a keyspace, or specify keyspace.table");
+    if (keyspace_name.empty())
+        return invalid("No keyspace has been specified. USE a keyspace, or specify keyspace.table");
     // Of the system keyspaces, only system_schema has all the tables of a real server.
     if (is_system_keyspace(keyspace_name) && keyspace_name != "system_schema")
         return unsupported("the table {}.{}", keyspace_name, name);

@@ -15,7 +15,10 @@ namespace penumbra::sim {
 class Database::State {
   public:
     State(Release release, std::uint64_t seed)
-        : catalog(system_catalog(release)), release_(release), ids_(seed), planner_(std::make_shared<Planner>(release)) {}
+        : catalog(system_catalog(release)),
+          release_(release),
+          ids_(seed),
+          planner_(std::make_shared<Planner>(release)) {}
 
     Result<PlanPtr> plan(std::string_view cql, const Options& options) const {
         TRY(auto made, planner_->plan(cql, options.keyspace, catalog));

@@ -84,9 +84,10 @@ class NodeServer::Connection final : public Stream::Handler {
         is_broken_ = true;
         // Drivers look for this text when they negotiate the version.
         const auto text = scan.verdict == cql::FrameVerdict::unsupported_version
-                              ? fmt::format("Invalid or unsupported protocol version ({}); supported versions are "
-                                            "(3/v3, 4/v4, 5/v5, 6/v6-beta)",
-                                            scan.frame.header.version_number())
+                              ? fmt::format(
+                                    "Invalid or unsupported protocol version ({}); supported versions are "
+                                    "(3/v3, 4/v4, 5/v5, 6/v6-beta)",
+                                    scan.frame.header.version_number())
                               : cql::frame_error(scan).what;
         const auto version = session_.agreement() ? session_.agreement()->version : cql::ProtocolVersion::v5;
         cql::encode_error(stream_.out(), {.version = version}, {cql::ErrorCode::protocol_error, text});

@@ -32,7 +32,8 @@ PlanPtr PreparedStatements::find(BytesView id) {
     auto& plan = found->second;
     const auto& catalog = cluster_.catalog;
     if (plan->is_current(catalog)) return plan;
-    if (std::ranges::any_of(plan->tables, [&](const auto& one) { return evicts(*one, catalog.table(one->keyspace, one->name)); })) {
+    if (std::ranges::any_of(plan->tables,
+                            [&](const auto& one) { return evicts(*one, catalog.table(one->keyspace, one->name)); })) {
         plans_.erase(found);
         return nullptr;
     }

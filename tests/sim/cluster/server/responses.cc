@@ -83,8 +83,10 @@ cql::PreparedMetadata describe_markers(const Plan& plan, cql::ProtocolVersion ve
 }  // namespace
 
 void write_answer(Bytes& out, const cql::ResponseHead& head, const Answer& answer, const KnownColumns& known) {
-    if (const auto* keyspace = std::get_if<UsedKeyspace>(&answer)) return cql::encode_set_keyspace(out, head, keyspace->name);
-    if (const auto* event = std::get_if<SchemaEvent>(&answer)) return cql::encode_schema_change(out, head, view_of(*event));
+    if (const auto* keyspace = std::get_if<UsedKeyspace>(&answer))
+        return cql::encode_set_keyspace(out, head, keyspace->name);
+    if (const auto* event = std::get_if<SchemaEvent>(&answer))
+        return cql::encode_schema_change(out, head, view_of(*event));
     const auto& result = std::get<ResultSet>(answer);
     if (result.columns.empty()) return cql::encode_void(out, head);
     write_rows(out, head, result, known);
@@ -105,7 +107,8 @@ void write_prepared(Bytes& out, const cql::ResponseHead& head, const cql::Md5& i
     if (head.version == cql::ProtocolVersion::v5) prepared.result_metadata_id = BytesView(result_id);
     prepared.result_metadata.flags = flag::kNoMetadata;
     if (const auto& select = plan.select)
-        prepared.result_metadata = describe(select->table->keyspace, select->table->name, select->columns, head.version);
+        prepared.result_metadata =
+            describe(select->table->keyspace, select->table->name, select->columns, head.version);
     cql::encode_prepared(out, head, prepared);
 }
 

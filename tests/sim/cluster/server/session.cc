@@ -162,7 +162,8 @@ Result<PlanPtr> Session::find_prepared(BytesView id) {
 Result<Request> Session::request_of(const cql::ParametersView& parameters) const {
     if (parameters.page_size == 0) return refuse(ErrorCode::protocol_error, "The page size cannot be 0");
     if (parameters.timestamp == Tombstone::kNone) return refuse(ErrorCode::protocol_error, "Out of bound timestamp");
-    Request request{node_, client_, parameters.consistency, parameters.serial_consistency.value_or(cql::Consistency::serial)};
+    Request request{node_, client_, parameters.consistency,
+                    parameters.serial_consistency.value_or(cql::Consistency::serial)};
     request.options.timestamp = parameters.timestamp;
     request.options.now_in_seconds = parameters.now_in_seconds;
     request.options.page_size = parameters.page_size.value_or(0);

@@ -29,7 +29,8 @@ std::vector<std::size_t> ClusterState::replicas_of(const Table& table, cql::Toke
 
 PartitionPtr ClusterState::merged_partition(const Table& table, const PartitionKey& key) const {
     PartitionPtr all;
-    for (const auto node : replicas_of(table, key.token)) all = merged(table, all, nodes[node].replica.find(table.id, key));
+    for (const auto node : replicas_of(table, key.token))
+        all = merged(table, all, nodes[node].replica.find(table.id, key));
     return all;
 }
 

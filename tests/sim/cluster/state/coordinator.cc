@@ -16,7 +16,11 @@ using cql::ErrorCode;
 using cql::StatementKind;
 
 Context context_of(ClusterState& cluster, Storage& storage, Ids& ids, const Options& options) {
-    return {cluster.catalog, storage, ids, options, cluster.paging_format,
+    return {cluster.catalog,
+            storage,
+            ids,
+            options,
+            cluster.paging_format,
             std::chrono::duration_cast<Micros>(cluster.build_time).count()};
 }
 
@@ -44,7 +48,8 @@ std::string_view write_type(const WriteRequest& request, const std::vector<Mutat
     return request.batch == cql::BatchKind::logged ? "BATCH" : "UNLOGGED_BATCH";
 }
 
-Result<Answer> write(ClusterState& cluster, const WriteRequest& request, ReplicaAccess& access, const Options& options) {
+Result<Answer> write(ClusterState& cluster, const WriteRequest& request, ReplicaAccess& access,
+                     const Options& options) {
     TRY(auto outcome, run_write(request, context_of(cluster, access, cluster.ids, options)));
     const auto type = write_type(request, outcome.mutations);
     TRY(access.write(std::move(outcome.mutations), type));
@@ -83,7 +88,8 @@ Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, Re
             return change_schema(cluster, plan, options.now);
         case StatementKind::list:
         case StatementKind::access_control:
-            return refuse(ErrorCode::unauthorized, "You have to be logged in and not anonymous to perform this request");
+            return refuse(ErrorCode::unauthorized,
+                          "You have to be logged in and not anonymous to perform this request");
         default:
             return unsupported("{}", statement.verb);
     }
@@ -95,7 +101,8 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
                   std::string_view text, Body body) {
     cluster.replication.apply_due();
     if (uses_replicas && cluster.now() < cluster.nodes[request.node].faults.overloaded)
-        return {refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};
+        return {
+            refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};
     const bool is_conditional = writes != nullptr && writes->is_conditional();
     if (writes != nullptr && cql::is_serial(request.consistency))
         return {invalid("{} is not supported as the consistency of a write", cql::to_string(request.consistency))};
@@ -122,8 +129,9 @@ Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
     const auto writes = plan.write_request(request.options.values);
     const bool uses_replicas = plan.statement->kind == StatementKind::truncate ||
                                (!plan.tables.empty() && !is_system_keyspace(plan.tables.front()->keyspace));
-    auto reply = with_quorum(cluster, request, plan.is_write() ? &writes : nullptr, uses_replicas, plan.statement.text(),
-                             [&](auto& access) { return run(cluster, plan, request.node, access, request.options); });
+    auto reply =
+        with_quorum(cluster, request, plan.is_write() ? &writes : nullptr, uses_replicas, plan.statement.text(),
+                    [&](auto& access) { return run(cluster, plan, request.node, access, request.options); });
     if (has_code(reply, ErrorCode::already_exists)) {
         const auto& name = plan.statement->schema->name;
         reply.detail = cql::AlreadyExists{plan.keyspace_of(name), name.name};

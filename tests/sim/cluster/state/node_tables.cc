@@ -35,8 +35,10 @@ SystemRows::Values describe_node(const ClusterState& cluster, std::size_t node) 
     };
     for (const auto* name : {"peer", "broadcast_address", "listen_address", "native_address", "rpc_address"})
         values.emplace_back(name, options.nodes[node].address());
-    for (const auto* name : {"peer_port", "broadcast_port", "listen_port"}) values.emplace_back(name, encode_int(kStoragePort));
-    for (const auto* name : {"native_port", "rpc_port"}) values.emplace_back(name, encode_int(options.nodes[node].port()));
+    for (const auto* name : {"peer_port", "broadcast_port", "listen_port"})
+        values.emplace_back(name, encode_int(kStoragePort));
+    for (const auto* name : {"native_port", "rpc_port"})
+        values.emplace_back(name, encode_int(options.nodes[node].port()));
     return values;
 }
 

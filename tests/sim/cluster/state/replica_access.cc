@@ -70,7 +70,8 @@ bool QuorumAccess::reaches(std::size_t node) const {
 Result<QuorumAccess::Replicas> QuorumAccess::available(const Table& table, cql::Token token, Consistency level) {
     Replicas replicas{cluster_.replicas_of(table, token)};
     replicas.required = required_replicas(level, replicas.all.size());
-    const auto alive = static_cast<std::size_t>(std::ranges::count_if(replicas.all, [&](auto node) { return reaches(node); }));
+    const auto alive =
+        static_cast<std::size_t>(std::ranges::count_if(replicas.all, [&](auto node) { return reaches(node); }));
     if (alive >= replicas.required) return replicas;
     detail_ = cql::Unavailable{level, count(replicas.required), count(alive)};
     return refuse(ErrorCode::unavailable, "Cannot achieve consistency level {}", cql::to_string(level));
@@ -83,7 +84,8 @@ Result<std::vector<std::size_t>> QuorumAccess::readers(const Table& table, cql::
     // Speculative retry replaces a replica that does not answer. The coordinator prefers its own replica.
     const auto now = cluster_.now();
     std::erase_if(nodes, [&](auto node) { return !reaches(node) || now < cluster_.nodes[node].faults.misses_reads; });
-    if (const auto own = std::ranges::find(nodes, coordinator_); own != nodes.end()) std::rotate(nodes.begin(), own, own + 1);
+    if (const auto own = std::ranges::find(nodes, coordinator_); own != nodes.end())
+        std::rotate(nodes.begin(), own, own + 1);
     if (nodes.size() < replicas.required) {
         delay_ = cluster_.options.read_timeout;
         detail_ = cql::ReadTimeout{levels_.read, count(nodes.size()), count(replicas.required), !nodes.empty()};
@@ -182,7 +184,8 @@ Status QuorumAccess::time_out(std::size_t received, std::size_t required, std::s
 
 Status QuorumAccess::truncate(const Table& table) {
     for (std::size_t node = 0; node < cluster_.nodes.size(); ++node) {
-        if (!reaches(node)) return refuse(ErrorCode::truncate_error, "Error during truncate: Cannot achieve consistency level ALL");
+        if (!reaches(node))
+            return refuse(ErrorCode::truncate_error, "Error during truncate: Cannot achieve consistency level ALL");
     }
     cluster_.replication.truncate(table, origin_);
     return ok();

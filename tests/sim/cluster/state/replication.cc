@@ -98,7 +98,7 @@ void Replication::put(std::size_t node, const Table& table, const PartitionKey& 
 }
 
 void Replication::repair(const Table& table, const PartitionKey& key, const Partition& newest,
-                              const std::vector<std::size_t>& nodes, const std::optional<Origin>& origin) {
+                         const std::vector<std::size_t>& nodes, const std::optional<Origin>& origin) {
     bool has_repaired = false;
     for (const auto node : nodes) {
         const auto stored = cluster_.nodes[node].replica.find(table.id, key);
@@ -164,7 +164,8 @@ ResultSet Replication::visible_rows(const Table& table, const std::vector<Partit
     for (const auto& column : table.columns) result.columns.push_back({column.name, column.type});
     const auto seconds = cluster_.options.clock->wall_micros() / 1'000'000;
     for (const auto& key : keys)
-        std::ranges::move(select_all(table, key, cluster_.merged_partition(table, key), seconds), std::back_inserter(result.rows));
+        std::ranges::move(select_all(table, key, cluster_.merged_partition(table, key), seconds),
+                          std::back_inserter(result.rows));
     return result;
 }
 

@@ -59,7 +59,7 @@ class Replication {
 
     /// Merges `newest` into the replicas that lack some of it.
     void repair(const Table& table, const PartitionKey& key, const Partition& newest,
-                     const std::vector<std::size_t>& nodes, const std::optional<Origin>& origin);
+                const std::vector<std::size_t>& nodes, const std::optional<Origin>& origin);
     void truncate(const Table& table, const std::optional<Origin>& origin);
     void lose_last_writes(Nanos window);
     /// Forgets the table's pending writes and its history, because its files are replaced.

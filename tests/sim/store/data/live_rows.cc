@@ -33,7 +33,8 @@ LiveRows::LiveRows(const Table& table, const PartitionKey& key, PartitionPtr par
     static_row_.values.resize(table.columns.size());
     static_row_.cells.resize(table.columns.size());
     static_row_.partition = std::move(partition);
-    if (static_row_.partition) has_statics_ = fill(static_row_, static_row_.partition->statics, cql::ColumnKind::static_);
+    if (static_row_.partition)
+        has_statics_ = fill(static_row_, static_row_.partition->statics, cql::ColumnKind::static_);
 }
 
 std::vector<LiveRow> LiveRows::rows(const RowFilter& wanted) const {
@@ -43,13 +44,15 @@ std::vector<LiveRow> LiveRows::rows(const RowFilter& wanted) const {
     for (const auto& entry : static_row_.partition->rows) {
         if (!wanted || wanted(entry.first)) chosen.push_back(&entry);
     }
-    std::ranges::sort(chosen, [&](const auto* a, const auto* b) { return compare_rows(table_, a->first, b->first) < 0; });
+    std::ranges::sort(chosen,
+                      [&](const auto* a, const auto* b) { return compare_rows(table_, a->first, b->first) < 0; });
     live.reserve(chosen.size());
     for (const auto* entry : chosen) {
         const auto& [clustering, stored] = *entry;
         auto row = static_row_;
         const bool has_cells = fill(row, stored, cql::ColumnKind::regular);
-        if (!has_cells && !(stored.marker && stored.marker->is_live(seconds_))) continue;
+        row.has_marker = stored.marker && stored.marker->is_live(seconds_);
+        if (!has_cells && !row.has_marker) continue;
         row.clustering = &clustering;
         for (std::size_t i = 0; i < clustering.size(); ++i) row.values[table_.partition_key_size + i] = clustering[i];
         live.push_back(std::move(row));

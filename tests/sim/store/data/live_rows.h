@@ -18,6 +18,7 @@ struct LiveRow {
     std::vector<std::vector<LiveCell>> cells;  ///< in the order of the column's elements
     const Clustering* clustering = nullptr;    ///< null in the static row
     PartitionPtr partition;                    ///< owns what the pointers refer to
+    bool has_marker = false;
 };
 
 /// The live parts of one partition.

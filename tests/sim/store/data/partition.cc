@@ -80,7 +80,9 @@ void purge_tombstone(Tombstone& tombstone, std::int64_t before) {
 
 void purge_row(StoredRow& row, std::int64_t seconds, std::int64_t before) {
     // The grace period of an expired cell counts from its write.
-    const auto is_due = [&](const StoredCell& cell) { return !cell.is_live(seconds) && cell.ends_at - cell.ttl < before; };
+    const auto is_due = [&](const StoredCell& cell) {
+        return !cell.is_live(seconds) && cell.ends_at - cell.ttl < before;
+    };
     purge_tombstone(row.tombstone, before);
     if (row.marker && is_due(*row.marker)) row.marker.reset();
     for (auto& [name, column] : row.columns) {

@@ -48,9 +48,13 @@ Result<SchemaEvents> change_object(const SchemaEdit& edit) {
     const auto verb = edit.change.verb;
     switch (edit.change.object) {
         case Object::table:
-            return verb == Verb::create ? create_table(edit) : verb == Verb::alter ? alter_table(edit) : drop_table(edit);
+            return verb == Verb::create  ? create_table(edit)
+                   : verb == Verb::alter ? alter_table(edit)
+                                         : drop_table(edit);
         case Object::materialized_view:
-            return verb == Verb::create ? create_view(edit) : verb == Verb::alter ? alter_table(edit) : drop_table(edit);
+            return verb == Verb::create  ? create_view(edit)
+                   : verb == Verb::alter ? alter_table(edit)
+                                         : drop_table(edit);
         case Object::type:
             return verb == Verb::create ? create_type(edit) : verb == Verb::alter ? alter_type(edit) : drop_type(edit);
         case Object::index:

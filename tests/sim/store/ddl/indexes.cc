@@ -30,6 +30,7 @@ std::string default_name(const SchemaEdit& edit, const Table& table, std::string
 /// `part` is keys, values, entries, full, or empty.
 Result<std::string> target_of(const Table& table, const cql::ColumnDef& column, std::string part) {
     const auto& type = *column.type;
+    if (type.kind == TypeKind::vector) return unsupported("an index on a vector");
     if (part.empty() && type.is_multi_cell()) part = "values";
     const bool fits = !type.is_collection() ? part.empty()
                       : type.frozen         ? part == "full"
@@ -61,7 +62,8 @@ Result<cql::Index> read_index(const SchemaEdit& edit, const Table& table) {
     TRY(index.target, target_of(table, *column, part));
     if (tokens.accept("using")) {
         TRY(index.class_name, tokens.constant(TokenKind::string));
-        const bool is_storage_attached = index.class_name == "sai" || index.class_name.ends_with("StorageAttachedIndex");
+        const bool is_storage_attached =
+            index.class_name == "sai" || index.class_name.ends_with("StorageAttachedIndex");
         if (!is_storage_attached || edit.context.release == Release::v4_1)
             return unsupported("the index class {}", index.class_name);
     }

@@ -41,7 +41,8 @@ constexpr auto kPlainOptions = std::to_array<std::pair<std::string_view, TypeKin
 
 Result<TextMap> map_of(const cql::Statement& statement, const Property& property) {
     const auto parsed = cql::ddl::OptionMap::from(statement.text, property.value);
-    if (!parsed) return refuse(ErrorCode::syntax_error, "Invalid value for property '{}'. It should be a map", property.name);
+    if (!parsed)
+        return refuse(ErrorCode::syntax_error, "Invalid value for property '{}'. It should be a map", property.name);
     TextMap map;
     for (const auto& entry : parsed->entries()) map[entry.key] = entry.value;
     return map;

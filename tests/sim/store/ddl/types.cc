@@ -16,6 +16,12 @@ bool uses(const cql::DataType& type, std::string_view user_type) {
            std::ranges::any_of(type.elements, [&](const auto& element) { return uses(*element, user_type); });
 }
 
+bool is_in_key(const cql::ColumnDef& column, std::string_view user_type) {
+    const auto& type = *column.type;
+    const bool has_keys = type.kind == cql::TypeKind::set || type.kind == cql::TypeKind::map;
+    return column.position >= 0 ? uses(type, user_type) : has_keys && uses(*type.elements[0], user_type);
+}
+
 /// `type` with the new definition of a user type, wherever that occurs in it.
 TypePtr with_definition(const TypePtr& type, const TypePtr& definition) {
     if (type->name == definition->name) return type->frozen ? cql::freeze(definition) : definition;
@@ -74,6 +80,9 @@ Result<SchemaEvents> alter_type(const SchemaEdit& edit) {
         for (auto& column : table.columns) {
             if (column.kind == cql::ColumnKind::partition_key && uses(*column.type, edit.name))
                 return invalid("Cannot add a field to {}, which the partition key of {} uses", edit.name, name);
+            // Cassandra finds a value with the new field null equal to one without it. The store compares keys as
+            // bytes.
+            if (is_in_key(column, edit.name)) return unsupported("a new field of a type that is part of a key");
             column.type = with_definition(column.type, changed);
         }
         if (table.columns != stored->columns) events.push_back(edit.store(std::move(table), "UPDATED").front());

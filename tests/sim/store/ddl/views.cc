@@ -39,7 +39,8 @@ Status check_key(const Table& view, const Table& base, const std::vector<std::st
     for (const auto& column : view.columns) {
         const auto& original = *base.column(column.name);
         const bool is_key = column.position >= 0;
-        if (original.kind == cql::ColumnKind::static_) return invalid("Cannot include static column '{}' in a view", column.name);
+        if (original.kind == cql::ColumnKind::static_)
+            return invalid("Cannot include static column '{}' in a view", column.name);
         if (!is_key && original.position >= 0) return invalid("A view's key must include the column '{}'", column.name);
         if (is_key != (std::ranges::count(not_null, column.name) > 0))
             return invalid("The key columns of a view, and only these, need IS NOT NULL: see '{}'", column.name);

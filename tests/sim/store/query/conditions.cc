@@ -58,6 +58,7 @@ struct Subjects {
     std::vector<std::size_t> columns;                     ///< in the order of the text
     bool asks_existence = false;
 
+    bool names_rows() const { return rows.rbegin()->first.has_value(); }
     Status add(const std::optional<Clustering>& row, Condition condition) {
         if (rows.try_emplace(row, condition).first->second == condition) return ok();
         return invalid("Cannot mix IF conditions, IF EXISTS and IF NOT EXISTS for the same row");
@@ -74,7 +75,8 @@ Result<Subjects> subjects_of(std::span<const ConditionalPart> parts) {
         for (const auto& condition : plan->conditions) {
             const bool is_static = plan->table->columns[condition.column].kind == ColumnKind::static_;
             TRY(subjects.add(is_static ? std::nullopt : row, Condition::if_columns));
-            if (std::ranges::count(subjects.columns, condition.column) == 0) subjects.columns.push_back(condition.column);
+            if (std::ranges::count(subjects.columns, condition.column) == 0)
+                subjects.columns.push_back(condition.column);
         }
     }
     return subjects;
@@ -100,25 +102,29 @@ Result<bool> all_hold(std::span<const ConditionalPart> parts, const LiveRows& li
 std::vector<ResultRow> fetched_values(std::span<const ConditionalPart> parts, const Subjects& subjects,
                                       const LiveRows& live, const std::vector<LiveRow>& rows) {
     const auto& table = *parts.front().plan->table;
-    const bool writes_statics = std::ranges::any_of(parts, [](const auto& part) {
-        return part.plan->is_conditional() && part.plan->writes(ColumnKind::static_);
-    });
-    const bool names_row = table.clustering_size == 0 ||
-                           std::ranges::any_of(parts, [](const auto& part) { return !part.plan->where.clustering.empty(); });
-    std::vector<ResultRow> values;
-    for (const auto& row : rows) values.push_back(row.values);
-    if (rows.empty()) values.push_back(live.static_row().values);
-    bool has_values = false;
-    for (auto i = table.key_size(); i < table.columns.size(); ++i) {
-        const bool is_static = table.columns[i].kind == ColumnKind::static_;
-        if ((is_static ? writes_statics : names_row) || std::ranges::count(subjects.columns, i) > 0) {
-            has_values = has_values || values.front()[i];
-        } else {
-            for (auto& row : values) row[i].reset();
+    const bool reads_statics = std::ranges::any_of(
+        parts, [](const auto& part) { return part.plan->is_conditional() && part.plan->writes(ColumnKind::static_); });
+    const bool reads_regulars = table.clustering_size == 0 || std::ranges::any_of(parts, [](const auto& part) {
+                                    return !part.plan->where.clustering.empty();
+                                });
+    const auto fetched = [&](ResultRow values) {
+        for (auto i = table.key_size(); i < values.size(); ++i) {
+            const bool is_read = table.columns[i].kind == ColumnKind::static_ ? reads_statics : reads_regulars;
+            if (!is_read && std::ranges::count(subjects.columns, i) == 0) values[i].reset();
         }
+        return values;
+    };
+    std::vector<ResultRow> found;
+    for (const auto& row : rows) {
+        if (reads_regulars || row.has_marker) found.push_back(fetched(row.values));
     }
-    if (rows.empty() && !has_values) values.clear();
-    return values;
+    // With conditions on the static row alone, it reads the first row, to tell whether the partition exists.
+    if (!subjects.names_rows() && found.size() > 1) found.resize(1);
+    auto statics = fetched(live.static_row().values);
+    const auto has_value = [](const Cell& cell) { return cell.has_value(); };
+    if (found.empty() && std::ranges::any_of(std::span(statics).subspan(table.key_size()), has_value))
+        found.push_back(std::move(statics));
+    return found;
 }
 
 }  // namespace
@@ -127,13 +133,12 @@ Result<ResultSet> check_conditions(std::span<const ConditionalPart> parts, const
     const auto& table = *parts.front().plan->table;
     const auto& context = parts.front().scope.context;
     TRY(const auto subjects, subjects_of(parts));
-    // With conditions on the static row alone, Cassandra also reads the first row, to tell whether the partition exists.
-    const bool names_rows = subjects.rows.rbegin()->first.has_value();
-    const RowFilter wanted = [&](const Clustering& row) { return !names_rows || subjects.rows.contains(row); };
+    const RowFilter wanted = [&](const Clustering& row) {
+        return !subjects.names_rows() || subjects.rows.contains(row);
+    };
     TRY(auto partition, context.storage.read(table, key, wanted));
     const LiveRows live(table, key, std::move(partition), context.options.seconds());
-    auto rows = live.rows(wanted);
-    if (!names_rows && rows.size() > 1) rows.resize(1);
+    const auto rows = live.rows(wanted);
 
     TRY(const bool applied, all_hold(parts, live, rows));
     const Cell verdict = cql::encode_boolean(applied);
@@ -144,7 +149,9 @@ Result<ResultSet> check_conditions(std::span<const ConditionalPart> parts, const
         return result;
     }
     std::vector<std::size_t> shown;
-    const auto leading = subjects.asks_existence ? table.columns.size() : in_batch == InBatch::yes ? table.key_size() : 0;
+    const auto leading = subjects.asks_existence    ? table.columns.size()
+                         : in_batch == InBatch::yes ? table.key_size()
+                                                    : 0;
     for (std::size_t i = 0; i < leading; ++i) shown.push_back(i);
     if (!subjects.asks_existence) shown.insert(shown.end(), subjects.columns.begin(), subjects.columns.end());
     for (const auto index : shown) result.columns.push_back({table.columns[index].name, table.columns[index].type});

@@ -18,7 +18,9 @@ struct Context {
     std::uint64_t paging_format = 0;  ///< a paging state of another format is refused
     std::int64_t build_micros = 0;    ///< how long an index or a view takes to build
 
-    bool is_built(std::int64_t created_at) const { return build_micros == 0 || created_at + build_micros <= options.now; }
+    bool is_built(std::int64_t created_at) const {
+        return build_micros == 0 || created_at + build_micros <= options.now;
+    }
 };
 
 }  // namespace penumbra::sim

@@ -65,7 +65,8 @@ Result<Cell> cell_time(const Scope& scope, const Expression& call) {
     TRY(const auto cells, cells_of(scope, subject));
     if (cells.empty()) return Cell();
     if (call.type->kind != TypeKind::list)
-        return time_of(call, std::ranges::max(cells, {}, [](LiveCell cell) { return cell->second.timestamp; }), seconds);
+        return time_of(call, std::ranges::max(cells, {}, [](LiveCell cell) { return cell->second.timestamp; }),
+                       seconds);
     const bool by_field = subject.type->kind == TypeKind::udt;
     std::vector<Cell> times(by_field ? subject.type->elements.size() : cells.size());
     for (std::size_t i = 0; i < cells.size(); ++i)

@@ -70,7 +70,8 @@ std::optional<Signature> signature_of(std::string_view function) {
     if (function.starts_with("blobas")) {
         if (const auto kind = cql::scalar_kind(function.substr(6))) return Signature{*kind, {blob}};
     } else if (function.ends_with("asblob")) {
-        if (const auto kind = cql::scalar_kind(function.substr(0, function.size() - 6))) return Signature{blob, {*kind}};
+        if (const auto kind = cql::scalar_kind(function.substr(0, function.size() - 6)))
+            return Signature{blob, {*kind}};
     }
     return std::nullopt;
 }
@@ -80,7 +81,8 @@ Result<Cell> call_function(std::string_view function, const cql::DataType& resul
     if (function == "token") return token_of(arguments);
     if (arguments.empty()) {
         if (result.kind == TypeKind::uuid) return Cell(cql::encode_uuid(context.ids.random_uuid()));
-        if (result.kind == TypeKind::timeuuid) return Cell(cql::encode_uuid(context.ids.time_uuid(context.options.now)));
+        if (result.kind == TypeKind::timeuuid)
+            return Cell(cql::encode_uuid(context.ids.time_uuid(context.options.now)));
         return Cell(from_millis(result.kind, context.options.now / 1000));
     }
     const auto& [type, value] = arguments[0];

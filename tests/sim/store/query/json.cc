@@ -100,9 +100,12 @@ Result<Cell> convert(const cql::DataType& type, std::string_view json) {
     // A string may hold the JSON text of a composite value. Map keys always do.
     if (is_string && type.has_elements()) return from_json(type, string_of(json));
     const bool is_object = type.kind == TypeKind::map || type.kind == TypeKind::udt;
-    const bool fits = type.has_elements() ? json.starts_with(is_object ? '{' : '[')
-                                          : !json.starts_with('{') && !json.starts_with('[') && (is_string || !type.is_text());
+    const bool fits = type.has_elements()
+                          ? json.starts_with(is_object ? '{' : '[')
+                          : !json.starts_with('{') && !json.starts_with('[') && (is_string || !type.is_text());
     if (!fits) return invalid("{} is no JSON value of the type {}", json, cql::to_cql(type));
+    if (type.kind == TypeKind::decimal && !is_string && json.find_first_of(".eE") != std::string_view::npos)
+        return unsupported("a JSON fraction as a decimal, which Cassandra rounds to a double first");
     if (!type.has_elements()) {
         TRY(auto value, or_invalid(cql::from_text(type, is_string ? string_of(json) : std::string(json))));
         return Cell(std::move(value));

@@ -27,7 +27,9 @@ struct Plan {
     std::optional<Expression> batch_timestamp;
 
     bool is_write() const { return !writes.empty() || statement->kind == cql::StatementKind::batch; }
-    std::string_view keyspace_of(const cql::ObjectName& name) const { return name.qualified() ? name.keyspace : keyspace; }
+    std::string_view keyspace_of(const cql::ObjectName& name) const {
+        return name.qualified() ? name.keyspace : keyspace;
+    }
     /// No table of the statement has changed since it was planned.
     bool is_current(const Catalog& catalog) const;
     Status check_values(std::span<const cql::CellView> values) const;

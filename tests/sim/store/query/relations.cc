@@ -177,7 +177,7 @@ Result<Where> compile_where(std::span<const Restriction> restrictions, TermCompi
     for (const auto& restriction : restrictions) {
         TRY(auto relation, compile_relation(restriction, compiler));
         const auto first = relation.columns[0];
-        auto& group = relation.subject == Subject::token  ? where.token
+        auto& group = relation.subject == Subject::token ? where.token
                       : first < table.partition_key_size ? where.partition
                       : first < table.key_size()         ? where.clustering
                                                          : where.others;

@@ -45,8 +45,7 @@ const cql::Index* index_for(const Table& table, const Relation& relation) {
     if (relation.op == Operator::contains_key) target = fmt::format("keys({})", name);
     for (const auto& index : table.indexes) {
         const bool serves_slices = !index.class_name.empty() && !column.type->is_text();
-        if (index.target == target && !relation.is_real_in() && (!relation.is_slice() || serves_slices))
-            return &index;
+        if (index.target == target && !relation.is_real_in() && (!relation.is_slice() || serves_slices)) return &index;
     }
     return nullptr;
 }
@@ -82,7 +81,8 @@ Status check_selected_columns(const SelectPlan& plan) {
     std::vector<std::size_t> selected;
     for (const auto& selector : plan.selectors) selector.add_columns(selected);
     const auto is_of_row = [&](std::size_t column) {
-        return table.columns[column].kind == ColumnKind::clustering || table.columns[column].kind == ColumnKind::regular;
+        return table.columns[column].kind == ColumnKind::clustering ||
+               table.columns[column].kind == ColumnKind::regular;
     };
     const bool reads_rows = std::ranges::any_of(selected, is_of_row);
     const auto is_static = [&](std::size_t column) { return table.columns[column].kind == ColumnKind::static_; };
@@ -115,7 +115,8 @@ Status add_groups(const cql::Statement& select, const TermCompiler& compiler, Se
         TRY(const auto* column, compiler.column(term.text));
         const auto index = plan.table->index_of(*column);
         while (next < index && is_fixed(plan, next)) ++next;
-        if (column->position < 0 || index != next++) return invalid("GROUP BY must follow the order of the PRIMARY KEY");
+        if (column->position < 0 || index != next++)
+            return invalid("GROUP BY must follow the order of the PRIMARY KEY");
     }
     if (next > 0 && next < plan.table->partition_key_size) return invalid("GROUP BY must cover the partition key");
     return ok();
@@ -135,7 +136,8 @@ Status add_order(const cql::Statement& select, const TermCompiler& compiler, Sel
         const auto index = table.index_of(*column);
         while (next < index && is_fixed(plan, next)) ++next;
         const bool reversed = (ordering.direction == cql::Ordering::Direction::descending) != column->descending;
-        if (column->kind != ColumnKind::clustering || index != next++ || (!columns.empty() && reversed != plan.reversed))
+        if (column->kind != ColumnKind::clustering || index != next++ ||
+            (!columns.empty() && reversed != plan.reversed))
             return invalid("ORDER BY must follow the clustering order or its reverse");
         plan.reversed = reversed;
         columns.push_back(index);

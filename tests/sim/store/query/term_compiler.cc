@@ -6,12 +6,12 @@
 #include <fmt/ranges.h>
 
 #include "cql/language/native_functions.h"
-#include "sim/store/query/json.h"
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
 #include "sim/store/data/elements.h"
 #include "sim/store/errors.h"
 #include "sim/store/query/functions.h"
+#include "sim/store/query/json.h"
 
 namespace penumbra::sim {
 
@@ -29,9 +29,9 @@ bool is_assignable(const cql::DataType& from, const cql::DataType& to) {
     using enum TypeKind;
     if (cql::same_type(from, to) || to.kind == blob) return true;
     const std::pair pair(from.kind, to.kind);
-    return pair == std::pair(timeuuid, uuid) || pair == std::pair(ascii, text) || pair == std::pair(timestamp, bigint) ||
-           pair == std::pair(bigint, timestamp) || pair == std::pair(bigint, counter) ||
-           pair == std::pair(int_, varint) || pair == std::pair(bigint, varint);
+    return pair == std::pair(timeuuid, uuid) || pair == std::pair(ascii, text) ||
+           pair == std::pair(timestamp, bigint) || pair == std::pair(bigint, timestamp) ||
+           pair == std::pair(bigint, counter) || pair == std::pair(int_, varint) || pair == std::pair(bigint, varint);
 }
 
 bool has_own_type(const Term& term) {
@@ -124,7 +124,8 @@ Result<Expression> TermCompiler::compile(const Term& term, const TypePtr& type, 
 
     Expression expression{.type = type};
     if (term.is_marker()) {
-        markers_[term.marker] = {table_, std::string(term.text.empty() ? receiver : term.text), type, !term.text.empty()};
+        markers_[term.marker] = {table_, std::string(term.text.empty() ? receiver : term.text), type,
+                                 !term.text.empty()};
         expression.kind = Kind::marker;
         expression.index = term.marker;
     } else if (term.is_constant()) {
@@ -169,11 +170,13 @@ Result<Expression> TermCompiler::composite(const Term& term, const TypePtr& type
                       (term.is(TermKind::set) && kind == TypeKind::set) ||
                       ((term.is(TermKind::map) || (term.is(TermKind::set) && count == 0)) && kind == TypeKind::map) ||
                       (term.is(TermKind::tuple) && kind == TypeKind::tuple && count <= type->elements.size());
-    if (!fits) return invalid("Invalid literal {} for {} of type {}", term.range.in(text_), receiver, cql::to_cql(*type));
+    if (!fits)
+        return invalid("Invalid literal {} for {} of type {}", term.range.in(text_), receiver, cql::to_cql(*type));
     Expression literal{.kind = Kind::composite, .type = type};
     for (std::size_t i = 0; i < count; ++i) {
-        const auto name = kind == TypeKind::tuple ? fmt::format("{}[{}]", receiver, i)
-                                                  : fmt::format("{}({})", kind == TypeKind::map && i % 2 == 0 ? "key" : "value", receiver);
+        const auto name = kind == TypeKind::tuple
+                              ? fmt::format("{}[{}]", receiver, i)
+                              : fmt::format("{}({})", kind == TypeKind::map && i % 2 == 0 ? "key" : "value", receiver);
         TRY(auto operand, compile(term.elements[i], type->elements[i % type->elements.size()], name));
         literal.operands.push_back(std::move(operand));
     }
@@ -194,7 +197,9 @@ Result<Expression> TermCompiler::user_type(const Term& term, const TypePtr& type
 
 Result<Expression> TermCompiler::type_hint(const Term& term, std::string_view receiver) {
     if (text_[term.range.begin] != '(') return unsupported("CAST");
-    const auto user_types = [&](std::string_view keyspace, std::string_view name) { return catalog_.type(keyspace, name); };
+    const auto user_types = [&](std::string_view keyspace, std::string_view name) {
+        return catalog_.type(keyspace, name);
+    };
     TRY(const auto type, or_invalid(cql::parse_type(term.text, table_->keyspace, user_types)));
     TRY(auto expression, compile(term.elements[0], type, receiver));
     expression.type = type;
@@ -236,7 +241,8 @@ Result<Expression> TermCompiler::cell_time(const Term& term) {
     if (whole->index < table_->key_size())
         return invalid("Cannot use selection function {} on PRIMARY KEY part {}", term.text, whole->name);
     const bool has_many = subject.type->is_multi_cell();
-    if (is_old && has_many) return invalid("Cannot use selection function {} on non-frozen {}", term.text, subject.name);
+    if (is_old && has_many)
+        return invalid("Cannot use selection function {} on non-frozen {}", term.text, subject.name);
 
     Expression call{.kind = Kind::cell_time, .function = std::string(term.text), .operands = {std::move(subject)}};
     call.type = scalar(term.text == "ttl" ? TypeKind::int_ : TypeKind::bigint);
@@ -275,7 +281,8 @@ Result<Expression> TermCompiler::json_function(const Term& term, const TypePtr& 
     if (term.elements.size() != 1) return invalid("Invalid number of arguments in call to function {}", term.text);
     if (reads_json != (type != nullptr)) return unsupported("{}() in this place", term.text);
     const auto& text = scalar(TypeKind::text);
-    TRY(auto operand, compile(term.elements[0], reads_json ? text : nullptr, fmt::format("arg0(system.{})", term.text)));
+    TRY(auto operand,
+        compile(term.elements[0], reads_json ? text : nullptr, fmt::format("arg0(system.{})", term.text)));
     if (!reads_json) {
         TRY(check_json_output(*operand.type));
     }

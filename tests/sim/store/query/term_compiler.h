@@ -16,7 +16,7 @@ struct Marker {
     TablePtr table;
     std::string name;
     cql::TypePtr type;
-    bool is_named = false;                              ///< written as `:name`
+    bool is_named = false;                                   ///< written as `:name`
     std::optional<std::size_t> partition_key_position = {};  ///< if the marker is the whole value of that column
 };
 

@@ -191,7 +191,8 @@ Result<WriteOutcome> run_write(const WriteRequest& request, const Context& conte
         if (request.is_conditional() && plan->timestamp) return unsupported("USING TIMESTAMP in a conditional batch");
         TRY(add_write(*plan, targets[i], {context, targets[i].values}, timestamp, outcome.mutations));
     }
-    if (request.is_conditional()) backdate_deletions(*outcome.mutations[0].table, outcome.mutations[0].update, timestamp);
+    if (request.is_conditional())
+        backdate_deletions(*outcome.mutations[0].table, outcome.mutations[0].update, timestamp);
     return outcome;
 }
 

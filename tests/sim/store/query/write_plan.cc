@@ -150,7 +150,8 @@ Status add_json(const cql::Statement& insert, TermCompiler& compiler, WritePlan&
 }
 
 Status add_inserted(const cql::Statement& insert, TermCompiler& compiler, WritePlan& plan) {
-    if (plan.table->is_counter) return invalid("INSERT statements are not allowed on counter tables, use UPDATE instead");
+    if (plan.table->is_counter)
+        return invalid("INSERT statements are not allowed on counter tables, use UPDATE instead");
     if (insert.json) return add_json(insert, compiler, plan);
     std::vector<cql::Restriction> key;
     for (const auto& assignment : insert.assignments) {
@@ -192,13 +193,15 @@ Status check_rows(WritePlan& plan) {
     if (!where.is_clustering_range(table)) return invalid("A preceding clustering column is not restricted");
 
     const auto asks = [&](ColumnKind kind) {
-        return std::ranges::any_of(plan.conditions, [&](const auto& one) { return table.columns[one.column].kind == kind; });
+        return std::ranges::any_of(plan.conditions,
+                                   [&](const auto& one) { return table.columns[one.column].kind == kind; });
     };
     const bool needs_row = plan.writes(ColumnKind::regular) || asks(ColumnKind::regular);
     plan.only_statics = !needs_row && !plan.deletes_rows() && plan.writes(ColumnKind::static_);
     if (plan.only_statics && !where.clustering.empty()) {
         if (plan.kind != StatementKind::insert)
-            return invalid("Invalid restrictions on clustering columns since the statement modifies only static columns");
+            return invalid(
+                "Invalid restrictions on clustering columns since the statement modifies only static columns");
         plan.only_statics = false;
     }
     const bool may_name_range = plan.deletes_rows() && !plan.is_conditional();
@@ -210,7 +213,8 @@ Status check_rows(WritePlan& plan) {
 }  // namespace
 
 bool WritePlan::writes(ColumnKind column_kind) const {
-    return std::ranges::any_of(operations, [&](const auto& one) { return table->columns[one.column].kind == column_kind; });
+    return std::ranges::any_of(operations,
+                               [&](const auto& one) { return table->columns[one.column].kind == column_kind; });
 }
 
 Result<WritePlan> plan_write(const cql::Statement& write, TermCompiler& compiler) {
@@ -227,12 +231,14 @@ Result<WritePlan> plan_write(const cql::Statement& write, TermCompiler& compiler
     TRY(plan.ttl, compiler.clause(write.with.ttl, TypeKind::int_, "[ttl]"));
     if (table.is_counter && (plan.timestamp || plan.ttl || plan.is_conditional()))
         return invalid("Counter updates allow no custom timestamp, TTL or condition");
-    if (plan.is_conditional() && plan.timestamp) return invalid("Cannot provide custom timestamp for conditional updates");
+    if (plan.is_conditional() && plan.timestamp)
+        return invalid("Cannot provide custom timestamp for conditional updates");
     for (const auto& restriction : write.conditions) {
         TRY(plan.conditions.emplace_back(), compile_condition(restriction, compiler));
     }
     // A failed write shows the regular columns of its conditions first.
-    std::ranges::stable_partition(plan.conditions, [&](const auto& one) { return table.columns[one.column].kind == ColumnKind::regular; });
+    std::ranges::stable_partition(
+        plan.conditions, [&](const auto& one) { return table.columns[one.column].kind == ColumnKind::regular; });
     TRY(write.kind == StatementKind::insert ? add_inserted(write, compiler, plan) : add_changes(write, compiler, plan));
     TRY(check_rows(plan));
     return plan;

@@ -37,14 +37,10 @@ void add_table(SystemRows& rows, const Table& table, const Catalog& catalog) {
 
 SystemRows::Values column_values(const Table& table, const cql::ColumnDef& column) {
     const auto* order = column.kind != cql::ColumnKind::clustering ? "none" : column.descending ? "desc" : "asc";
-    return {{"keyspace_name", encode_text(table.keyspace)},
-            {"table_name", encode_text(table.name)},
-            {"column_name", encode_text(column.name)},
-            {"clustering_order", encode_text(order)},
-            {"column_name_bytes", encode_text(column.name)},
-            {"kind", encode_text(kind_name(column.kind))},
-            {"position", cql::encode_int(column.position)},
-            {"type", encode_text(cql::to_cql(*column.type))}};
+    return {{"keyspace_name", encode_text(table.keyspace)},  {"table_name", encode_text(table.name)},
+            {"column_name", encode_text(column.name)},       {"clustering_order", encode_text(order)},
+            {"column_name_bytes", encode_text(column.name)}, {"kind", encode_text(kind_name(column.kind))},
+            {"position", cql::encode_int(column.position)},  {"type", encode_text(cql::to_cql(*column.type))}};
 }
 
 void add_index(SystemRows& rows, const Table& table, const cql::Index& index) {

@@ -84,9 +84,9 @@ void add_table(Catalog& catalog, std::string_view definition, const DdlContext& 
     const auto options = fmt::format(
         "{}{}", kOptionColumns,
         context.release == Release::v4_1 ? "" : ", allow_auto_snapshot boolean, incremental_backups boolean");
-    const cql::OwnedStatement statement(
-        "CREATE TABLE " +
-        fmt::format(fmt::runtime(definition), fmt::arg("options", options), fmt::arg("columns", kColumnColumns)));
+    const cql::OwnedStatement statement("CREATE TABLE " + fmt::format(fmt::runtime(definition),
+                                                                      fmt::arg("options", options),
+                                                                      fmt::arg("columns", kColumnColumns)));
     const auto& change = *statement->schema;
     const std::string keyspace(change.name.keyspace);
     const auto created = create_table(
@@ -103,7 +103,8 @@ Catalog make_catalog(Release release) {
     for (auto& [name, keyspace] : catalog.keyspaces) {
         keyspace.replication = {{"class", "org.apache.cassandra.locator.LocalStrategy"}};
         if (name == "system_auth" || name == "system_distributed")
-            keyspace.replication = {{"class", "org.apache.cassandra.locator.SimpleStrategy"}, {"replication_factor", "1"}};
+            keyspace.replication = {{"class", "org.apache.cassandra.locator.SimpleStrategy"},
+                                    {"replication_factor", "1"}};
     }
     catalog.version = ids.random_uuid();
     return catalog;
