@@ -137,7 +137,7 @@ Result<JsonRow> row_from_json(const Table& table, std::string_view json) {
 }
 
 std::string json_of(const cql::DataType& type, const Cell& value) {
-    return value && value->empty() ? R"("")" : cql::to_json(type, cql::view_of(value));
+    return value && value->empty() && type.kind != TypeKind::blob ? R"("")" : cql::to_json(type, cql::view_of(value));
 }
 
 Status check_json_output(const cql::DataType& type) {

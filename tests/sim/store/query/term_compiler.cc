@@ -157,6 +157,7 @@ Result<Expression> TermCompiler::constant(const Term& term, const TypePtr& type)
             return Expression{.kind = Kind::function, .type = type, .function = "currenttimestamp"};
         bytes = cql::from_text(*type, term.text);
     }
+    if (!bytes && term.text.empty()) return unsupported("'' as a value of {}", cql::to_cql(*type));
     TRY(auto checked, or_invalid(std::move(bytes)));
     return Expression{.type = type, .value = std::move(checked)};
 }
