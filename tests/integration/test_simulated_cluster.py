@@ -1,8 +1,8 @@
 """The simulated cluster (tests/sim/cluster) answers as Cassandra does.
 
-The same random statements go to a real cluster and to a simulated one of the same release. The answers must have the same
-columns, rows, pages, markers and error codes. The simulation may instead say that it does not model a statement.
-PENUMBRA_SEED and PENUMBRA_STATEMENTS choose another or a longer run.
+The same random statements go to a real cluster and to a simulated one of the same release. The answers must have
+the same columns, rows, pages, markers and error codes. The simulation may instead say that it does not model a
+statement. PENUMBRA_SEED and PENUMBRA_STATEMENTS choose another or a longer run.
 """
 
 from __future__ import annotations
@@ -22,7 +22,6 @@ from random import Random
 from typing import Any
 
 import pytest
-
 import support
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "differential"))
@@ -50,23 +49,28 @@ IGNORED = ("message", "warnings")
 OPTIONS = ("additional_write_policy, bloom_filter_fp_chance, caching, cdc, comment, compaction, compression, "
            "crc_check_chance, default_time_to_live, extensions, gc_grace_seconds, max_index_interval, memtable, "
            "min_index_interval, read_repair, speculative_retry")
-SCHEMA_READS = [f"SELECT {columns} FROM system_schema.{table} WHERE keyspace_name = '{KEYSPACE}'" for columns, table in [
+SCHEMA_TABLES = [
     ("*", "keyspaces"), ("*", "columns"), ("*", "types"), ("*", "indexes"), (f"table_name, flags, {OPTIONS}", "tables"),
     (f"view_name, base_table_name, include_all_columns, where_clause, {OPTIONS}", "views"),
-    ("table_name, column_name, kind, type", "dropped_columns")]]
+    ("table_name, column_name, kind, type", "dropped_columns")]
+SCHEMA_READS = [f"SELECT {columns} FROM system_schema.{table} WHERE keyspace_name = '{KEYSPACE}'"
+                for columns, table in SCHEMA_TABLES]
 
-# What the generator does not draw. `$` stands for the keyspace.
+# What the generator does not draw. `$` stands for the keyspace. An indented line continues its statement.
 SCRIPT = """
 CREATE KEYSPACE $ WITH replication = {'class': 'NetworkTopologyStrategy', 'nowhere': 1}
 CREATE KEYSPACE $ WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}
-CREATE TABLE $.t (k int, c int, d int, s int static, v int, l list<int>, PRIMARY KEY (k, c, d)) WITH CLUSTERING ORDER BY (c DESC, d ASC)
+CREATE TABLE $.t (k int, c int, d int, s int static, v int, l list<int>, PRIMARY KEY (k, c, d))
+    WITH CLUSTERING ORDER BY (c DESC, d ASC)
 CREATE TABLE $.t (k int PRIMARY KEY)
-CREATE TABLE $.b (k int, c int, v int, w text, PRIMARY KEY (k, c)) WITH default_time_to_live = 100 AND speculative_retry = 'always'
+CREATE TABLE $.b (k int, c int, v int, w text, PRIMARY KEY (k, c))
+    WITH default_time_to_live = 100 AND speculative_retry = 'always'
 CREATE TABLE $.bad (k int PRIMARY KEY) WITH read_repair_chance = 0.1
 CREATE TABLE $.bad (k int PRIMARY KEY, n counter, v int)
 CREATE TABLE $.bad (k int PRIMARY KEY, s int static)
 CREATE TABLE $.n (k int, c int, n counter, m counter, PRIMARY KEY (k, c))
-CREATE MATERIALIZED VIEW $.v AS SELECT * FROM $.b WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k, c)
+CREATE MATERIALIZED VIEW $.v AS SELECT * FROM $.b WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL
+    PRIMARY KEY (v, k, c)
 INSERT INTO $.b (k, c, v, w) VALUES (1, 1, 5, 'a') USING TIMESTAMP 10
 INSERT INTO $.b (k, c, v) VALUES (2, 1, 5) USING TTL 0
 INSERT INTO $.b (k, c, w) VALUES (3, 1, 'c')
@@ -78,7 +82,8 @@ TRUNCATE $.v
 ALTER TABLE $.b DROP w
 ALTER TABLE $.b ADD x int
 DROP TABLE $.b
-ALTER TABLE $.t WITH compression = {'class': 'ZstdCompressor'} AND speculative_retry = '95PERCENTILE' AND read_repair = 'none'
+ALTER TABLE $.t WITH compression = {'class': 'ZstdCompressor'}
+    AND speculative_retry = '95PERCENTILE' AND read_repair = 'none'
 INSERT INTO $.t (k, c, d, s, v) VALUES (1, 1, 1, 1, 1) USING TIMESTAMP 10
 INSERT INTO $.t (k, c, d, v) VALUES (1, 1, 2, 2) USING TIMESTAMP 10
 INSERT INTO $.t (k, c, d, v) VALUES (1, 2, 1, 3) USING TIMESTAMP 10
@@ -87,7 +92,8 @@ DELETE FROM $.t USING TIMESTAMP 10 WHERE k = 1 AND (c, d) > (1, 1) AND (c) < (3)
 UPDATE $.t USING TIMESTAMP 20 SET l = [4, 5] WHERE k = 1 AND c = 1 AND d = 1
 UPDATE $.t USING TIMESTAMP 20 SET l = [4, 5] WHERE k = 1 AND c = 1 AND d = 1
 SELECT * FROM $.t
-BEGIN BATCH DELETE FROM $.t WHERE k = 2; DELETE FROM $.t WHERE k = 2 AND c = 2 AND d = 1; INSERT INTO $.t (k, c, d) VALUES (2, 1, 1) IF NOT EXISTS; INSERT INTO $.t (k, c, d) VALUES (2, 2, 1) APPLY BATCH
+BEGIN BATCH DELETE FROM $.t WHERE k = 2; DELETE FROM $.t WHERE k = 2 AND c = 2 AND d = 1;
+    INSERT INTO $.t (k, c, d) VALUES (2, 1, 1) IF NOT EXISTS; INSERT INTO $.t (k, c, d) VALUES (2, 2, 1) APPLY BATCH
 SELECT * FROM $.t WHERE k = 2
 ALTER TABLE $.t DROP v USING TIMESTAMP 15000
 ALTER TABLE $.t ADD v text
@@ -95,7 +101,8 @@ ALTER TABLE $.t ADD v int
 SELECT * FROM $.t
 SELECT column_name, dropped_time FROM system_schema.dropped_columns WHERE keyspace_name = '$'
 UPDATE $.n USING TIMESTAMP 1 SET n = n + 1 WHERE k = 1 AND c = 1
-BEGIN COUNTER BATCH UPDATE $.n SET n = n + 1, m = m + 1 WHERE k = 1 AND c = 1; UPDATE $.n SET n = n + 2 WHERE k = 1 AND c = 1 APPLY BATCH
+BEGIN COUNTER BATCH UPDATE $.n SET n = n + 1, m = m + 1 WHERE k = 1 AND c = 1;
+    UPDATE $.n SET n = n + 2 WHERE k = 1 AND c = 1 APPLY BATCH
 DELETE m FROM $.n WHERE k = 1 AND c = 1
 UPDATE $.n SET m = m + 5 WHERE k = 1 AND c = 1
 SELECT * FROM $.n
@@ -190,10 +197,12 @@ class Comparison:
             for page in pages:
                 for name in IGNORED:
                     page.shown.pop(name, None)
-        found = [one for pair in zip(ours, real) for one in answers.differences(*pair, step.get("loose", {}))]
+        loose = step.get("loose", {})
+        found = [one for pair in zip(ours, real, strict=False) for one in answers.differences(*pair, loose)]
         if not found and len(ours) != len(real):
             found = [f"{len(ours)} pages instead of {len(real)}"]
-        return [one.replace("proxied", "simulated").replace("direct", "real") for one in found] + messages if found else []
+        found = [one.replace("proxied", "simulated").replace("direct", "real") for one in found]
+        return found + messages if found else []
 
 
 @contextmanager
@@ -225,8 +234,8 @@ class TimedCollections(SchemaMaker):
 class Statements:
     """The random steps. With `now_in_seconds` of protocol v5, days pass during the run, and TTLs compare exactly."""
 
-    def __init__(self, rng: Random, release: str, version: int) -> None:
-        self._rng, self._release, self._version = rng, release, version
+    def __init__(self, rng: Random, release: str) -> None:
+        self._rng, self._release = rng, release
         self._schema = TimedCollections(rng, vectors=release != "4.1")
         self._writes = Writes(rng, Clock(rng, 1_500_000_000_000_000))
         self._reads = Reads(rng, virtual=False)
@@ -251,9 +260,8 @@ class Statements:
         draw = rng.random()
         if draw < 0.4:
             statement, loose = self._reads.select(table, self._name(table), text)
-            options = {"loose": loose, "reads": True, "page_size": rng.choice([1, 2, 3, 5000])}
-            if self._version >= 5:
-                options["loose"] = {column: how for column, how in loose.items() if how != "near"}
+            made_up = {column: how for column, how in loose.items() if how != "near"}
+            options = {"loose": made_up, "reads": True, "page_size": rng.choice([1, 2, 3, 5000])}
         elif draw < 0.45 and self._prepared_reads:
             return [rng.choice(self._prepared_reads)]  # perhaps evicted by a change of the schema
         elif draw < 0.88:
@@ -282,7 +290,9 @@ class Statements:
         for column in table.values:
             if table.mode == "counter" or (column.type.is_multi_cell and self._release == "4.1"):
                 continue
-            selectors += [f"writetime({column.cql})"] * (table.mode == "timed") + [f"ttl({column.cql})"] * (self._version >= 5)
+            selectors.append(f"ttl({column.cql})")
+            if table.mode == "timed":
+                selectors.append(f"writetime({column.cql})")
         return query(f"SELECT {', '.join(selectors)} FROM {self._name(table)}", page_size=7, reads=True)
 
     @staticmethod
@@ -298,7 +308,7 @@ class Statements:
 def test_random_statements(request: pytest.FixtureRequest, side: str) -> None:
     cluster = request.getfixturevalue(side)
     with comparison(cluster, version=5) as both:
-        for step in Statements(Random(f"{SEED} {side}"), cluster.version[:3], version=5).all(STATEMENTS):
+        for step in Statements(Random(f"{SEED} {side}"), cluster.version[:3]).all(STATEMENTS):
             both.run(step)
     assert both.counts["not modelled"] < 0.1 * both.counts["answered"]
 
@@ -306,6 +316,6 @@ def test_random_statements(request: pytest.FixtureRequest, side: str) -> None:
 @pytest.mark.parametrize("side", ["source", "target"])
 def test_views_options_and_dropped_columns(request: pytest.FixtureRequest, side: str) -> None:
     with comparison(request.getfixturevalue(side), version=4) as both:
-        for text in SCRIPT.strip().replace("$", KEYSPACE).splitlines() + SCHEMA_READS:
-            both.run(query(text, loose={"5": "near"} if re.search(r"ttl\(", text) else {}))
+        for text in re.split(r"\n(?! )", SCRIPT.strip().replace("$", KEYSPACE)) + SCHEMA_READS:
+            both.run(query(text, loose={"5": "near"} if "ttl(" in text else {}))
     assert both.counts["not modelled"] == 0

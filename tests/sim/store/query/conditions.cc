@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
 #include <utility>
 
 #include "cql/types/scalars.h"
@@ -148,11 +149,11 @@ Result<ResultSet> check_conditions(std::span<const ConditionalPart> parts, const
         result.rows.push_back({verdict});
         return result;
     }
-    std::vector<std::size_t> shown;
     const auto leading = subjects.asks_existence    ? table.columns.size()
                          : in_batch == InBatch::yes ? table.key_size()
                                                     : 0;
-    for (std::size_t i = 0; i < leading; ++i) shown.push_back(i);
+    std::vector<std::size_t> shown(leading);
+    std::iota(shown.begin(), shown.end(), 0);
     if (!subjects.asks_existence) shown.insert(shown.end(), subjects.columns.begin(), subjects.columns.end());
     for (const auto index : shown) result.columns.push_back({table.columns[index].name, table.columns[index].type});
     for (const auto& values : current) {
