@@ -186,8 +186,9 @@ Task<Result<GrantsByRole>> read_stored_grants(Session* session, std::vector<std:
 
 std::string listed_resource(std::string_view stored) {
     const auto split = [](std::string_view path) {
-        const auto slash = std::min(path.find('/'), path.size());
-        return std::pair(path.substr(0, slash), path.substr(std::min(slash + 1, path.size())));
+        const auto slash = path.find('/');
+        if (slash == std::string_view::npos) return std::pair(path, std::string_view());
+        return std::pair(path.substr(0, slash), path.substr(slash + 1));
     };
     const auto [root, rest] = split(stored);
     const auto [keyspace, name] = split(rest);

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "base/bytes.h"
 
@@ -343,7 +345,7 @@ std::string to_marshal_class(const DataType& type) {
     }
     out += ")";
     // A tuple is frozen without saying so.
-    if (type.frozen && type.kind != TypeKind::tuple) return std::string(kMarshalPackage) + "FrozenType(" + out + ")";
+    if (type.frozen && type.kind != TypeKind::tuple) return fmt::format("{}FrozenType({})", kMarshalPackage, out);
     return out;
 }
 
