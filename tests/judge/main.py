@@ -22,6 +22,7 @@ import support
 from differ.wire import Lost
 from faults.client import Refused
 from faults.stage import HarnessError, own_clusters, stage_on
+from judge import replicas
 from judge.report import reasons_for_no_pass
 from judge.rounds import Round
 
@@ -51,7 +52,11 @@ def parse() -> argparse.Namespace:
     add("--failures", type=Path, default=Path("judge-failures"), metavar="DIR", help="for the files of failed rounds")
     add("--control", action="store_true", help="test the model: send the statements to the source, past the proxy")
     add("--whole-keyspace", action="store_true", help="move all tables in one migration without tenants")
-    return parser.parse_args()
+    add("--stale-replica", action="store_true", help="start three nodes for each cluster, of which one misses writes")
+    options = parser.parse_args()
+    if options.stale_replica and (options.source or options.target or options.jobs > 1 or options.proxies > 1):
+        parser.error("--stale-replica stops nodes, so it requires its own clusters, one job and one proxy")
+    return options
 
 
 def _with_port(address: str) -> str:
@@ -86,7 +91,8 @@ def play_all(options: argparse.Namespace, own: Clusters) -> Iterator[Counter[str
 def play(options: argparse.Namespace, own: Clusters, job: int, number: int) -> Counter[str]:
     try:
         with stage_on(options, own, ADDRESSES_PER_JOB * (job + 1)) as stage:
-            one = Round(stage, f"{options.seed}/{number}", options.control, options.whole_keyspace, options.proxies)
+            one = Round(stage, f"{options.seed}/{number}", options.control, options.whole_keyspace, options.proxies,
+                        options.stale_replica)
             one.run()
             return show(one, options, number)
     except (Lost, Refused) as error:  # Refused cannot be pickled.
@@ -114,7 +120,7 @@ def main() -> int:
     figures: Counter[str] = Counter()
     try:
         support.binary()
-        with own_clusters(options) as own:
+        with own_clusters(options, *(replicas.CLUSTER_OPTIONS if options.stale_replica else ())) as own:
             for of_round in play_all(options, own):
                 figures.update(of_round)
     except (AssertionError, HarnessError, OSError) as error:
@@ -124,7 +130,9 @@ def main() -> int:
     for name in sorted({*figures, "statements legally refused", "differences repaired"}):
         print(f"{figures[name]:8}  {name}")
     kind = "table" if options.whole_keyspace else "tenant"
-    reasons = [] if options.control and rounds else reasons_for_no_pass(figures, kind, options.proxies)
+    reasons = reasons_for_no_pass(figures, kind, options.proxies, options.stale_replica)
+    if options.control and rounds:
+        reasons = []
     print(f"rounds {rounds}, violations {violations}" + "".join(f"; NO PASS: {reason}" for reason in reasons))
     return 1 if violations or reasons else 0
 

@@ -274,8 +274,8 @@ class Stage:
 
 
 @contextlib.contextmanager
-def own_clusters(options: argparse.Namespace) -> Iterator[dict[str, CassandraCluster]]:
-    """Starts the clusters that the options do not name."""
+def own_clusters(options: argparse.Namespace, *more: str) -> Iterator[dict[str, CassandraCluster]]:
+    """Starts the clusters that the options do not name. `more` goes to `tools/cluster up`."""
     own: dict[str, CassandraCluster] = {}
     try:
         for name, version, prefix in zip(SIDES, ("4.1", "5.0"), options.addresses.split(",")):
@@ -283,7 +283,7 @@ def own_clusters(options: argparse.Namespace) -> Iterator[dict[str, CassandraClu
                 # What a node acknowledged is on its disk, so that killing it is a fault that the cluster itself survives.
                 own[name] = CassandraCluster.up(f"{options.names}-{name}", "--version", version, "--address", f"{prefix}.1",
                                                 "--set", "auto_snapshot=false", "--set", "commitlog_sync=batch",
-                                                "--set", "commitlog_sync_period=0ms")
+                                                "--set", "commitlog_sync_period=0ms", *more)
         yield own
     finally:
         if not options.keep:

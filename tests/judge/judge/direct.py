@@ -36,9 +36,9 @@ def answers(address: str, text: str) -> bool:
 
 
 @contextlib.contextmanager
-def keyspace_on_both(stage: Stage, keyspace: str, tables: list[Table]) -> Iterator[None]:
+def keyspace_on_both(stage: Stage, keyspace: str, tables: list[Table], replicas: int) -> Iterator[None]:
     def create(address: str) -> None:
-        replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+        replication = f"{{'class': 'SimpleStrategy', 'replication_factor': {replicas}}}"
         execute(address, f"CREATE KEYSPACE {keyspace} WITH replication = {replication}")
         for table in tables:
             for text in table.definitions():

@@ -11,6 +11,7 @@ from .model import Change
 from .schema import Key, Table
 
 SHOWN_WRITES, SHOWN_EVENTS = 3, 5
+MISSED_WRITES = "writes that a replica missed"
 LEADER_CHANGES = "changes of leader with pending writes"
 VERIFIES = "verifies judged"
 
@@ -47,12 +48,12 @@ class Report:
         return [events[at].line for at in sorted(writes[-SHOWN_WRITES:] + others[-SHOWN_EVENTS:])]
 
 
-def reasons_for_no_pass(figures: Counter[str], kind: str, proxies: int = 1) -> list[str]:
+def reasons_for_no_pass(figures: Counter[str], kind: str, proxies: int = 1, stale_replica: bool = False) -> list[str]:
     """A run without violations proves nothing unless these figures are positive. `kind` is tenant or table."""
     needed = (
         "writes acknowledged",
         "reads judged",
-        "migrations that failed over",
+        MISSED_WRITES if stale_replica else "migrations that failed over",
         f"{kind} migrations that reached target_only",
         *([LEADER_CHANGES, VERIFIES] if proxies > 1 else []),
     )

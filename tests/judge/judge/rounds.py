@@ -15,7 +15,7 @@ from faults.kinds import Fault, Scene, all_faults, run_fault
 from faults.stage import HarnessError, Process, Stage
 from support import eventually
 
-from . import direct, settings
+from . import direct, replicas, settings
 from .application import Application
 from .codec import decode
 from .commands import Migration, Operator, plan
@@ -33,12 +33,17 @@ UNKNOWN_WRITES_PER_STEP = 2  # More would leave few partitions with a certain co
 
 
 class Round:
-    def __init__(self, stage: Stage, seed: str, control: bool, whole_keyspace: bool, proxies: int) -> None:
+    def __init__(
+        self, stage: Stage, seed: str, control: bool, whole_keyspace: bool, proxies: int, stale_replica: bool
+    ) -> None:
         """With `control` the application talks to the source itself, and no command or fault runs."""
         self._stage, self._seed, self._control = stage, seed, control
         self._keyspace = f"judge_{uuid.uuid4().hex[:6]}"
         self.report = Report()
         self._tables = draw_tables(self._rng("schema"), self._keyspace)
+        self._stale_replica = stale_replica
+        if stale_replica:
+            replicas.prepare(self._tables)
         self._to_shorten = [table for table in self._tables if table.short_grace == "later"]
         self._writes = Writes(self._rng("writes"), self._tables)
         home, flags = stage.home / self._keyspace, settings.proxy_flags(self._rng("flags"))
@@ -53,7 +58,9 @@ class Round:
         self._all_expired = 0.0
 
     def run(self) -> None:
-        with direct.keyspace_on_both(self._stage, self._keyspace, self._tables), contextlib.closing(self._client):
+        factor = replicas.REPLICAS if self._stale_replica else 1
+        keyspace = direct.keyspace_on_both(self._stage, self._keyspace, self._tables, factor)
+        with keyspace, contextlib.closing(self._client):
             try:
                 self._process.start()
                 first_term = self._fleet.term() if self._fleet else 0
@@ -114,11 +121,15 @@ class Round:
         steps = rng.sample(range(2, settings.STEPS), rng.choice(settings.FAULTS_PER_ROUND))
         faults = {step: rng.choices(kinds, [kind.weight for kind in kinds])[0] for step in steps}
         losses = sorted(rng.sample(range(2, settings.STEPS * 2 // 3), rng.choice(settings.LOSSES_PER_ROUND)))
+        if self._stale_replica:  # The proxy reaches the other nodes past the relay that would lose their cluster.
+            faults, losses = {}, []
         filled = self.report.figures["writes acknowledged"]
         for step in range(settings.STEPS):
             if step == settings.STEPS // 4 and any(table.ttls for table in self._tables):
                 self._writes.short_ttls = False
                 self._all_expired = time.time() + max(SHORT_TTLS) + EXPIRES_LATE
+            if self._stale_replica and step in settings.STEPS_WITHOUT_A_REPLICA:
+                self._miss_writes(step)
             if self._control:
                 self._send_statements(step)
             else:
@@ -154,6 +165,13 @@ class Round:
             self._find_strays()
         if migration.tenants and migration.phase == "target_only" and self._to_shorten:
             self._age(self._to_shorten.pop())
+
+    def _miss_writes(self, step: int) -> None:
+        self._application.disturbed = True
+        with replicas.replica_down(self._stage, self.report):
+            for part in range(settings.STEPS, 6 * settings.STEPS, settings.STEPS):
+                self._send_statements(part + step)
+        self._recover()
 
     def _may_fail_over(self) -> list[Migration]:
         return [each for each in self._operator.copied() if each.name not in self._verifies.differing]

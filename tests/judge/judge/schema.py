@@ -48,6 +48,7 @@ class Table:
     ttls: bool = False  # Writes may have USING TTL.
     default_ttl: int = 0
     short_grace: str = "never"  # never, always, or later: after the first tenant is complete.
+    always_speculates: bool = False  # A read asks one replica more than it needs.
 
     @property
     def key(self) -> tuple[str, ...]:
@@ -82,6 +83,8 @@ class Table:
             options.append(_COMPACT_OFTEN)
         if self.short_grace == "always":
             options.append(SHORT_GRACE)
+        if self.always_speculates:
+            options.append("speculative_retry = 'ALWAYS'")
         texts = [f"CREATE TABLE {self.name} ({columns}, PRIMARY KEY ({key})) WITH {' AND '.join(options)}"]
         if self.index:
             texts.append(f"CREATE INDEX ON {self.name} (v)")

@@ -11,6 +11,7 @@ FAULTS_PER_ROUND = (0, 1, 1, 2)
 LOSSES_PER_ROUND = (1, 1, 2)
 DRAWS_AROUND_A_LOSS = 50  # Of these writes, only those of the affected migrations are sent.
 STEPS = 30  # Each step has one operator command.
+STEPS_WITHOUT_A_REPLICA = (0, 12)  # With --stale-replica: before the first copy, and among the switches.
 STATEMENTS_PER_STEP = 20
 FIRST_WRITES_PER_TABLE = 40
 
