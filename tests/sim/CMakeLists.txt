@@ -1,5 +1,8 @@
 # The simulation (README.md). Its headers are included as "sim/...".
 
+# At -O1, GCC 12 takes the comparison of two byte vectors for a read past their end.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overread>)
+
 # penumbra_sim_library(NAME library...): the sources of the current folder become sim_NAME, and its tests/ sim_NAME_test.
 function(penumbra_sim_library name)
   file(GLOB_RECURSE all CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
@@ -9,18 +12,36 @@ function(penumbra_sim_library name)
   target_include_directories(sim_${name} PUBLIC ${CMAKE_SOURCE_DIR}/tests)
   target_link_libraries(sim_${name} PUBLIC penumbra_options fmt::fmt ${ARGN})
   penumbra_compile_as(sim_${name} cold)
+  # The files of `os` define functions of libc, and some have options of their own.
+  if(PENUMBRA_UNITE AND NOT name STREQUAL "os")
+    penumbra_unite(sim_${name} ${sources})
+  endif()
 
   list(FILTER all INCLUDE REGEX "(^|/)tests/")
   if(all)
     add_executable(sim_${name}_test ${all})
     penumbra_compile_as(sim_${name}_test test)
     target_link_libraries(sim_${name}_test PRIVATE sim_${name} GTest::gmock GTest::gtest GTest::gtest_main)
+    if(PENUMBRA_UNITE)
+      penumbra_unite(sim_${name}_test ${all})
+    endif()
     add_test(NAME sim_${name} COMMAND sim_${name}_test)
   endif()
 endfunction()
 
 foreach(part os etcd store cluster)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
-    add_subdirectory(${part})
-  endif()
+  add_subdirectory(${part})
 endforeach()
+
+# One round. Its processes run the program's own main().
+file(GLOB round_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} world/*.cc application/*.cc steps/*.cc round/*.cc)
+add_library(sim_program OBJECT ${CMAKE_SOURCE_DIR}/src/app/main.cc)
+target_compile_definitions(sim_program PRIVATE main=penumbra_main)
+target_link_libraries(sim_program PUBLIC penumbra_app)
+target_compile_options(sim_program PRIVATE ${PENUMBRA_OPTIONS_cold})
+add_executable(sim_round ${round_sources})
+target_link_libraries(sim_round PRIVATE sim_program sim_cluster sim_etcd sim_os Boost::json)
+penumbra_compile_as(sim_round cold)
+if(PENUMBRA_UNITE)
+  penumbra_unite(sim_round ${round_sources})
+endif()

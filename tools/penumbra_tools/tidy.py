@@ -41,6 +41,7 @@ def _compiler_flags() -> list[str]:
     _output(["cmake", "-S", ROOT, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug"])
     commands = json.loads((build / "compile_commands.json").read_text())
     words = {word for entry in commands for word in shlex.split(entry["command"])}
+    words.discard("-Dmain=penumbra_main")  # Only the simulation's copy of main.cc has it.
     return sorted(word for word in words if word.startswith(("-std=", "-I", "-D")))
 
 

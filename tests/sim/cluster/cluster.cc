@@ -103,6 +103,11 @@ void Cluster::time_out_writes(std::size_t count, std::optional<Nanos> applied_af
     state_->write_timeouts = {count, applied_after};
 }
 
+void Cluster::refuse_writes(Nanos duration) {
+    for (std::size_t node = 0; node < size(); ++node)
+        faults_of(*state_, node).refuses_writes = state_->now() + duration;
+}
+
 void Cluster::overload(std::size_t node, Nanos duration) {
     faults_of(*state_, node).overloaded = state_->now() + duration;
 }

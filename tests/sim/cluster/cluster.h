@@ -62,6 +62,8 @@ class Cluster {
     void time_out_writes(std::size_t count, std::optional<Nanos> applied_after);
     /// The node answers Overloaded to reads and writes of user tables.
     void overload(std::size_t node, Nanos duration);
+    /// Every node answers Invalid to writes, as the guardrail for disk usage does.
+    void refuse_writes(Nanos duration);
     /// A hint is delivered this long after its write, or after its replica is marked up. The default is 10 s. Without
     /// a delay, no new hints are kept.
     void set_hint_delay(std::optional<Nanos> delay);

@@ -103,6 +103,8 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
     if (uses_replicas && cluster.now() < cluster.nodes[request.node].faults.overloaded)
         return {
             refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};
+    if (writes != nullptr && cluster.now() < cluster.nodes[request.node].faults.refuses_writes)
+        return {invalid("Write request failed because disk usage exceeds failure threshold")};
     const bool is_conditional = writes != nullptr && writes->is_conditional();
     if (writes != nullptr && cql::is_serial(request.consistency))
         return {invalid("{} is not supported as the consistency of a write", cql::to_string(request.consistency))};

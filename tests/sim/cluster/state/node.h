@@ -25,6 +25,7 @@ struct NodeFaults {
     SteadyTime delays_writes;
     SteadyTime misses_reads;
     SteadyTime overloaded;
+    SteadyTime refuses_writes;
     Nanos write_delay{};
 };
 

@@ -1,0 +1,271 @@
+#include "sim/application/application.h"
+
+#include <algorithm>
+
+#include <boost/algorithm/string/case_conv.hpp>
+#include <fmt/format.h>
+
+#include "cql/types/value.h"
+#include "sim/application/mutations.h"
+#include "sim/os/simulation.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+constexpr std::size_t kStoredCursors = 4;
+
+Outcome outcome_of(const Result<ResultSet>& result) {
+    if (result) return result.value().applied() ? Outcome::applied : Outcome::not_applied;
+    return had_no_effect(result.error()) ? Outcome::not_applied : Outcome::unknown;
+}
+
+std::string answer_of(const Result<ResultSet>& result) {
+    if (result) return result.value().applied() ? "ok" : "not applied";
+    return "error: " + result.error().what;
+}
+
+bool is_writable(const Application& application, const Partition& partition) {
+    return !partition.is_excused && !partition.is_being_written() && !application.failing.contains(&partition);
+}
+
+std::vector<const Partition*> partitions_of(const AppTable& table) {
+    std::vector<const Partition*> partitions;
+    for (const auto& partition : table.partitions) partitions.push_back(&partition);
+    return partitions;
+}
+
+/// The rows of `result` that belong to the partition.
+ResultSet rows_of(const ResultSet& result, const Partition& partition) {
+    auto part = result;
+    std::erase_if(part.rows, [&](const ResultRow& row) {
+        for (std::size_t column = 0; column < partition.key().size(); ++column) {
+            const auto key = cql::to_literal(*result.columns[column].type, cql::view_of(row[column]));
+            if (key.value() != partition.key()[column]) return true;
+        }
+        return false;
+    });
+    return part;
+}
+
+}  // namespace
+
+Request Session::request_of(std::string text, std::vector<std::string> values, Dice& dice) const {
+    Request request{std::move(text), std::move(values), dice.percent(40)};
+    if (dice.percent(30)) {
+        for (auto& value : request.values) {
+            if (!value.starts_with('\'')) boost::to_upper(value);  // the same UUID
+        }
+    }
+    if (application_.features.has(Feature::client_timestamps)) request.timestamp = Clock::system().wall_micros();
+    return request;
+}
+
+Result<ResultSet> Session::execute(const Request& request, const std::vector<const Partition*>& partitions,
+                                   MayFail may_fail) {
+    const auto began = elapsed();
+    auto result = client_.execute(request);
+    const auto took = std::chrono::duration_cast<Millis>(elapsed() - began);
+    const auto subject = partitions.front()->name();
+    application_.history.count(result ? "requests answered" : "requests failed");
+    if (took > application_.longest_wait(began))
+        application_.history.violate(
+            {"long_wait", fmt::format("{} took {} ms", request.inlined(), took.count()), subject});
+    if (!result && may_fail == MayFail::no && application_.was_calm(began)) {
+        const auto text = fmt::format("{} failed without a fault: {}", request.inlined(), result.error().what);
+        application_.suspicions.push_back({{"needless_error", text, subject}, partitions});
+    }
+    for (const auto* partition : partitions) {
+        if (result) application_.failing.erase(partition);
+        if (!result && !had_no_effect(result.error())) application_.failing.insert(partition);
+    }
+    return result;
+}
+
+Result<ResultSet> Session::execute_paged(Request request, const std::vector<const Partition*>& partitions,
+                                         MayFail may_fail) {
+    TRY(auto all, execute(request, partitions, may_fail));
+    while (all.paging_state) {
+        request.paging_state = all.paging_state;
+        // The cluster of the first page may no longer serve it.
+        TRY(auto page, execute(request, partitions, MayFail::yes));
+        all.rows.insert(all.rows.end(), page.rows.begin(), page.rows.end());
+        all.paging_state = std::move(page.paging_state);
+    }
+    return all;
+}
+
+void Session::judge(const Partition& partition, const std::string& query, const ResultSet& result, Nanos began,
+                    const std::string& kind) {
+    application_.history.count("reads judged");
+    if (const auto wrong = partition.mismatch(query, result, began)) {
+        const auto seconds = std::chrono::duration<double>(began).count();
+        const auto text = fmt::format("at {:.3f} s, {} returned {}", seconds, query, *wrong);
+        application_.suspicions.push_back({{kind, text, partition.name()}, {&partition}});
+    }
+}
+
+void Session::send_random(Dice& dice) {
+    const auto partitions = application_.tables.partitions();
+    if (partitions.empty()) return;
+    auto& partition = *dice.pick(partitions);
+    if (partition.is_excused) return;
+    if (dice.percent(60) && is_writable(application_, partition)) return send_random_write(partition, dice);
+    send_random_read(partition, dice);
+}
+
+void Session::send_random_write(Partition& partition, Dice& dice) {
+    const auto& table = partition.table();
+    const bool has_counters = table.columns == Columns::counters;
+    if (partition.is_vague()) {
+        if (!has_counters && application_.was_calm(elapsed())) write(partition, partition_deletion(table), dice);
+    } else if (dice.percent(20) && application_.features.has(Feature::batches) && !has_counters) {
+        write_batch(partition, dice);
+    } else {
+        write(partition, draw_mutation(table, application_.features, dice), dice);
+    }
+}
+
+bool Session::write(Partition& partition, Mutation mutation, Dice& dice) {
+    const auto request = request_of(mutation.text + mutation.condition, partition.key(), dice);
+    const bool is_conditional = !mutation.condition.empty();
+    const bool is_refusable = mutation.is_backdated && application_.cleaned.contains(&partition);
+    partition.begin(std::move(mutation));
+    const auto result = execute(request, {&partition}, is_refusable ? MayFail::yes : MayFail::no);
+    const auto line = fmt::format("{} -> {}", request.inlined(), answer_of(result));
+    application_.history.note(line, partition.name());
+    if (result && is_conditional && !partition.may_answer(result.value().applied()))
+        application_.suspicions.push_back({{"wrong_condition", line, partition.name()}, {&partition}});
+    partition.end(outcome_of(result));
+    if (result) application_.history.count("writes acknowledged");
+    return result.has_value();
+}
+
+void Session::write_batch(Partition& first, Dice& dice) {
+    auto& second = *dice.pick(application_.tables.partitions());
+    if (&second == &first || !is_writable(application_, second) || second.is_vague() ||
+        second.table().columns == Columns::counters)
+        return;
+    std::string text = dice.percent(50) ? "BEGIN BATCH " : "BEGIN UNLOGGED BATCH ";
+    std::vector<std::string> values;
+    for (auto* partition : {&first, &second}) {
+        auto mutation = draw_simple_mutation(partition->table(), dice);
+        text += mutation.text + "; ";
+        values.insert(values.end(), partition->key().begin(), partition->key().end());
+        partition->begin(std::move(mutation));
+    }
+    const auto request = request_of(text + "APPLY BATCH", std::move(values), dice);
+    const auto result = execute(request, {&first, &second}, MayFail::no);
+    for (auto* partition : {&first, &second}) {
+        application_.history.note(fmt::format("{} -> {}", request.inlined(), answer_of(result)), partition->name());
+        partition->end(outcome_of(result));
+    }
+}
+
+void Session::send_random_read(Partition& partition, Dice& dice) {
+    auto& table = partition.table();
+    const auto draws = [&](Feature feature, int percent) {
+        return dice.percent(percent) && application_.features.has(feature);
+    };
+    if (draws(Feature::cursors, 20)) return open_cursor(partition, dice);
+    if (draws(Feature::cursors, 30)) return resume_cursor(dice);
+    if (draws(Feature::reads_over_tenants, 20)) return scan(table, dice);
+    if (draws(Feature::reads_over_tenants, 25)) return sum(table, dice);
+    if (dice.percent(50) && table.has_view) {
+        read_with(partition, fmt::format("SELECT * FROM {} WHERE {}", table.view_name(), table.where()),
+                  "wrong_view_read", dice);
+    } else if (dice.percent(50) && table.has_index) {
+        read_with(partition, fmt::format("{} AND n = {}", table.select(), dice.between(0, 2)), "wrong_index_read",
+                  dice);
+    } else {
+        read(partition, dice);
+    }
+}
+
+bool Session::read(Partition& partition, Dice& dice) {
+    return read_with(partition, partition.table().select(), "wrong_read", dice);
+}
+
+bool Session::read_with(Partition& partition, const std::string& text, const std::string& kind, Dice& dice) {
+    const auto began = elapsed();
+    const auto result = execute(request_of(text, partition.key(), dice), {&partition}, MayFail::no);
+    if (result) judge(partition, partition.bind(text), result.value(), began, kind);
+    return result.has_value();
+}
+
+void Session::scan(AppTable& table, Dice& dice) {
+    auto request = request_of("SELECT * FROM " + table.full_name(), {}, dice);
+    request.page_size = dice.pick({3, 7, 5000});
+    // The pages of one partition are read at different times, so a partition that changes meanwhile is not judged.
+    const auto began = elapsed();
+    const auto result = execute_paged(std::move(request), partitions_of(table), MayFail::no);
+    if (!result) return;
+    for (const auto& partition : table.partitions) {
+        if (!partition.may_have_changed_since(began))
+            judge(partition, partition.select(), rows_of(result.value(), partition), began, "wrong_scan");
+    }
+}
+
+void Session::sum(AppTable& table, Dice& dice) {
+    const auto& first = dice.pick(table.partitions);
+    const auto& second = dice.pick(table.partitions);
+    const auto* const column = table.columns == Columns::none ? "id" : "n";
+    if (&first == &second || table.key_columns.size() > 1 || table.columns == Columns::counters) return;
+    const auto select = fmt::format("SELECT sum({}) AS total FROM {} WHERE ", column, table.full_name());
+    const auto request =
+        request_of(select + table.key_columns[0] + " IN (?, ?)", {first.key()[0], second.key()[0]}, dice);
+    const auto began = elapsed();
+    const auto result = execute(request, {&first, &second}, MayFail::yes);  // Two clusters cannot share a sum.
+    if (!result) return;
+    const auto total_of = [](const ResultSet& one) { return int_of(one, one.rows.at(0), "total").value(); };
+    std::set<int> totals;
+    for (const auto& one : first.possible_results(first.bind(select + table.where()), began)) {
+        for (const auto& other : second.possible_results(second.bind(select + table.where()), began))
+            totals.insert(total_of(one) + total_of(other));
+    }
+    if (totals.empty() || totals.contains(total_of(result.value()))) return;
+    const auto text = fmt::format("{} returned {} in place of {}", request.inlined(), total_of(result.value()),
+                                  fmt::join(totals, " or "));
+    application_.suspicions.push_back({{"wrong_sum", text, first.name()}, {&first, &second}});
+}
+
+void Session::open_cursor(Partition& partition, Dice& dice) {
+    if (partition.table().columns == Columns::statics) return;  // A page may have the statics without a row.
+    auto request = request_of(partition.table().select(), partition.key(), dice);
+    request.page_size = 1;
+    const auto page = execute(request, {&partition}, MayFail::no);
+    if (!page || !page.value().paging_state || page.value().rows.empty()) return;
+    const auto last_row = int_of(page.value(), page.value().rows.back(), "id").value();
+    request.page_size = 5000;
+    request.paging_state = page.value().paging_state;
+    application_.history.note(fmt::format("a cursor is stored after row {}", last_row), partition.name());
+    auto& cursors = application_.cursors;
+    cursors.push_back({&partition, std::move(request), last_row});
+    if (cursors.size() > kStoredCursors) cursors.erase(cursors.begin() + dice.between(0, kStoredCursors));
+}
+
+void Session::resume_cursor(Dice& dice) {
+    if (application_.cursors.empty()) return;
+    const auto [partition, request, last_row] = dice.pick(application_.cursors);
+    const auto began = elapsed();
+    const auto result = execute_paged(request, {partition}, MayFail::yes);
+    if (!result) return;
+    judge(*partition, fmt::format("{} AND id > {}", partition->select(), last_row), result.value(), began,
+          "wrong_page");
+}
+
+Outcome Session::send_ddl(const std::string& statement) {
+    const auto result = client_.execute({statement});
+    application_.history.note(fmt::format("the application sends {} -> {}", statement, answer_of(result)));
+    return outcome_of(result);
+}
+
+bool Session::change_schema(AppTable& table, const std::string& statement) {
+    const auto outcome = send_ddl(statement);
+    std::erase_if(application_.cursors, [&](const auto& cursor) { return &cursor.partition->table() == &table; });
+    if (outcome == Outcome::unknown) table.is_in_use = false;
+    if (outcome == Outcome::applied) table.change_schema(statement);
+    return outcome == Outcome::applied;
+}
+
+}  // namespace penumbra::sim::rounds

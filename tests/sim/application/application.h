@@ -1,0 +1,89 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sim/application/client.h"
+#include "sim/application/tables.h"
+#include "sim/world/history.h"
+
+namespace penumbra::sim::rounds {
+
+/// A wrong answer. It becomes a violation unless a fault that is not known yet excuses one of its partitions.
+struct Suspicion {
+    Violation violation;
+    std::vector<const Partition*> partitions;
+};
+
+/// What the application's sessions share.
+struct Application {
+    /// The state of a page, which the application keeps for later.
+    struct Cursor {
+        Partition* partition;
+        Request request;
+        int last_row;
+    };
+
+    Features features;
+    Tables tables;
+    History& history;
+    /// Whether a request that began at this time must succeed, because no fault can have affected it.
+    std::function<bool(Nanos began)> was_calm = {};
+    /// How long a request that began at this time may take.
+    std::function<Nanos(Nanos began)> longest_wait = {};
+
+    std::vector<Suspicion> suspicions = {};
+    std::deque<Cursor> cursors = {};
+    /// The last request for these partitions failed. They are only read until that works, which keeps the model exact.
+    std::set<const Partition*> failing = {};
+    /// A cleanup has covered these partitions, so Penumbra refuses old timestamps there.
+    std::set<const Partition*> cleaned = {};
+};
+
+/// One client of the application. It judges every answer by the model, and blocks its thread.
+class Session {
+  public:
+    Session(Application& application, std::vector<Endpoint> contact_points)
+        : application_(application), client_(std::move(contact_points)) {}
+
+    void use(std::size_t contact_point) { client_.use(contact_point); }
+
+    /// Sends any request that the features allow.
+    void send_random(Dice& dice);
+    /// Both return false after an error.
+    bool read(Partition& partition, Dice& dice);
+    bool write(Partition& partition, Mutation mutation, Dice& dice);
+    /// Sends DDL or TRUNCATE, and applies it to the model. After an unknown outcome the table is no longer used.
+    bool change_schema(AppTable& table, const std::string& statement);
+    /// Sends a statement that the model does not follow.
+    Outcome send_ddl(const std::string& statement);
+
+  private:
+    enum class MayFail : std::uint8_t { no, yes };
+
+    /// Checks the time that the request takes, and whether it may fail.
+    Result<ResultSet> execute(const Request& request, const std::vector<const Partition*>& partitions,
+                              MayFail may_fail);
+    /// Follows the pages to the end.
+    Result<ResultSet> execute_paged(Request request, const std::vector<const Partition*>& partitions, MayFail may_fail);
+    Request request_of(std::string text, std::vector<std::string> values, Dice& dice) const;
+    void judge(const Partition& partition, const std::string& query, const ResultSet& result, Nanos began,
+               const std::string& kind);
+
+    void send_random_write(Partition& partition, Dice& dice);
+    void write_batch(Partition& first, Dice& dice);
+    void send_random_read(Partition& partition, Dice& dice);
+    bool read_with(Partition& partition, const std::string& text, const std::string& kind, Dice& dice);
+    void scan(AppTable& table, Dice& dice);
+    void sum(AppTable& table, Dice& dice);
+    void open_cursor(Partition& partition, Dice& dice);
+    void resume_cursor(Dice& dice);
+
+    Application& application_;
+    Client client_;
+};
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "cql/protocol/requests.h"
+#include "runtime/endpoint.h"
+#include "sim/store/result_set.h"
+
+namespace penumbra::sim::rounds {
+
+struct Request {
+    std::string text;                      ///< has a `?` for each value
+    std::vector<std::string> values = {};  ///< CQL literals
+    bool is_prepared = false;
+    std::optional<std::int64_t> timestamp = {};
+    std::optional<std::int32_t> page_size = {};
+    std::optional<Bytes> paging_state = {};
+
+    /// The text with its values in place.
+    std::string inlined() const;
+};
+
+/// A blocking driver with one connection and protocol v4. It sends nothing twice, except an UNPREPARED statement.
+class Client {
+  public:
+    static constexpr Seconds kTimeout{70};  ///< longer than any timeout of the proxy
+
+    explicit Client(std::vector<Endpoint> contact_points) : contact_points_(std::move(contact_points)) {}
+    Client(const Client&) = delete;
+    Client& operator=(const Client&) = delete;
+    ~Client() { disconnect(); }
+
+    /// The next request goes to this contact point, or to the next one that accepts a connection.
+    void use(std::size_t contact_point);
+
+    /// Errc::server has the CQL error code as its detail. After Errc::unavailable the request was not sent.
+    Result<ResultSet> execute(const Request& request);
+
+  private:
+    struct Prepared {
+        Bytes id;
+        std::vector<cql::TypePtr> types;
+    };
+
+    Status connect();
+    Status connect_to(const Endpoint& endpoint);
+    void disconnect();
+    Result<const Prepared*> prepare(const std::string& text);
+    Result<ResultSet> send(const Request& request);
+    /// The frame is valid until the next exchange.
+    Result<cql::FrameView> exchange(const Bytes& frame);
+
+    std::vector<Endpoint> contact_points_;
+    std::size_t current_ = 0;
+    int socket_ = -1;
+    Nanos last_used_{};
+    Bytes received_;
+    std::map<std::string, Prepared> prepared_;
+};
+
+/// True if a request that failed with this error had no effect.
+bool had_no_effect(const Error& error);
+/// True if the request itself was refused, so that repeating it does not help.
+bool is_refusal(const Error& error);
+
+}  // namespace penumbra::sim::rounds

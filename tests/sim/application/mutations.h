@@ -1,0 +1,20 @@
+#pragma once
+
+#include "sim/application/tables.h"
+
+namespace penumbra::sim::rounds {
+
+/// The application writes the rows below this id. Other writers use those from it on.
+inline constexpr int kRows = 6;
+
+/// Creates or overwrites a row, with values that no other write has.
+Mutation insertion(const AppTable& table, int row, Dice& dice);
+/// The same with a value of 50 kB. Requires Columns::plain.
+Mutation large_insertion(const AppTable& table, int row, Dice& dice);
+Mutation partition_deletion(const AppTable& table);
+/// A write with no condition, TTL or timestamp.
+Mutation draw_simple_mutation(const AppTable& table, Dice& dice);
+/// Any write that the features allow.
+Mutation draw_mutation(const AppTable& table, const Features& features, Dice& dice);
+
+}  // namespace penumbra::sim::rounds

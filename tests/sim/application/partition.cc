@@ -1,0 +1,165 @@
+#include "sim/application/partition.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include <fmt/format.h>
+
+#include "base/assert.h"
+#include "sim/application/client.h"
+#include "sim/application/tables.h"
+#include "sim/os/simulation.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+// Each cluster counts a TTL in whole seconds from the moment at which it accepts the write.
+constexpr Seconds kExpiresEarly{3};
+constexpr Seconds kExpiresLate{6};
+/// A write of unknown outcome may be applied this much later.
+constexpr Seconds kAppliedLate{30};
+
+Options present() {
+    return {.now = Clock::system().wall_micros()};
+}
+
+ResultSet required(Result<ResultSet> result, const std::string& statement) {
+    if (!result) throw std::logic_error(fmt::format("the model refuses {}: {}", statement, result.error().what));
+    return std::move(result).value();
+}
+
+}  // namespace
+
+ResultSet run_on_model(Database& database, const std::string& statement) {
+    return required(database.execute(statement, present()), statement);
+}
+
+std::optional<int> int_of(const ResultSet& result, const ResultRow& row, std::string_view column) {
+    const auto& cell = row.at(result.column(column).value());
+    if (!cell) return std::nullopt;
+    return load_be<std::int32_t>(cell->data());
+}
+
+Partition::Partition(AppTable& table, std::string tenant, std::vector<std::string> key)
+    : table_(&table), tenant_(std::move(tenant)), key_(std::move(key)), states_{table.empty} {}
+
+std::string Partition::name() const {
+    return fmt::format("{} ({})", table_->full_name(), fmt::join(key_, ", "));
+}
+
+std::string Partition::bind(const std::string& text) const {
+    return Request{text, key_}.inlined();
+}
+
+std::string Partition::select() const {
+    return bind(table_->select());
+}
+
+void Partition::begin(Mutation mutation) {
+    ASSERT(!write_);
+    Write write{std::move(mutation), elapsed(), states_};
+    const auto& change = write.mutation;
+    const auto text = bind(change.text);
+    const bool is_blurred = change.row && blurred_rows_.contains(*change.row) && change.condition.ends_with("EXISTS");
+    if (!change.condition.empty() && !is_blurred) {
+        write.may_apply = write.may_fail = false;
+        for (auto state : states_)
+            (run_on_model(state, text + change.condition).applied() ? write.may_apply : write.may_fail) = true;
+    }
+    for (auto& state : write.states) run_on_model(state, text);
+    if (change.blurs_marker) blurred_rows_.insert(change.row.value());
+    write_ = std::move(write);
+}
+
+bool Partition::may_answer(bool applied) const {
+    return is_excused || may_expire(write_->began) || (applied ? write_->may_apply : write_->may_fail);
+}
+
+void Partition::end(Outcome outcome) {
+    if (outcome == Outcome::unknown && !may_answer(true)) outcome = Outcome::not_applied;
+    auto write = std::exchange(write_, std::nullopt).value();
+    const auto& change = write.mutation;
+    last_write_ended_ = elapsed();
+    if (change.deletes && !change.row) last_deletion_ended_ = elapsed();
+    if (change.ttl && outcome != Outcome::not_applied) {
+        const auto late = kExpiresLate + (outcome == Outcome::unknown ? kAppliedLate : Seconds(0));
+        expiries_.push_back({write.began + *change.ttl - kExpiresEarly, elapsed() + *change.ttl + late});
+    }
+    if (outcome == Outcome::unknown) {
+        states_.insert(states_.end(), write.states.begin(), write.states.end());
+        return;
+    }
+    if (outcome == Outcome::applied) std::swap(states_, write.states);
+    for (const auto& state : write.states) past_.push_back({elapsed(), state});
+    if (outcome != Outcome::applied || !change.deletes || change.is_backdated) return;
+    if (change.row) {
+        blurred_rows_.erase(*change.row);
+        return;
+    }
+    // Only cells from the future survive the deletion of a partition. Without them the states are all the same.
+    const auto is_empty = [this](Database& state) { return run_on_model(state, select()).rows.empty(); };
+    if (!std::ranges::all_of(states_, is_empty)) return;
+    states_.resize(1);
+    blurred_rows_.clear();
+}
+
+void Partition::change_schema(const std::string& statement) {
+    ASSERT(!write_);
+    past_.clear();
+    last_deletion_ended_ = elapsed();
+    for (auto& state : states_) run_on_model(state, statement);
+}
+
+bool Partition::may_expire(Nanos since) const {
+    return std::ranges::any_of(expiries_,
+                               [since](const Expiry& one) { return one.earliest <= elapsed() && since <= one.latest; });
+}
+
+std::vector<ResultSet> Partition::possible_results(const std::string& query, Nanos since) const {
+    std::vector<ResultSet> results;
+    if (is_excused || may_expire(since)) return results;
+    const auto add = [&](const Database& state) { results.push_back(required(state.read(query, present()), query)); };
+    for (const auto& state : states_) add(state);
+    if (write_) std::ranges::for_each(write_->states, add);
+    for (const auto& state : past_) {
+        if (state.until >= since) add(state.database);
+    }
+    return results;
+}
+
+std::vector<std::string> Partition::comparable_rows(const ResultSet& result) const {
+    std::vector<std::string> rows;
+    for (const auto& row : result.rows) {
+        const auto values = std::ranges::count_if(row, [](const cql::Cell& cell) { return cell.has_value(); });
+        const auto id = int_of(result, row, "id");
+        const bool has_no_cells = static_cast<std::size_t>(values) == key_.size() + 1;
+        if (!(id && has_no_cells && blurred_rows_.contains(*id))) rows.push_back(result.print(row));
+    }
+    return rows;
+}
+
+std::optional<std::string> Partition::mismatch(const std::string& query, const ResultSet& result, Nanos since) const {
+    const auto possible = possible_results(query, since);
+    const auto rows = comparable_rows(result);
+    const auto is_same = [&](const ResultSet& expected) { return comparable_rows(expected) == rows; };
+    if (possible.empty() || std::ranges::any_of(possible, is_same)) return std::nullopt;
+    return fmt::format("[{}] in place of [{}]{}", result.print(), possible.front().print(),
+                       possible.size() > 1 ? fmt::format(" or {} other results", possible.size() - 1) : "");
+}
+
+std::set<int> Partition::certain_rows() const {
+    std::set<int> rows;
+    if (!expiries_.empty()) return rows;
+    const auto possible = possible_results(select(), elapsed());
+    std::map<int, std::size_t> seen;
+    for (const auto& result : possible) {
+        for (const auto& row : result.rows) {
+            const auto id = int_of(result, row, "id");
+            if (id && !blurred_rows_.contains(*id) && ++seen[*id] == possible.size()) rows.insert(*id);
+        }
+    }
+    return rows;
+}
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,108 @@
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "sim/store/database.h"
+
+namespace penumbra::sim::rounds {
+
+struct AppTable;
+
+/// One statement's change of one partition.
+struct Mutation {
+    std::string text;            ///< has a `?` for each column of the partition key, and no condition
+    std::string condition = {};  ///< such as " IF EXISTS"
+    std::optional<int> row = {};
+    std::optional<Seconds> ttl = {};
+    bool deletes = false;       ///< the row, or without one the partition, with everything that it has
+    bool blurs_marker = false;  ///< a copy of the row cannot know whether it has a marker, or until when
+    bool is_backdated = false;  ///< has a timestamp from before the round
+};
+
+enum class Outcome : std::uint8_t { applied, not_applied, unknown };
+
+/// The model of one partition: every state that one healthy cluster could show. A write of unknown outcome doubles the
+/// states. A read never narrows them, because a failover may lose an unacknowledged write that was already seen.
+/// A partition has one writer at a time, and any number of readers.
+class Partition {
+  public:
+    /// `key` has a CQL literal for each column. `tenant` is empty in a table without tenants.
+    Partition(AppTable& table, std::string tenant, std::vector<std::string> key);
+
+    AppTable& table() const { return *table_; }
+    const std::string& tenant() const { return tenant_; }
+    const std::vector<std::string>& key() const { return key_; }
+    std::string name() const;
+    /// `text` with this partition's key in place of its markers.
+    std::string bind(const std::string& text) const;
+    /// Reads the whole partition.
+    std::string select() const;
+
+    bool is_being_written() const { return write_.has_value(); }
+    /// A write of unknown outcome may be applied at any time.
+    bool may_have_changed_since(Nanos time) const { return write_ || last_write_ended_ >= time || states_.size() > 1; }
+    bool was_deleted_since(Nanos time) const { return last_deletion_ended_ >= time; }
+    /// More writes of unknown outcome would leave little to judge.
+    bool is_vague() const { return states_.size() >= 8; }
+    /// Readers may see the write from now on.
+    void begin(Mutation mutation);
+    /// Whether one healthy cluster could give this answer to the conditional write that has begun.
+    bool may_answer(bool applied) const;
+    void end(Outcome outcome);
+    /// DDL or TRUNCATE.
+    void change_schema(const std::string& statement);
+    /// No read may be in flight.
+    void forget_past() { past_.clear(); }
+
+    /// What `query` may have returned at some time from `since` until now. Empty if a TTL makes that uncertain.
+    std::vector<ResultSet> possible_results(const std::string& query, Nanos since) const;
+    /// Empty if `result` is a right answer to `query`. Otherwise it describes the difference.
+    std::optional<std::string> mismatch(const std::string& query, const ResultSet& result, Nanos since) const;
+    /// The rows that every state has and that cannot expire.
+    std::set<int> certain_rows() const;
+
+    /// A fault that Penumbra does not promise to survive has hit this partition. It is no longer written or judged.
+    bool is_excused = false;
+
+  private:
+    struct Write {
+        Mutation mutation;
+        Nanos began;
+        std::vector<Database> states;  ///< if it is applied
+        bool may_apply = true;
+        bool may_fail = true;
+    };
+    struct PastState {
+        Nanos until;
+        Database database;
+    };
+    struct Expiry {
+        Nanos earliest;
+        Nanos latest;
+    };
+
+    bool may_expire(Nanos since) const;
+    std::vector<std::string> comparable_rows(const ResultSet& result) const;
+
+    AppTable* table_;
+    std::string tenant_;
+    std::vector<std::string> key_;
+    std::vector<Database> states_;
+    std::optional<Write> write_;
+    Nanos last_write_ended_{};
+    Nanos last_deletion_ended_{};  ///< of the whole partition
+    std::vector<PastState> past_;
+    std::vector<Expiry> expiries_;
+    std::set<int> blurred_rows_;  ///< may or may not exist while they have no cells
+};
+
+/// The value of an int column of a row. Empty if it is null.
+std::optional<int> int_of(const ResultSet& result, const ResultRow& row, std::string_view column);
+/// Runs a statement on the model at the present time. A refusal is a fault of the simulation, and throws.
+ResultSet run_on_model(Database& database, const std::string& statement);
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,193 @@
+#include "sim/round/round.h"
+
+#include <algorithm>
+#include <thread>
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/simulation.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+/// A resync waits 150 s for a table that the shadow lacks, and is then rejected.
+constexpr Seconds kLongestReplay{240};
+/// Advice that has not changed is followed this often. The pauses double from 1 s, since some gates open by time alone.
+constexpr int kMostRepeats = 7;
+constexpr int kMostAdvice = 30;
+
+const Features& features_of(Script& script) {
+    Dice dice(script.seed ^ 0xFEA7);
+    if (!script.features) script.features = Features::draw(dice);
+    return *script.features;
+}
+
+const Step* draw_step(World& world, const std::vector<const Step*>& enabled, Dice& dice) {
+    int total = 0;
+    for (const auto* step : enabled) total += step->weight;
+    while (true) {
+        auto roll = dice.between(0, total - 1);
+        const auto* const step =
+            *std::ranges::find_if(enabled, [&](const Step* one) { return (roll -= one->weight) < 0; });
+        const bool is_hopeless = step->wants_both_clusters && !world.view.are_both_up() && dice.percent(80);
+        if (!is_hopeless && step->is_possible(world)) return step;
+    }
+}
+
+}  // namespace
+
+Round::Round(Script& script, History& history)
+    : script_(script),
+      dice_(script.seed),
+      world_(features_of(script), dice_, history),
+      checkers_(world_),
+      traffic_(world_) {}
+
+void Round::play() {
+    world_.deployment.start_all();
+    if (!world_.command({"schema", "copy"}).succeeded())
+        throw std::runtime_error("Penumbra does not start: " +
+                                 tail_of(world_.deployment.proxies()[0].process->errors(), 5));
+    // A fleet moves no tenant in its first 15 s.
+    if (world_.deployment.is_fleet()) std::this_thread::sleep_for(Seconds(16));
+    checkers_.check();
+
+    if (!script_.steps) {
+        play_drawn_steps();
+    } else {
+        for (const auto& drawn : *script_.steps) {
+            if (!has_failed() && drawn.step->is_possible(world_)) play_step(drawn);
+        }
+    }
+    if (has_failed() || !recover()) return;
+
+    Dice dice(~script_.seed);
+    await_replay();
+    read_everything(dice);
+    checkers_.check();
+    for (const auto& migration : std::vector(world_.view.migrations)) finish_move(migration.name);
+    read_everything(dice);
+    checkers_.check();
+    if (!has_failed()) world_.history.count("rounds played to the end");
+}
+
+void Round::play_drawn_steps() {
+    std::vector<const Step*> enabled;
+    for (const auto& step : all_steps()) {
+        if (dice_.percent(step.percent)) enabled.push_back(&step);
+    }
+    auto& steps = script_.steps.emplace();
+    for (int left = dice_.between(10, 36); left > 0 && !has_failed(); --left) {
+        steps.push_back({draw_step(world_, enabled, dice_), dice_.next() % 1'000'000});
+        play_step(steps.back());
+        if (world_.retired) left = std::min(left, 5);  // Little is left to do with one cluster.
+    }
+}
+
+void Round::play_step(const DrawnStep& drawn) {
+    Dice dice(drawn.seed);
+    Dice traffic_dice(dice.next());
+    const auto epochs = [this] {
+        std::vector<std::uint64_t> all;
+        for (const auto& migration : world_.view.migrations) all.push_back(migration.epoch);
+        return all;
+    };
+    const auto before = epochs();
+    world_.history.count(fmt::format("step {}", drawn.step->name));
+    world_.deployment.prefer(traffic_dice.below(world_.deployment.proxies().size()));
+
+    if (drawn.step->traffic == Step::Traffic::runs) traffic_.start(traffic_dice);
+    drawn.step->run(world_, dice);
+    if (drawn.step->traffic == Step::Traffic::waits) traffic_.start(traffic_dice);
+    traffic_.finish();
+    world_.disturbances.finish_step();
+    checkers_.check();
+
+    // A change of ownership shows only in rows that are read before they are written again.
+    if (!has_failed() && (before != epochs() || traffic_dice.percent(15))) {
+        read_everything(traffic_dice);
+        checkers_.check();
+    }
+    for (auto* partition : world_.application.tables.partitions()) partition->forget_past();
+}
+
+void Round::read_everything(Dice& dice) {
+    for (auto* partition : world_.application.tables.partitions()) {
+        const bool is_up = world_.view.state_of(world_.authority_of(*partition)) == "up";
+        const auto began = elapsed();
+        if (partition->is_excused || !is_up || world_.session.read(*partition, dice)) continue;
+        if (elapsed() - began > Seconds(1)) return;  // Each further read would wait for its timeout, too.
+    }
+}
+
+bool Round::recover() {
+    world_.history.note("the faults end");
+    world_.disturbances.end_all();
+    world_.deployment.start_all();
+    // The move of a cluster that was given up has no end.
+    if (world_.retired) {
+        checkers_.check();
+        return false;
+    }
+    world_.disturbances.await_calm();
+    checkers_.check();
+    if (world_.is_cluster_rebuilt && !adopt_rebuilt()) return false;
+    for (const auto& rollout : world_.view.rollouts) {
+        if (rollout.state == "running" || rollout.state == "paused") world_.command({"rollout", "cancel", rollout.id});
+    }
+    world_.disturbances.await_calm();
+    if (!world_.refresh()) {
+        const auto& log = world_.deployment.proxies()[0].process->errors();
+        world_.history.violate({"no_recovery", "the admin API does not answer: " + one_line(tail_of(log, 2))});
+    }
+    return !has_failed();
+}
+
+bool Round::adopt_rebuilt() {
+    if (!world_.is_view_fresh) return false;
+    for (const auto side : routing::kSides) {
+        if (world_.view.state_of(side) != "replaced") continue;
+        fail_over(world_, {"failover", "--all", "--to", std::string(to_string(other(side)))});
+        if (!world_.command({"cluster", "adopt", std::string(to_string(side))}).succeeded()) return false;
+        world_.disturbances.mark();
+    }
+    return true;
+}
+
+void Round::await_replay() {
+    const auto end = elapsed() + kLongestReplay;
+    for (Seconds pause(1); world_.refresh() && world_.view.pending > world_.view.rejected;
+         pause = std::min(2 * pause, Seconds(16))) {
+        if (elapsed() > end) {
+            const auto journal = world_.deployment.get("/v1/journal").value_or(nullptr);
+            return world_.history.violate({"stays_pending", "between healthy clusters: " + serialize(journal)});
+        }
+        std::this_thread::sleep_for(pause);
+    }
+}
+
+void Round::finish_move(const std::string& name) {
+    // A rebuilt cluster lacks the tables that no migration had copied, and the operator's backup is not simulated.
+    if (world_.is_cluster_rebuilt && std::ranges::any_of(world_.partitions_of(name), &Partition::is_excused)) return;
+    std::string last_advice;
+    std::string last_answer;
+    for (int count = 0, repeats = 0; !has_failed(); ++count) {
+        const auto* const found = world_.view.find(name);
+        if (!found || found->phase == routing::Phase::target_only) return;
+        const auto migration = *found;
+        repeats = std::exchange(last_advice, migration.next_command) == migration.next_command ? repeats + 1 : 0;
+        if (count == kMostAdvice || repeats > kMostRepeats) {
+            const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
+                                          migration.sync, migration.next_command, one_line(last_answer));
+            return world_.history.violate({"advice_ends_nowhere", text});
+        }
+        if (repeats > 0) std::this_thread::sleep_for(Seconds(1 << (repeats - 1)));
+        if (!migration.next_command.empty()) last_answer = follow_advice(world_, migration);
+        checkers_.check();
+    }
+}
+
+}  // namespace penumbra::sim::rounds

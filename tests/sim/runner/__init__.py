@@ -1,0 +1,1 @@
+"""Runs the program sim_round for tests/sim/run."""

@@ -1,0 +1,208 @@
+// Faults of a cluster, of its replicas, and of the links to it.
+
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "sim/os/network.h"
+#include "sim/steps/step.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+using routing::Side;
+
+/// Penumbra declares a silent cluster down after 3 s.
+constexpr Seconds kNoticed{5};
+
+std::string name_of(Side side) {
+    return std::string(to_string(side));
+}
+
+void for_each_link(World& world, Side side, void (*change)(Host, Host)) {
+    for (const auto& proxy : world.deployment.proxies()) {
+        for (const auto host : world.site(side).hosts()) change(proxy.host, host);
+    }
+}
+
+bool has_healthy_cluster(World& world) {
+    return !world.retired && (!world.disturbances.has_fault("source") || !world.disturbances.has_fault("target"));
+}
+
+/// Both clusters are seldom disturbed at once.
+std::optional<Side> pick_side(World& world, Dice& dice) {
+    const auto side = dice.pick(routing::kSides);
+    const bool allows_both = dice.percent(50);
+    if (!world.disturbances.has_fault(name_of(side))) {
+        if (allows_both || !world.disturbances.has_fault(name_of(other(side)))) return side;
+    } else if (allows_both) {
+        return other(side);
+    }
+    return std::nullopt;
+}
+
+/// The fault lasts for some steps. Mostly Penumbra notices it before the next one.
+void begin_outage(World& world, Dice& dice, Side side, std::function<void()> end) {
+    const auto end_and_wait = [&world, side, end = std::move(end)] {
+        end();
+        world.history.note(fmt::format("the {} is back", to_string(side)));
+        std::this_thread::sleep_for(kNoticed);
+    };
+    world.disturbances.begin({name_of(side), dice.between(0, 4), end_and_wait});
+    std::this_thread::sleep_for(dice.percent(80) ? kNoticed : dice.between(Millis(1), kNoticed));
+}
+
+void lose_links(World& world, Dice& dice, Side side) {
+    const auto form = dice.between(0, 3);
+    constexpr std::array kForms{"refuses connections", "is silent", "does not answer", "hears nothing"};
+    world.history.note(fmt::format("the {} {}", to_string(side), kForms[form]));
+    if (form == 0) for_each_link(world, side, network::cut);
+    if (form == 1) for_each_link(world, side, network::blackhole);
+    if (form == 2) for_each_link(world, side, [](Host proxy, Host node) { network::blackhole_one_way(node, proxy); });
+    if (form == 3) for_each_link(world, side, network::blackhole_one_way);
+    begin_outage(world, dice, side, [&world, side] {
+        for_each_link(world, side, network::reset);  // TCP has given up on what was in flight.
+        for_each_link(world, side, network::open);
+    });
+}
+
+/// No proxy can help the rows whose authority loses them.
+void restart_damaged(World& world, Side side, const char* why) {
+    const bool is_known = world.refresh();
+    for (auto* partition : world.application.tables.partitions()) {
+        if (!is_known || world.authority_of(*partition) == side) world.excuse(*partition, why);
+    }
+    world.only_copies.clear();
+    world.site(side).start();
+}
+
+void kill_cluster(World& world, Dice& dice, Side side) {
+    world.history.note(fmt::format("the {} is killed", to_string(side)));
+    world.site(side).kill_all();
+    begin_outage(world, dice, side, [&world, side] { world.site(side).start(); });
+}
+
+void lose_power(World& world, Dice& dice, Side side) {
+    world.history.note(fmt::format("the {} loses power, and the writes of its last 10 s", to_string(side)));
+    world.site(side).kill_all();
+    world.site(side).cluster().lose_last_writes(Seconds(10));
+    world.only_copies.clear();
+    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority lost power"); });
+}
+
+void return_from_files(World& world, Dice& dice, Side side) {
+    const auto files = world.older_files[static_cast<std::size_t>(side)];
+    if (!files) return;
+    world.history.note(fmt::format("the {} is stopped, and gets its older files", to_string(side)));
+    world.site(side).kill_all();
+    world.site(side).cluster().restore(files);
+    world.only_copies.clear();
+    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority has older files"); });
+}
+
+void rebuild(World& world, Dice& dice, Side side) {
+    world.history.note(fmt::format("the {} is lost, and will be rebuilt empty", to_string(side)));
+    world.site(side).kill_all();
+    world.site(side).cluster().rebuild();
+    world.give_up(side);
+    world.older_files = {};
+    world.is_cluster_rebuilt = true;
+    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority was rebuilt"); });
+}
+
+void reset_links(World& world, Dice& dice, Side side) {
+    std::this_thread::sleep_for(dice.between(Millis(0), Millis(30)));
+    world.history.note(fmt::format("the connections to the {} are reset", to_string(side)));
+    world.disturbances.mark();
+    for_each_link(world, side, network::reset);
+}
+
+void begin_trouble(World& world, Dice& dice, Side side, const std::string& what) {
+    world.history.note(fmt::format("the {}: {}", to_string(side), what));
+    const auto end = [&world, side] {
+        world.site(side).cluster().heal();
+        world.site(side).start();
+        world.history.note(fmt::format("the {} is healthy", to_string(side)));
+    };
+    world.disturbances.begin({name_of(side), dice.between(0, 3), end});
+}
+
+void fail_writes(World& world, Dice& dice, Side side) {
+    auto& cluster = world.site(side).cluster();
+    const auto form = dice.between(0, 2);
+    constexpr std::array kForms{"is overloaded", "writes time out", "writes time out and are applied late"};
+    if (form == 0) cluster.overload(dice.below(cluster.size()), Seconds(5));
+    if (form == 1) cluster.time_out_writes(dice.between(1, 4), std::nullopt);
+    if (form == 2) cluster.time_out_writes(dice.between(1, 4), dice.between(Millis(0), kLateWrites));
+    begin_trouble(world, dice, side, kForms[form]);
+}
+
+void fill_disks(World& world, Dice& dice, Side side) {
+    world.site(side).cluster().refuse_writes(std::chrono::hours(1));
+    begin_trouble(world, dice, side, "a guardrail refuses all writes");
+}
+
+void disturb_replica(World& world, Dice& dice, Side side) {
+    auto& site = world.site(side);
+    const auto node = dice.below(site.cluster().size());
+    const auto form = dice.between(0, 3);
+    constexpr std::array kForms{"is killed", "misses writes", "applies writes late", "answers no reads"};
+    if (form == 0) site.kill(node);
+    if (form == 1) site.cluster().miss_writes(node, Seconds(60));
+    if (form == 2) site.cluster().delay_writes(node, dice.between(Millis(1), Seconds(3)), Seconds(60));
+    if (form == 3) site.cluster().miss_reads(node, Seconds(60));
+    begin_trouble(world, dice, side, fmt::format("node {} {}", node + 1, kForms[form]));
+}
+
+std::optional<Side> only_disturbed_side(World& world) {
+    const bool is_source = world.disturbances.has_fault("source");
+    if (is_source == world.disturbances.has_fault("target") || world.retired) return std::nullopt;
+    return is_source ? Side::source : Side::target;
+}
+
+/// The returning cluster cannot catch up, because the other one is lost first.
+void swap_outage(World& world, Dice& dice) {
+    const auto side = only_disturbed_side(world).value();
+    lose_links(world, dice, other(side));
+    world.disturbances.end(name_of(side));
+}
+
+void keep_files(World& world, Dice& /*dice*/) {
+    world.history.note("both clusters take a snapshot");
+    for (const auto side : routing::kSides)
+        world.older_files[static_cast<std::size_t>(side)] = world.site(side).cluster().snapshot();
+}
+
+Step fault(std::string_view name, int percent, int weight, void (*begin)(World&, Dice&, Side),
+           std::function<bool(World&)> is_possible = always) {
+    const auto can_begin = [is_possible = std::move(is_possible)](World& world) {
+        return has_healthy_cluster(world) && is_possible(world);
+    };
+    const auto run = [begin](World& world, Dice& dice) {
+        if (const auto side = pick_side(world, dice)) begin(world, dice, *side);
+    };
+    return {name, percent, weight, can_begin, run};
+}
+
+}  // namespace
+
+Steps cluster_faults() {
+    const auto has_replicas = [](World& world) { return world.features.has(Feature::replicas); };
+    const auto has_files = [](World& world) { return world.older_files[0] && is_healthy(world); };
+    return {
+        fault("link_outage", 45, 12, lose_links),
+        fault("cluster_killed", 30, 12, kill_cluster),
+        fault("cluster_power_loss", 10, 8, lose_power, is_healthy),
+        {"cluster_snapshot", 8, 8, is_healthy, keep_files},
+        fault("cluster_older_files", 100, 8, return_from_files, has_files),
+        fault("cluster_rebuilt", 8, 6, rebuild, is_healthy),
+        fault("link_reset", 30, 6, reset_links),
+        fault("writes_fail", 30, 8, fail_writes),
+        fault("writes_refused", 15, 8, fill_disks),
+        {"outage_swaps", 50, 25, [](World& world) { return only_disturbed_side(world).has_value(); }, swap_outage},
+        fault("replica_fault", 80, 12, disturb_replica, has_replicas),
+    };
+}
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,84 @@
+// Time, load, and writers that bypass Penumbra.
+
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/simulation.h"
+#include "sim/steps/step.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+void wait(World& world, Dice& dice) {
+    // A write that stays pending between healthy clusters is rejected after 150 s.
+    const bool awaits_rejection = is_healthy(world) && world.view.pending > world.view.rejected;
+    const Seconds duration(dice.pick({1, 1, 3, 10, awaits_rejection ? 160 : 35}));
+    world.history.note(fmt::format("{} s pass", duration.count()));
+    std::this_thread::sleep_for(duration);
+}
+
+std::vector<Partition*> writable_partitions(World& world, const MigrationView& migration) {
+    auto partitions = world.partitions_of(migration.name);
+    std::erase_if(partitions, [](const Partition* one) { return one->is_excused || one->is_vague(); });
+    return partitions;
+}
+
+/// Writes more than a small journal holds.
+void write_large_values(World& world, Dice& dice) {
+    const auto migration = pick_migration(world, dice, &MigrationView::is_shadowed);
+    if (!migration) return;
+    auto partitions = writable_partitions(world, *migration);
+    std::erase_if(partitions, [](const Partition* one) { return one->table().columns != Columns::plain; });
+    world.history.note(fmt::format("the application writes 1.5 MB for {}", migration->name));
+    for (int count = 0; count < 30 && !partitions.empty(); ++count) {
+        auto& partition = *dice.pick(partitions);
+        if (!world.session.write(partition, large_insertion(partition.table(), count % kRows, dice), dice)) return;
+    }
+}
+
+bool is_verifiable(const MigrationView& migration) {
+    return migration.sync == "in_step" && !migration.has_job;
+}
+
+/// Penumbra cannot know of the row before a verify has seen it, so the operator runs one at once.
+void bypass(World& world, Dice& dice) {
+    const auto migration = pick_migration(world, dice, is_verifiable);
+    if (!migration || !is_verifiable(*migration)) return;
+    const auto partitions = writable_partitions(world, *migration);
+    if (partitions.empty()) return;
+    auto& partition = *dice.pick(partitions);
+    const auto side = dice.pick(routing::kSides);
+    const auto row = dice.between(100'000, 999'999);
+    const auto mutation = insertion(partition.table(), row, dice);
+    const auto& table = partition.table();
+    if (table.columns == Columns::counters || table.columns == Columns::statics ||
+        !world.site(side).cluster().catalog().table(table.keyspace, table.name))
+        return;
+    world.history.note(fmt::format("another writer adds a row of {} on the {}", partition.name(), to_string(side)));
+    world.write_directly(side, partition, mutation);
+    if (side != migration->primary()) world.strays.push_back({&partition, mutation, std::to_string(row), elapsed()});
+    if (world.command({"verify", migration->name}).status != 1)
+        world.excuse(partition, "no verify saw another writer's row");
+}
+
+}  // namespace
+
+Steps data_steps() {
+    const auto has_small_quota = [](World& world) {
+        return world.features.has(Feature::small_quota) && world.disturbances.has_fault() &&
+               some_migration(&MigrationView::is_shadowed)(world);
+    };
+    const auto can_bypass = [](World& world) {
+        return is_healthy(world) && !world.view.has_running_rollout() && some_migration(is_verifiable)(world);
+    };
+    return {
+        {"wait", 100, 8, always, wait},
+        {"large_values", 100, 40, has_small_quota, write_large_values, {}, Step::Traffic::waits},
+        {"bypass", 20, 10, can_bypass, bypass, {}, Step::Traffic::waits},
+    };
+}
+
+}  // namespace penumbra::sim::rounds

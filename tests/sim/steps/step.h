@@ -1,0 +1,63 @@
+#pragma once
+
+#include <functional>
+#include <string_view>
+#include <vector>
+
+#include "sim/steps/world.h"
+
+namespace penumbra::sim::rounds {
+
+/// One kind of thing that can happen in a round. A step draws its arguments from the state that it finds, so it stays
+/// meaningful when the shrinker removes earlier steps.
+struct Step {
+    /// Whether the application's clients send requests while the step runs.
+    enum class Traffic : std::uint8_t { runs, waits };
+
+    std::string_view name;
+    int percent;  ///< of the rounds that may draw it
+    int weight;   ///< among the steps that are possible
+    /// Must take no simulated time, because a repeated round does not call it for the steps that were not drawn.
+    std::function<bool(World&)> is_possible;
+    std::function<void(World&, Dice&)> run;
+    /// The operations of the admin API that it calls, by operationId, and the verbs of `penumbra state`.
+    std::vector<std::string_view> covers = {};
+    Traffic traffic = Traffic::runs;
+    /// It is mostly refused while a cluster is down, so it is seldom drawn then.
+    bool wants_both_clusters = false;
+};
+
+using Steps = std::vector<Step>;
+
+Steps migration_steps();
+Steps recovery_steps();
+Steps state_steps();
+Steps cluster_faults();
+Steps proxy_faults();
+Steps schema_steps();
+Steps data_steps();
+
+/// All of the above.
+const Steps& all_steps();
+
+using MigrationTest = std::function<bool(const MigrationView&)>;
+
+inline bool always(World& /*world*/) {
+    return true;
+}
+/// Whether Penumbra answers, and no fault lasts.
+bool is_healthy(World& world);
+/// A step is possible if a migration passes the test.
+std::function<bool(World&)> some_migration(MigrationTest test);
+/// A migration that passes the test, and now and then any other. Empty if there is none.
+std::optional<MigrationView> pick_migration(World& world, Dice& dice, const MigrationTest& test);
+
+/// Runs a command. If nothing else changes Penumbra's state, its dry run comes first and must predict it.
+CommandResult run_predicted(World& world, Dice& dice, Words words);
+/// Runs `penumbra failover`. The partitions of a migration that moves as `unknown` are excused.
+void fail_over(World& world, Words words);
+/// Runs a command that Penumbra has advised, and the commands that its output advises in turn. Returns what
+/// the first one printed.
+std::string follow_advice(World& world, const MigrationView& migration);
+
+}  // namespace penumbra::sim::rounds

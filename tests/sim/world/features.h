@@ -1,0 +1,58 @@
+#pragma once
+
+#include <bitset>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "sim/world/dice.h"
+
+namespace penumbra::sim::rounds {
+
+/// What a round may have. features.cc describes each one.
+enum class Feature : std::uint8_t {
+    fleet,
+    etcd_state,
+    replicas,
+    distance,
+    from_5_0,
+    small_quota,
+    automatic_failover,
+    deferred_indexes,
+    intent_durability,
+    continuous_verify,
+    uuid_tenants,
+    prefixes,
+    key_only_tables,
+    collections,
+    counters,
+    statics,
+    shared_tables,
+    views,
+    conditions,
+    ttls,
+    batches,
+    cursors,
+    reads_over_tenants,
+    client_timestamps,
+    old_timestamps,
+    future_timestamps,
+    concurrent_clients,
+};
+
+/// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.
+class Features {
+  public:
+    static Features draw(Dice& dice);
+    static Result<Features> parse(const std::vector<std::string>& names);
+
+    bool has(Feature feature) const { return on_[static_cast<std::size_t>(feature)]; }
+    std::vector<std::string_view> names() const;
+
+  private:
+    std::bitset<64> on_;
+};
+
+}  // namespace penumbra::sim::rounds

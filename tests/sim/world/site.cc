@@ -1,0 +1,73 @@
+#include "sim/world/site.h"
+
+#include <stdexcept>
+
+#include <fmt/format.h>
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+std::vector<Host> add_hosts(routing::Side side, std::size_t count) {
+    std::vector<Host> hosts;
+    for (std::size_t node = 1; node <= count; ++node) {
+        hosts.push_back(Host::add(fmt::format("{}{}", routing::to_string(side), node),
+                                  fmt::format("10.0.{}.{}", side == routing::Side::source ? 1 : 2, node)));
+    }
+    return hosts;
+}
+
+ClusterOptions options_of(routing::Side side, const Features& features, const std::vector<Host>& hosts,
+                          std::uint64_t seed) {
+    const bool is_4_1 = (side == routing::Side::source) != features.has(Feature::from_5_0);
+    ClusterOptions options;
+    options.name = routing::to_string(side);
+    options.release = is_4_1 ? Release::v4_1 : Release::v5_0;
+    options.seed = seed;
+    options.tokens_per_node = 2;
+    for (const auto& host : hosts) options.nodes.push_back(Endpoint::parse(host.address(), 9042).value());
+    return options;
+}
+
+}  // namespace
+
+Site::Site(routing::Side side, const Features& features, std::uint64_t seed)
+    : hosts_(add_hosts(side, features.has(Feature::replicas) ? 3 : 1)),
+      cluster_(options_of(side, features, hosts_, seed)),
+      nodes_(hosts_.size()) {
+    start();
+}
+
+std::string Site::contact_points() const {
+    std::vector<std::string> points;
+    for (const auto& node : cluster_.options().nodes) points.push_back(to_string(node));
+    return fmt::to_string(fmt::join(points, ","));
+}
+
+void Site::start() {
+    for (std::size_t node = 0; node < nodes_.size(); ++node) {
+        if (nodes_[node] || is_abandoned_) continue;
+        nodes_[node] = Process::spawn(hosts_[node], "cassandra", [this, node] { return cluster_.serve(node); });
+    }
+}
+
+void Site::kill(std::size_t node) {
+    if (const auto process = std::exchange(nodes_[node], std::nullopt)) process->kill();
+    cluster_.mark_down(node);
+}
+
+void Site::kill_all() {
+    for (std::size_t node = 0; node < nodes_.size(); ++node) kill(node);
+}
+
+void Site::abandon() {
+    kill_all();
+    is_abandoned_ = true;
+}
+
+void Site::execute(const std::string& cql) {
+    const auto done = cluster_.execute(cql);
+    if (!done) throw std::logic_error(fmt::format("{}: {}", cql, done.error().what));
+}
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,83 @@
+#include "sim/world/view.h"
+
+#include <algorithm>
+
+#include <boost/algorithm/string/case_conv.hpp>
+
+#include "cli/text/json_view.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+std::vector<routing::TablePattern> patterns_of(const boost::json::array& texts) {
+    std::vector<routing::TablePattern> patterns;
+    for (const auto& text : texts) patterns.push_back(routing::TablePattern::parse(cli::text(text, "")).value());
+    return patterns;
+}
+
+MigrationView migration_of(const boost::json::value& json) {
+    MigrationView migration;
+    migration.name = cli::text(json, "name");
+    for (const auto& tenant : cli::list(json, "tenants"))
+        migration.tenants.push_back(boost::to_lower_copy(cli::text(tenant, "")));
+    migration.allowed = patterns_of(cli::list(json, "tables/allow"));
+    migration.denied = patterns_of(cli::list(json, "tables/deny"));
+    migration.phase = routing::parse_phase(cli::text(json, "phase")).value();
+    migration.epoch = cli::count(json, "epoch");
+    migration.sync = cli::text(json, "health/sync");
+    if (const auto next = cli::text(json, "health/next_command"); next != "-") migration.next_command = next;
+    migration.is_served = cli::truth(json, "health/served");
+    migration.pending = cli::count(json, "owed");
+    migration.rejected = cli::count(json, "set_aside");
+    migration.at_risk_listed = cli::count(json, "health/at_risk_listed");
+    migration.has_switched = cli::text(json, "last_switch/to") != "-";
+    migration.has_job = cli::text(json, "job/state") == "running";
+    migration.is_job_paused = cli::truth(json, "job/paused");
+    return migration;
+}
+
+}  // namespace
+
+bool MigrationView::names_table(std::string_view keyspace, std::string_view table) const {
+    const auto matches = [&](const routing::TablePattern& pattern) { return pattern.matches(keyspace, table); };
+    return std::ranges::any_of(allowed, matches) && std::ranges::none_of(denied, matches);
+}
+
+std::optional<View> View::fetch(Deployment& deployment) {
+    const auto overview = deployment.get("/v1/overview");
+    if (!overview) return std::nullopt;
+    View view;
+    for (const auto& migration : cli::list(*overview, "migrations")) view.migrations.push_back(migration_of(migration));
+    std::ranges::sort(view.migrations, {}, &MigrationView::name);
+    for (const auto& rollout : cli::list(*overview, "rollouts"))
+        view.rollouts.push_back({cli::text(rollout, "id"), cli::text(rollout, "state")});
+    view.cluster_states = {cli::text(*overview, "status/clusters/source/state"),
+                           cli::text(*overview, "status/clusters/target/state")};
+    const auto leader = cli::text(*overview, "status/fleet/leader");
+    view.leader = leader.substr(0, leader.find(':'));
+    view.pending = cli::count(*overview, "status/journal/owed");
+    view.rejected = cli::count(*overview, "status/journal/set_aside");
+    return view;
+}
+
+bool View::has_running_rollout() const {
+    return std::ranges::find(rollouts, "running", &RolloutView::state) != rollouts.end();
+}
+
+const MigrationView* View::find(std::string_view name) const {
+    const auto found = std::ranges::find(migrations, name, &MigrationView::name);
+    return found == migrations.end() ? nullptr : &*found;
+}
+
+const MigrationView* View::owner_of(std::string_view keyspace, std::string_view table, std::string_view tenant) const {
+    const MigrationView* of_all_tenants = nullptr;
+    for (const auto& migration : migrations) {
+        if (!migration.names_table(keyspace, table)) continue;
+        if (std::ranges::find(migration.tenants, tenant) != migration.tenants.end()) return &migration;
+        if (migration.tenants.empty() && !of_all_tenants) of_all_tenants = &migration;
+    }
+    return of_all_tenants;
+}
+
+}  // namespace penumbra::sim::rounds

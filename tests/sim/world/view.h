@@ -1,0 +1,61 @@
+#pragma once
+
+#include <array>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "routing/phase.h"
+#include "routing/scope.h"
+#include "sim/world/deployment.h"
+
+namespace penumbra::sim::rounds {
+
+struct MigrationView {
+    std::string name;
+    Words tenants;  ///< in lower case
+    std::vector<routing::TablePattern> allowed;
+    std::vector<routing::TablePattern> denied;
+    routing::Phase phase = routing::Phase::source_only;
+    std::uint64_t epoch = 0;
+    std::string sync;  ///< health.sync
+    std::string next_command;
+    bool is_served = true;
+    std::uint64_t pending = 0;
+    std::uint64_t rejected = 0;
+    std::uint64_t at_risk_listed = 0;
+    bool has_switched = false;
+    bool has_job = false;
+    bool is_job_paused = false;
+
+    routing::Side primary() const { return routing::primary_of(phase); }
+    bool is_shadowed() const { return routing::is_shadowed(phase); }
+    bool names_table(std::string_view keyspace, std::string_view table) const;
+};
+
+struct RolloutView {
+    std::string id;
+    std::string state;
+};
+
+/// What Penumbra says about itself at one moment.
+struct View {
+    std::vector<MigrationView> migrations;
+    std::vector<RolloutView> rollouts;
+    std::array<std::string, 2> cluster_states;  ///< by Side
+    std::string leader;                         ///< the host's address, in a fleet
+    std::uint64_t pending = 0;
+    std::uint64_t rejected = 0;
+
+    /// Empty if the admin API does not answer.
+    static std::optional<View> fetch(Deployment& deployment);
+
+    const std::string& state_of(routing::Side side) const { return cluster_states[static_cast<std::size_t>(side)]; }
+    bool are_both_up() const { return cluster_states[0] == "up" && cluster_states[1] == "up"; }
+    bool has_running_rollout() const;
+    const MigrationView* find(std::string_view name) const;
+    /// The migration that has these rows by the manual, or null. `tenant` is empty in a table without tenants.
+    const MigrationView* owner_of(std::string_view keyspace, std::string_view table, std::string_view tenant) const;
+};
+
+}  // namespace penumbra::sim::rounds
