@@ -8,7 +8,6 @@ from typing import Any
 from support import eventually
 
 Ask = Callable[..., tuple[int, Any]]  # Takes a method, a path and a body. Returns the status and the answer.
-TAKEOVER_WAIT = 15  # Seconds for which replay, jobs and changes of primary wait after an unplanned change of leader.
 # By phase: the verb and the body that make the shadow the primary.
 CHANGE_OF_PRIMARY: dict[str, tuple[str, dict[str, Any]]] = {
     "shadow_sync": ("switch", {"to": "target_primary"}),

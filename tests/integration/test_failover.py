@@ -17,8 +17,6 @@ from outage import (
 from support import eventually
 from tenants import failure, rows
 
-AUTOMATIC_AFTER = 5  # Seconds: the least value of failover.after.
-
 
 @either_cluster
 @pytest.mark.parametrize("crash", [False, True], ids=["running", "proxy_killed"])
@@ -266,37 +264,3 @@ def test_health_follows_an_outage_until_the_cluster_is_retired(start_site, lost)
     assert site.migration()["phase"] == f"{site.survivor}_only"
     assert site.metrics()[f'penumbra_cluster_retired{{cluster="{lost}"}}'] == 1
     assert "is down" not in site.process.cli("status")
-
-
-@either_cluster
-def test_automatic_failover(start_site, lost) -> None:
-    site = start_site("--failover.after", f"{AUTOMATIC_AFTER}s")
-    by_default = start_site(number=1)
-    by_default.tenant(by_default.connect())
-    by_default.cut(lost)
-    session = site.connect()
-    ledger, behind = site.tenant(session), site.tenant(session, "behind")
-
-    site.relays[lost].set("stall")
-    site.wait_for(lost, "down")
-    site.restore(lost)
-    assert site.migration()["phase"] == PHASE_ON[lost], "a short pause caused a failover"
-
-    site.relays[site.survivor].set("deaf")  # This puts a write at risk, which only an operator may accept.
-    session.execute(
-        f"UPDATE {site.keyspace}.counts SET v = v + 1 WHERE tenant = '{behind.tenant}' AND id = 0 AND c = 0"
-    )
-    began = time.monotonic()
-    site.cut(lost)
-    site.restore(site.survivor)
-    eventually(lambda: site.migration()["phase"] == PHASE_ON[site.survivor], "the tenant fails over")
-    assert time.monotonic() - began >= AUTOMATIC_AFTER - 0.5, "the earlier pause was counted"
-    ledger.write(session, 1)
-    assert not ledger.losses(session)
-    assert site.migration("behind")["phase"] == by_default.migration()["phase"] == PHASE_ON[lost]
-
-    site.restore(lost)
-    site.wait_in_step()
-    time.sleep(AUTOMATIC_AFTER + 1)  # A move back would be due within this time.
-    assert site.migration()["phase"] == PHASE_ON[site.survivor]
-    assert site.metrics()['penumbra_failovers_total{trigger="automatic"}'] == 1

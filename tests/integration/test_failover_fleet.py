@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 import functools
-import time
 
 import pytest
 from members import Member, leader_of
 from outage import PHASE_ON, Site, either_cluster, start_site_fixture, tables_fixture  # noqa: F401
-from support import eventually
 from test_fleet import etcd  # noqa: F401
-
-AUTOMATIC_AFTER = 5  # Seconds.
-YIELDS_WITHIN = 15
 
 
 @pytest.fixture
@@ -56,20 +51,3 @@ def test_failover_through_a_follower(start_fleet, lost) -> None:
     leader.switch_back()
     assert not ledger.losses(sessions[1])
     leader.assert_equal(ledger)
-
-
-@either_cluster
-def test_a_leader_that_alone_is_cut_off_yields_and_does_not_fail_over(start_fleet, lost) -> None:
-    leader, *followers = start_fleet("--failover.after", f"{AUTOMATIC_AFTER}s")
-    session = followers[0].connect()
-    ledger = leader.tenant(session)
-    leader.relays[lost].set("cut")
-    leader_of([site.process for site in followers], YIELDS_WITHIN)
-    time.sleep(AUTOMATIC_AFTER + 2)  # A failover would be due within this time.
-    assert leader.migration()["phase"] == PHASE_ON[lost]
-    ledger.write(session, 1)
-
-    set_links(followers, lost, "cut")
-    eventually(lambda: leader.migration()["phase"] == PHASE_ON[leader.survivor], "the tenant fails over")
-    ledger.write(session, 1)
-    assert not ledger.losses(session)

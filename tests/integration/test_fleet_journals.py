@@ -1,26 +1,21 @@
-"""Pending writes outlive their leader. No test orders a repair."""
+"""Pending writes outlive their leader. No test orders a repair. tests/sim/scenarios has the cases that wait."""
 
 from __future__ import annotations
 
-import time
-
 import pytest
 from cassandra.cluster import NoHostAvailable
-from fleet_sites import QUIET, Fleet, fleet_fixture, new_fleet_fixture  # noqa: F401
+from fleet_sites import Fleet, fleet_fixture, new_fleet_fixture  # noqa: F401
 from ledger import FULL_ROUNDS
 from outage import Site, tables_fixture  # noqa: F401
-from recovery import TAKEOVER_WAIT, open_gates
+from recovery import open_gates
 from support import eventually
 from tenants import rows
-
-TAKEOVER_WITHIN = 5  # Seconds, with room for a busy machine. bench/fleet measures it.
 
 
 @pytest.fixture(scope="module")
 def shared_fleet(new_fleet: Fleet) -> Fleet:
     new_fleet.start()
-    new_fleet.begin(**dict.fromkeys(("idle", "busy", "stop", "kill9", "after", "listed", "schema"), "shadow_sync"))
-    new_fleet.begin(**dict.fromkeys(("returns", "recent", "late", "frozen"), "target_primary"))
+    new_fleet.begin(**dict.fromkeys(("busy", "stop", "kill9", "after", "listed", "schema"), "shadow_sync"))
     return new_fleet
 
 
@@ -101,88 +96,6 @@ def test_a_journal_that_returns_after_a_failover_is_applied(fleet: Fleet) -> Non
     fleet.wait_for_journals()
     assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
     fleet.assert_nothing_lost("after")
-
-
-def test_a_kill_puts_only_written_migrations_in_doubt(fleet: Fleet) -> None:
-    idle, busy = verified(fleet, "idle"), verified(fleet, "busy")
-    former, *followers = leave_pending(fleet, "returns", "source")
-    time.sleep(QUIET)  # From now on only its pending writes make `returns` affected.
-    fleet.write("recent")
-    term, killed = former.get("/v1/fleet")["term"], time.monotonic()
-    former.process.kill9()
-
-    def taken_over() -> bool:
-        for site in followers:
-            site.get("/v1/fleet")
-            site.get("/v1/status")
-        return any(site.process.leads() for site in followers)
-
-    eventually(taken_over, "a follower has the workflow", TAKEOVER_WITHIN)
-    leader = fleet.leader()
-    assert {name for name in fleet.ledgers if leader.health(name)["sync"] == "unknown"} == {"returns", "recent"}
-    shown = leader.get("/v1/fleet")
-    (journal,) = shown["journals"]
-    assert shown["term"] > journal["term"] == term
-    assert (journal["proxy"], journal["state"]) == (former.process.contact_point, "missing")
-    assert set(journal["migrations"]) == {"returns", "recent"}
-    assert leader.metrics()["penumbra_fleet_journals_missing"] == 1
-    eventually(lambda: leader.metrics()["penumbra_fleet_members_lost"] == 1, "the former leader counts as lost")
-
-    before = leader.migration("returns")["verify"]["finished_at"]
-    fleet.start()
-    eventually(lambda: leader.health("returns")["sync"] == "behind", "the journal is back")
-    fleet.restore("source")
-    eventually(lambda: not fleet.leader().migration("returns")["owed"], "replay ends", 60)
-    assert time.monotonic() - killed > TAKEOVER_WAIT
-    fleet.change_primary("returns")
-    fleet.assert_nothing_lost("returns")
-    assert leader.migration("returns")["verify"]["finished_at"] != before
-    assert [leader.migration(name)["verify"] for name in ("idle", "busy")] == [idle, busy]
-
-
-def test_a_deposed_leader_follows_and_an_unacknowledged_write_is_repaired(fleet: Fleet) -> None:
-    former = fleet.leader()
-    direct, table = former.connect("target"), f"{former.keyspace}.items"
-    key = f"tenant = '{fleet.ledgers['frozen'].tenant}' AND id = 0 AND c = 0"
-    fleet.write("frozen")
-    former.wait_in_step("frozen")
-    frozen = time.monotonic()
-    former.process.freeze()
-    try:
-        # It stands for a write in flight that reached the primary alone.
-        direct.execute(f"UPDATE {table} SET v = 1 WHERE {key}")
-        leader = fleet.leader(TAKEOVER_WITHIN)
-    finally:
-        former.process.thaw()
-    eventually(lambda: not former.process.leads(), "the former leader gives up the workflow")
-    fleet.wait_for_journals()
-    eventually(lambda: leader.health("frozen")["sync"] == "in_step", "the journal ends the doubt")
-    fleet.change_primary("frozen")
-    assert time.monotonic() - frozen > TAKEOVER_WAIT
-    assert former.get("/v1/fleet")["leader"] == leader.process.contact_point
-    assert rows(former.connect(), f"SELECT v FROM {table} WHERE {key}") == [(1,)]
-    fleet.write("frozen", former)
-    fleet.assert_nothing_lost("frozen", former)
-
-
-def test_a_missing_journal_is_given_up_and_brings_nothing_back_later(fleet: Fleet) -> None:
-    former, follower, _ = leave_pending(fleet, "late", "source")  # Some writes delete rows of the source.
-    session, table = follower.connect(), f"{former.keyspace}.items"
-    key = f"tenant = '{fleet.ledgers['late'].tenant}' AND id = 0 AND c = 0"
-    session.execute(f"UPDATE {table} SET v = 1 WHERE {key}")
-    former.process.kill9()
-    assert fleet.leader().health("late")["sync"] == "unknown"
-    # The source gets no tombstone of this row, so a replay of the old write would bring it back.
-    follower.connect("target").execute(f"DELETE FROM {table} WHERE {key}")
-    fleet.restore("source")
-    fleet.change_primary("late")
-    fleet.assert_nothing_lost("late")
-
-    fleet.write("late")
-    fleet.heal()
-    fleet.assert_nothing_lost("late", former)
-    assert rows(session, f"SELECT v FROM {table} WHERE {key}") == []
-    fleet.leader().assert_equal(fleet.ledgers["late"])
 
 
 def test_the_at_risk_list_is_handed_over(fleet: Fleet) -> None:

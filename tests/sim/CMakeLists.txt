@@ -33,15 +33,29 @@ foreach(part os etcd store cluster)
   add_subdirectory(${part})
 endforeach()
 
-# One round. Its processes run the program's own main().
-file(GLOB round_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} world/*.cc application/*.cc steps/*.cc round/*.cc)
+# The simulated processes run the program's own main().
 add_library(sim_program OBJECT ${CMAKE_SOURCE_DIR}/src/app/main.cc)
 target_compile_definitions(sim_program PRIVATE main=penumbra_main)
-target_link_libraries(sim_program PUBLIC penumbra_app)
 target_compile_options(sim_program PRIVATE ${PENUMBRA_OPTIONS_cold})
-add_executable(sim_round ${round_sources})
-target_link_libraries(sim_round PRIVATE sim_program sim_cluster sim_etcd sim_os Boost::json)
+target_link_libraries(sim_program PUBLIC penumbra_app)
+
+file(GLOB round_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} world/*.cc application/*.cc steps/*.cc round/*.cc)
+list(REMOVE_ITEM round_sources round/main.cc)
+add_library(sim_rounds OBJECT ${round_sources})
+target_link_libraries(sim_rounds PUBLIC penumbra_app sim_cluster sim_etcd sim_os Boost::json)
+penumbra_compile_as(sim_rounds cold)
+
+add_executable(sim_round round/main.cc)
+target_link_libraries(sim_round PRIVATE sim_rounds sim_program)
 penumbra_compile_as(sim_round cold)
+
+file(GLOB scenarios CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} scenarios/*.cc)
+add_executable(sim_scenarios_test ${scenarios})
+target_link_libraries(sim_scenarios_test PRIVATE sim_rounds sim_program GTest::gmock GTest::gtest GTest::gtest_main)
+penumbra_compile_as(sim_scenarios_test test)
+add_test(NAME sim_scenarios COMMAND sim_scenarios_test)
+
 if(PENUMBRA_UNITE)
-  penumbra_unite(sim_round ${round_sources})
+  penumbra_unite(sim_rounds ${round_sources})
+  penumbra_unite(sim_scenarios_test ${scenarios})
 endif()

@@ -124,6 +124,10 @@ Mutation large_insertion(const AppTable& table, int row, Dice& dice) {
         .insert(", item", fmt::format(", '{}{}'", std::string(50'000, 'x'), draw_value(dice)));
 }
 
+Mutation deletion(const AppTable& table, int row) {
+    return RowStatements(table, row).erase();
+}
+
 Mutation partition_deletion(const AppTable& table) {
     return {.text = fmt::format("DELETE FROM {} WHERE {}", table.full_name(), table.where()), .deletes = true};
 }

@@ -11,6 +11,7 @@ inline constexpr int kRows = 6;
 Mutation insertion(const AppTable& table, int row, Dice& dice);
 /// The same with a value of 50 kB. Requires Columns::plain.
 Mutation large_insertion(const AppTable& table, int row, Dice& dice);
+Mutation deletion(const AppTable& table, int row);
 Mutation partition_deletion(const AppTable& table);
 /// A write with no condition, TTL or timestamp.
 Mutation draw_simple_mutation(const AppTable& table, Dice& dice);

@@ -7,20 +7,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "app/version.h"
 #include "sim/os/simulation.h"
 #include "sim/round/round.h"
-
-// The real ones name the commit, so each commit would change every trace.
-std::string penumbra::app::version() {
-    return "0.1.0";
-}
-std::string penumbra::app::commit() {
-    return "simulated";
-}
-std::string penumbra::app::version_with_commit() {
-    return "0.1.0 (simulated)";
-}
 
 namespace {
 

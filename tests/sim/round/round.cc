@@ -51,8 +51,7 @@ void Round::play() {
     if (!world_.command({"schema", "copy"}).succeeded())
         throw std::runtime_error("Penumbra does not start: " +
                                  tail_of(world_.deployment.proxies()[0].process->errors(), 5));
-    // A fleet moves no tenant in its first 15 s.
-    if (world_.deployment.is_fleet()) std::this_thread::sleep_for(Seconds(16));
+    if (world_.deployment.is_fleet()) std::this_thread::sleep_for(kFleetStart);
     checkers_.check();
 
     if (!script_.steps) {

@@ -20,12 +20,6 @@ std::string name_of(Side side) {
     return std::string(to_string(side));
 }
 
-void for_each_link(World& world, Side side, void (*change)(Host, Host)) {
-    for (const auto& proxy : world.deployment.proxies()) {
-        for (const auto host : world.site(side).hosts()) change(proxy.host, host);
-    }
-}
-
 bool has_healthy_cluster(World& world) {
     return !world.retired && (!world.disturbances.has_fault("source") || !world.disturbances.has_fault("target"));
 }
@@ -57,13 +51,13 @@ void lose_links(World& world, Dice& dice, Side side) {
     const auto form = dice.between(0, 3);
     constexpr std::array kForms{"refuses connections", "is silent", "does not answer", "hears nothing"};
     world.history.note(fmt::format("the {} {}", to_string(side), kForms[form]));
-    if (form == 0) for_each_link(world, side, network::cut);
-    if (form == 1) for_each_link(world, side, network::blackhole);
-    if (form == 2) for_each_link(world, side, [](Host proxy, Host node) { network::blackhole_one_way(node, proxy); });
-    if (form == 3) for_each_link(world, side, network::blackhole_one_way);
+    if (form == 0) world.change_links(side, network::cut);
+    if (form == 1) world.change_links(side, network::blackhole);
+    if (form == 2) world.change_links(side, [](Host proxy, Host node) { network::blackhole_one_way(node, proxy); });
+    if (form == 3) world.change_links(side, network::blackhole_one_way);
     begin_outage(world, dice, side, [&world, side] {
-        for_each_link(world, side, network::reset);  // TCP has given up on what was in flight.
-        for_each_link(world, side, network::open);
+        world.change_links(side, network::reset);  // TCP has given up on what was in flight.
+        world.change_links(side, network::open);
     });
 }
 
@@ -115,7 +109,7 @@ void reset_links(World& world, Dice& dice, Side side) {
     std::this_thread::sleep_for(dice.between(Millis(0), Millis(30)));
     world.history.note(fmt::format("the connections to the {} are reset", to_string(side)));
     world.disturbances.mark();
-    for_each_link(world, side, network::reset);
+    world.change_links(side, network::reset);
 }
 
 void begin_trouble(World& world, Dice& dice, Side side, const std::string& what) {

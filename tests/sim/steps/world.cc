@@ -33,7 +33,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     set("--shards", dice.pick({"1", "1", "2"}));
     if (features.has(Feature::prefixes)) set("--tenant-rules", std::string(kTenantRule));
     if (features.has(Feature::small_quota)) set("--journal.quota", "1MiB");
-    if (features.has(Feature::automatic_failover)) set("--failover.after", "5s");
+    if (features.has(Feature::automatic_failover)) set("--failover.after", seconds(kFailoverAfter));
     if (features.has(Feature::deferred_indexes)) set("--defer-indexes", "on");
     if (features.has(Feature::intent_durability)) set("--durability", "intent");
     if (features.has(Feature::continuous_verify)) set("--verify.continuous", "30s");
@@ -149,6 +149,12 @@ CommandResult World::command(const Words& words, Nanos patience) {
     if (!is_dry_run) history.count(fmt::format("command {}: {}", verb_of(words), verdict));
     if (result.status == 2) throw std::logic_error(fmt::format("wrong usage: {}: {}", fmt::join(words, " "), said));
     return result;
+}
+
+void World::change_links(Side side, void (*change)(Host, Host)) {
+    for (const auto& proxy : deployment.proxies()) {
+        for (const auto node : site(side).hosts()) change(proxy.host, node);
+    }
 }
 
 void World::write_directly(Side side, Partition& partition, const Mutation& mutation) {

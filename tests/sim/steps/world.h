@@ -45,6 +45,8 @@ class World {
     bool refresh();
     /// Runs a command of the operator, notes it and counts it.
     CommandResult command(const Words& words, Nanos patience = Seconds(40));
+    /// Applies a function of sim/os/network.h to the links between all proxies and a cluster.
+    void change_links(routing::Side side, void (*change)(Host proxy, Host node));
     /// Writes a row past Penumbra. The model follows if that cluster is the row's authority.
     void write_directly(routing::Side side, Partition& partition, const Mutation& mutation);
     /// Stops judging the partition. `why` is a fault that Penumbra does not promise to survive.

@@ -132,9 +132,13 @@ CommandResult Deployment::run(Words words, Nanos patience) {
     return {ended ? std::optional(ended->code) : std::nullopt, process.output(), process.errors()};
 }
 
-std::optional<boost::json::value> Deployment::get(const std::string& path) {
+std::optional<std::string> Deployment::get_text(const std::string& path) {
     const auto* const running = find_running();
-    const auto body = running ? fetch(*running, path) : std::nullopt;
+    return running ? fetch(*running, path) : std::nullopt;
+}
+
+std::optional<boost::json::value> Deployment::get(const std::string& path) {
+    const auto body = get_text(path);
     if (!body) return std::nullopt;
     return boost::json::parse(*body);
 }

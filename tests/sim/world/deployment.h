@@ -20,6 +20,9 @@ inline constexpr Seconds kRequestTimeout{4};
 inline constexpr Seconds kShadowTimeout{1};
 inline constexpr Seconds kHoldTimeout{2};
 inline constexpr Seconds kLateWrites{5};
+inline constexpr Seconds kFailoverAfter{5};
+/// A new fleet moves no tenant for 15 s.
+inline constexpr Seconds kFleetStart{16};
 
 struct CommandResult {
     std::optional<int> status;  ///< empty: the operator interrupted the command
@@ -68,6 +71,7 @@ class Deployment {
     /// Runs `penumbra WORDS` on the operator's host.
     CommandResult run(Words words, Nanos patience);
     /// Empty unless the admin API answers with 200.
+    std::optional<std::string> get_text(const std::string& path);
     std::optional<boost::json::value> get(const std::string& path);
     /// The operator turns to this proxy first.
     void prefer(std::size_t proxy) { preferred_ = proxy; }
