@@ -31,6 +31,7 @@ bool is_writable(const Application& application, const Partition& partition) {
 
 std::vector<const Partition*> partitions_of(const AppTable& table) {
     std::vector<const Partition*> partitions;
+    partitions.reserve(table.partitions.size());
     for (const auto& partition : table.partitions) partitions.push_back(&partition);
     return partitions;
 }

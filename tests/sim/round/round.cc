@@ -91,6 +91,7 @@ void Round::play_step(const DrawnStep& drawn) {
     Dice traffic_dice(dice.next());
     const auto epochs = [this] {
         std::vector<std::uint64_t> all;
+        all.reserve(world_.view.migrations.size());
         for (const auto& migration : world_.view.migrations) all.push_back(migration.epoch);
         return all;
     };

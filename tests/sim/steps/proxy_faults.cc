@@ -59,7 +59,7 @@ void lose_disk(World& world, Dice& dice, Proxy& proxy) {
 }
 
 /// Holds for up to `longest`, within the step.
-void stall(World& world, Dice& dice, const std::string& what, Nanos longest, std::function<void()> end) {
+void stall(World& world, Dice& dice, const std::string& what, Nanos longest, const std::function<void()>& end) {
     const auto duration = dice.between(Millis(100), longest);
     world.history.note(fmt::format("{} for {} ms", what, duration / Millis(1)));
     world.disturbances.begin({"penumbra", 0, [] {}, true});
