@@ -22,3 +22,4 @@ add_custom_command(OUTPUT ${embedded}
   DEPENDS ${bundled}/app.js ${bundled}/app.css ${web}/index.html ${web}/icon.svg ${openapi}
     ${CMAKE_SOURCE_DIR}/tools/embed VERBATIM)
 target_sources(penumbra_admin PRIVATE ${embedded})
+set_source_files_properties(${embedded} PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)
