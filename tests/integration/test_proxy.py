@@ -222,6 +222,8 @@ def test_schema_changes_reach_both_clusters_and_every_client(front, connect, sou
             (keyspace,))} for each in direct]
 
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {REPLICATION} AND durable_writes = true", timeout=60)
+    # The driver refreshes each object on its own thread, and discards one whose keyspace it does not know yet.
+    eventually(lambda: keyspace in watcher.cluster.metadata.keyspaces, "another client's metadata has the keyspace")
     session.execute(f"CREATE TYPE {keyspace}.place (street text, number int)", timeout=60)
     session.execute(f"CREATE TABLE {keyspace}.t (system_domain_id uuid, id int, home frozen<place>, "
                     f"PRIMARY KEY (system_domain_id, id)) WITH comment = 'it''s'", timeout=60)
@@ -229,7 +231,8 @@ def test_schema_changes_reach_both_clusters_and_every_client(front, connect, sou
     assert on_source == on_target and ("home", "frozen<place>", "regular") in on_source
     eventually(lambda: "t" in getattr(watcher.cluster.metadata.keyspaces.get(keyspace), "tables", {}),
                "another client's metadata has the new table")
-    assert "place" in watcher.cluster.metadata.keyspaces[keyspace].user_types
+    eventually(lambda: "place" in watcher.cluster.metadata.keyspaces[keyspace].user_types,
+               "another client's metadata has the new type")
     session.execute(f"ALTER TABLE {keyspace}.t ADD more list<int>", timeout=60)
     session.execute(f"ALTER TYPE {keyspace}.place ADD door text", timeout=60)
     session.execute(f"CREATE INDEX by_home ON {keyspace}.t (home)", timeout=60)
