@@ -35,6 +35,7 @@
 #include "proxy/topology/peer_watch.h"
 #include "proxy/topology/shown_names.h"
 #include "proxy/topology/virtual_tables.h"
+#include "proxy/whole_shadows.h"
 #include "runtime/listener.h"
 #include "schema/context.h"
 #include "schema/owed_schema.h"
@@ -115,6 +116,9 @@ struct ProxyContext {
     /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
     std::atomic<bool> allows_stale_reads{false};
     std::shared_ptr<ReadReports> reads = std::make_shared<ReadReports>();
+    std::shared_ptr<WholeShadows> whole_shadows = std::make_shared<WholeShadows>();
+    /// Closes and opens tables by the pending schema changes. Any shard; empty if nothing follows them.
+    std::function<Task<void>()> on_pending_schema = {};
     sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
     /// any shard; empty where there is no fleet.

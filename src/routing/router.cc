@@ -34,8 +34,12 @@ Phase meet(std::span<const Phase> phases) {
 }
 
 Router::Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-               Availability availability)
-    : epoch_(epoch), scopes_(std::move(scopes)), migrations_(std::move(migrations)), availability_(availability) {
+               Availability availability, Closures closures)
+    : epoch_(epoch),
+      scopes_(std::move(scopes)),
+      migrations_(std::move(migrations)),
+      availability_(availability),
+      closures_(std::move(closures)) {
     ASSERT(migrations_.size() == scopes_->selectors().size());
     untouched_.others_ = {kDefaultScope, default_phase};
     untouched_.has_default_scope_ = true;
@@ -79,7 +83,7 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
         routes.push_back({{migration.id, migration.phase}, migration.has_failed_over});
     }
     return std::make_shared<Router>(input.epoch, input.default_phase, std::move(scopes), std::move(routes),
-                                    input.availability);
+                                    input.availability, std::move(input.closures));
 }
 
 const TableRoutes& Router::table(std::string_view keyspace, std::string_view name) const {
@@ -91,6 +95,18 @@ std::string_view Router::tenant_column_of(std::string_view keyspace, std::string
     const auto found = scopes_->find(keyspace, name);
     const auto* column = found ? scopes_->tables()[*found].tenant_column : nullptr;
     return column ? column->name : tenant_column().name();
+}
+
+bool Router::pins_tenant_key(std::string_view keyspace, std::string_view name) const {
+    const auto found = scopes_->find(keyspace, name);
+    if (!found) return false;
+    const auto& table = scopes_->tables()[*found];
+    const auto has_begun = [this](std::size_t at) { return migrations_[at].route.phase != Phase::source_only; };
+    for (std::size_t at = 0; at < migrations_.size(); ++at) {
+        if (table.claims[scopes_->selectors()[at]] && (has_begun(at) || (table.whole && has_begun(*table.whole))))
+            return true;
+    }
+    return false;
 }
 
 MigrationRoute Router::of_scope(ScopeId scope) const {

@@ -14,6 +14,7 @@
 #include "base/result.h"
 #include "base/strong.h"
 #include "cql/schema/schema.h"
+#include "routing/closures.h"
 #include "routing/phase.h"
 #include "routing/phase_set.h"
 #include "routing/route.h"
@@ -94,7 +95,7 @@ class Router {
   public:
     /// `migrations` are those of `scopes`, in its order, which must be the order of their ids.
     Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-           Availability availability);
+           Availability availability, Closures closures = {});
     Router(const Router&) = delete;
     Router& operator=(const Router&) = delete;
 
@@ -105,6 +106,7 @@ class Router {
         std::vector<ScopeRoute> migrations;
         cql::SchemaPtr schema;  ///< of metadata_side(): types of tenant columns
         Availability availability = {};
+        Closures closures = {};
     };
     /// A router with a ScopeMap of its own. See ScopeMap::add() for `warnings`.
     static std::shared_ptr<const Router> build(Input input, std::vector<std::string>* warnings = nullptr);
@@ -121,6 +123,10 @@ class Router {
     bool has_cleanups() const { return has_cleanups_; }
     /// A scope that is no migration has the default route.
     MigrationRoute of_scope(ScopeId scope) const;
+    const Closures& closures() const { return closures_; }
+    /// Whether another tenant key of this table would move rows into or out of a migration that has begun.
+    bool pins_tenant_key(std::string_view keyspace, std::string_view name) const;
+
     const ScopeMapPtr& scopes() const { return scopes_; }
     const TenantColumns& tenant_column() const { return scopes_->tenant_column(); }
     /// The name of the column in this table or view, or the default name if it has none.
@@ -143,6 +149,7 @@ class Router {
     ScopeMapPtr scopes_;
     std::vector<MigrationRoute> migrations_;
     Availability availability_;
+    Closures closures_;
     PhaseSet migration_phases_;
     bool has_cleanups_ = false;
     TableRoutes untouched_;

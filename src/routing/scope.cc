@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "cql/types/value.h"
+
 namespace penumbra::routing {
 
 namespace {
@@ -77,13 +79,18 @@ bool Scope::covers_table(std::string_view keyspace, std::string_view table) cons
 bool Scope::can_select(const cql::Table& table, const TenantColumns& tenant_column) const {
     if (all_tenants()) return true;
     const auto* column = tenant_column.column_of(table);
-    return column != nullptr && (splits_partitions || column->kind == cql::ColumnKind::partition_key);
+    if (column == nullptr || (!splits_partitions && column->kind != cql::ColumnKind::partition_key)) return false;
+    // A tenant that is no value of the column has no rows in the table.
+    return std::ranges::any_of(tenants, [column](const auto& one) { return cql::from_text(*column->type, one).has_value(); });
+}
+
+bool Scope::names(const cql::Table& table) const {
+    const auto takes_all = [&](const Scope& other) { return other.all_tenants() && other.names(table); };
+    return covers_table(table.keyspace, table.name) && std::ranges::none_of(except, takes_all);
 }
 
 bool Scope::moves(const cql::Table& table, const TenantColumns& tenant_column) const {
-    const auto takes_all = [&](const Scope& other) { return other.all_tenants() && other.moves(table, tenant_column); };
-    return covers_table(table.keyspace, table.name) && can_select(table, tenant_column) &&
-           std::ranges::none_of(except, takes_all);
+    return names(table) && can_select(table, tenant_column);
 }
 
 bool Scope::overlaps(const Scope& other) const {

@@ -44,7 +44,8 @@ struct Scope {
     /// True for a stored migration that moves tenants out of tables whose partition key lacks the tenant column. A
     /// partition has one Paxos state and one set of statics, so other migrations move such a table as a whole.
     bool splits_partitions = false;
-    /// Of the default scope and of a rest: the scopes of other migrations, whose rows are not its own.
+    /// The scopes of other migrations whose rows are not its own. A rest and the default scope leave out all others.
+    /// A scope of named tenants leaves out the tables that move as a whole.
     std::vector<Scope> except = {};
     /// The scope has every row of its tables that no earlier migration has, also those of future tenants.
     bool is_rest = false;
@@ -57,6 +58,8 @@ struct Scope {
     bool covers_table(std::string_view keyspace, std::string_view table) const;
     /// Whether this scope can select the rows of its tenants in the table, whatever the table's name.
     bool can_select(const cql::Table& table, const TenantColumns& tenant_column) const;
+    /// Whether the patterns name the table, and no scope in `except` has all of it.
+    bool names(const cql::Table& table) const;
     /// Whether the table can have rows of this scope.
     bool moves(const cql::Table& table, const TenantColumns& tenant_column) const;
     /// Whether a row could belong to both, so that two migrations would fight over it.

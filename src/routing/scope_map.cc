@@ -17,6 +17,7 @@ std::string selector_key(const Scope& scope, const std::vector<bool>& fits) {
     for (const bool fit : fits) key += fit ? '1' : '0';
     for (const auto& pattern : scope.allow) key += fmt::format("+{}:{}", pattern.text().size(), pattern.text());
     for (const auto& pattern : scope.deny) key += fmt::format("-{}:{}", pattern.text().size(), pattern.text());
+    for (const auto& left_out : scope.except) key += fmt::format("({})", selector_key(left_out, {}));
     return key;
 }
 
@@ -78,9 +79,9 @@ std::uint32_t ScopeMap::selector_for(const Scope& scope, const std::vector<bool>
     const auto [known, is_new] = selectors_.try_emplace(key, selectors_.size());
     if (!is_new) return known->second;
     for (auto& table : tables_) {
-        const bool covers = scope.moves(*table.base, tenant_column_) && !(scope.is_rest && table.whole) &&
-                            (scope.all_tenants() || fits[table.tenant_type]);
+        const bool covers = scope.moves(*table.base, tenant_column_) && !(scope.is_rest && table.whole);
         table.selectors.push_back(covers);
+        table.claims.push_back(!scope.all_tenants() && scope.names(*table.base));
         table.has_named_tenants |= covers && !scope.all_tenants();
     }
     return known->second;
@@ -89,7 +90,7 @@ std::uint32_t ScopeMap::selector_for(const Scope& scope, const std::vector<bool>
 void ScopeMap::warn(std::string_view name, const Scope& scope, std::size_t type, std::string_view tenant,
                     const Error& why, std::vector<std::string>& warnings) const {
     const auto first = std::ranges::find_if(tables_, [&](const Table& table) {
-        return table.tenant_column && table.tenant_type == type && scope.moves(*table.base, tenant_column_);
+        return table.tenant_column && table.tenant_type == type && scope.names(*table.base);
     });
     if (first == tables_.end()) return;
     warnings.push_back(fmt::format("migration {}: tenant '{}' is not a valid value for {}.{} ({}): {}", name, tenant,

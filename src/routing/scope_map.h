@@ -28,6 +28,7 @@ class ScopeMap {
         std::string separator = {};   ///< see TenantKey
         std::size_t tenant_type = 0;  ///< requires a tenant column
         std::vector<bool> selectors = {};
+        std::vector<bool> claims = {};  ///< by selector: it takes named tenants, or would with another tenant key
         bool has_named_tenants = false;
         std::optional<std::uint32_t> whole = std::nullopt;  ///< the migration that takes all other rows
     };
