@@ -16,6 +16,7 @@ struct Alteration {
     enum class Kind : std::uint8_t { add, drop, other };
     Kind kind = Kind::other;
     std::vector<std::string> columns;
+    std::vector<std::pair<std::string, std::string>> renames;
 };
 
 Alteration alteration_of(const Statement& statement) {
@@ -29,6 +30,15 @@ Alteration alteration_of(const Statement& statement) {
     const auto is = [&](std::size_t i, std::string_view word) {
         return i < tokens.size() && is_word(text, tokens[i], word);
     };
+    Decoder decoder(text);
+    if (is(0, "rename")) {
+        for (std::size_t at = is(1, "if") && is(2, "exists") ? 3 : 1; at + 2 < tokens.size() && is(at + 1, "to");
+             at += 4) {
+            std::string from(decoder.decode(tokens[at]));
+            found.renames.emplace_back(std::move(from), decoder.decode(tokens[at + 2]));
+        }
+        return found;
+    }
     if (is(0, "add")) {
         found.kind = Alteration::Kind::add;
     } else if (is(0, "drop") && !(is(1, "compact") && is(2, "storage"))) {
@@ -39,7 +49,6 @@ Alteration alteration_of(const Statement& statement) {
     std::size_t at = 1;
     if (is(at, "if")) at += is(at + 1, "not") ? 3 : 2;
     if (at < tokens.size() && tokens[at].kind == TokenKind::open_paren) ++at;
-    Decoder decoder(text);
     // A name begins each part of the list; what stands behind it, up to the next comma of the list, is its type.
     bool begins = true;
     int depth = 0;
@@ -97,7 +106,8 @@ Effect there_if(bool condition) {
 Effect effect_of(const Statement& statement, std::string_view keyspace, const Schema& schema) {
     if (!statement.schema || !statement.complete) return Effect::cannot_tell;
     const auto& change = *statement.schema;
-    const auto& names = change.object == Object::index && !change.name ? statement.table : change.name;
+    // A new index or view is in the keyspace of its table, and either name may give it.
+    const auto& names = !change.name.qualified() && statement.table ? statement.table : change.name;
     const auto where = names.qualified() ? names.keyspace : keyspace;
     if (change.verb == Verb::alter) {
         const auto altered = alteration_of(statement);
@@ -152,6 +162,11 @@ bool is_kept(const Statement& statement) {
 
 std::vector<std::string> altered_columns(const Statement& statement) {
     return statement.schema ? alteration_of(statement).columns : std::vector<std::string>();
+}
+
+std::vector<std::pair<std::string, std::string>> renamed_columns(const Statement& statement) {
+    if (!statement.schema) return {};
+    return alteration_of(statement).renames;
 }
 
 bool changes_nothing(const Statement& statement, std::string_view keyspace, const Schema& schema) {

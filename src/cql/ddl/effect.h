@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cql/language/statement.h"
@@ -29,6 +30,9 @@ bool is_kept(const Statement& statement);
 
 /// The columns that an ALTER TABLE names behind ADD or DROP.
 std::vector<std::string> altered_columns(const Statement& statement);
+
+/// The old and the new names in an ALTER TABLE .. RENAME.
+std::vector<std::pair<std::string, std::string>> renamed_columns(const Statement& statement);
 
 /// CREATE .. IF NOT EXISTS and DROP .. IF EXISTS of what is so already.
 bool changes_nothing(const Statement& statement, std::string_view keyspace, const Schema& schema);

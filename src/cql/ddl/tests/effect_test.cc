@@ -79,5 +79,10 @@ TEST(Effect, KnowsWhatTakesRowsOrValuesAway) {
     EXPECT_EQ(altered_columns(parse("ALTER TABLE t ADD a frozen<map<int, text>>, \"B c\" int static")), both);
 }
 
+TEST(Effect, FindsANamedIndexInTheKeyspaceOfItsTable) {
+    EXPECT_EQ(effect_of(parse("CREATE INDEX i ON ks.t (v)"), "", schema()), Effect::there);
+    EXPECT_EQ(effect_of(parse("CREATE INDEX i ON other.t (v)"), "ks", schema()), Effect::missing);
+}
+
 }  // namespace
 }  // namespace penumbra::cql::ddl
