@@ -34,12 +34,13 @@ Phase meet(std::span<const Phase> phases) {
 }
 
 Router::Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-               Availability availability, Closures closures)
+               Availability availability, Closures closures, BorrowedSchemaPtr borrowed)
     : epoch_(epoch),
       scopes_(std::move(scopes)),
       migrations_(std::move(migrations)),
       availability_(availability),
-      closures_(std::move(closures)) {
+      closures_(std::move(closures)),
+      borrowed_(std::move(borrowed)) {
     ASSERT(migrations_.size() == scopes_->selectors().size());
     untouched_.others_ = {kDefaultScope, default_phase};
     untouched_.has_default_scope_ = true;
@@ -83,7 +84,7 @@ std::shared_ptr<const Router> Router::build(Input input, std::vector<std::string
         routes.push_back({{migration.id, migration.phase}, migration.has_failed_over});
     }
     return std::make_shared<Router>(input.epoch, input.default_phase, std::move(scopes), std::move(routes),
-                                    input.availability, std::move(input.closures));
+                                    input.availability, std::move(input.closures), std::move(input.borrowed));
 }
 
 const TableRoutes& Router::table(std::string_view keyspace, std::string_view name) const {
@@ -97,20 +98,66 @@ std::string_view Router::tenant_column_of(std::string_view keyspace, std::string
     return column ? column->name : tenant_column().name();
 }
 
-bool Router::pins_tenant_key(std::string_view keyspace, std::string_view name) const {
+bool Router::pins_tenant_key(std::string_view keyspace, std::string_view name, Among among) const {
     const auto found = scopes_->find(keyspace, name);
     if (!found) return false;
     const auto& table = scopes_->tables()[*found];
     const auto has_begun = [this](std::size_t at) { return migrations_[at].route.phase != Phase::source_only; };
     for (std::size_t at = 0; at < migrations_.size(); ++at) {
+        if (among == Among::splitting && !scopes_->outline(at).splits_partitions) continue;
         if (table.claims[scopes_->selectors()[at]] && (has_begun(at) || (table.whole && has_begun(*table.whole))))
             return true;
     }
     return false;
 }
 
+bool Router::has_rows_on(Side side, std::string_view keyspace, std::string_view name) const {
+    const auto has_rows = [&](std::size_t at) {
+        return std::ranges::count(tables_[at].phases(), side, primary_of) > 0;
+    };
+    if (!name.empty()) {
+        const auto found = scopes_->find(keyspace, name);
+        return found && has_rows(*found);
+    }
+    for (std::size_t at = 0; at < tables_.size(); ++at) {
+        if (scopes_->tables()[at].table->keyspace == keyspace && has_rows(at)) return true;
+    }
+    return false;
+}
+
+bool Router::is_complete(std::string_view keyspace, std::string_view name) const {
+    if (std::ranges::count(migration_phases_, Phase::target_only) == 0) return false;
+    const auto is_done = [this](std::size_t at) {
+        const auto& routes = tables_[at];
+        return scopes_->tables()[at].whole && routes.phases().size() == 1 &&
+               routes.others().phase == Phase::target_only;
+    };
+    if (const auto found = scopes_->find(keyspace, name)) return is_done(*found);
+    for (std::size_t at = 0; name.empty() && at < tables_.size(); ++at) {
+        if (scopes_->tables()[at].table->keyspace == keyspace && !is_done(at)) return false;
+    }
+    return is_complete_by_name(keyspace, name);
+}
+
+/// A migration of whole tables has all rows of a later table. A rest shares it with the migrations that it leaves out.
+bool Router::is_complete_by_name(std::string_view keyspace, std::string_view name) const {
+    bool by_whole = false, by_rest = false, is_shared = false;
+    for (std::size_t at = 0; at < migrations_.size(); ++at) {
+        const auto& scope = scopes_->outline(at);
+        if (!(name.empty() ? scope.reaches_keyspace(keyspace) : scope.covers_table(keyspace, name))) continue;
+        if (migrations_[at].route.phase != Phase::target_only) {
+            if (scope.all_tenants() && !scope.is_rest) return false;
+            is_shared = true;
+        } else if (scope.all_tenants() && (!name.empty() || scope.covers_keyspace(keyspace))) {
+            (scope.is_rest ? by_rest : by_whole) = true;
+        }
+    }
+    return by_whole || (by_rest && !is_shared);
+}
+
 MigrationRoute Router::of_scope(ScopeId scope) const {
-    const auto found = std::ranges::lower_bound(migrations_, scope, {}, [](const auto& one) { return one.route.scope; });
+    const auto found =
+        std::ranges::lower_bound(migrations_, scope, {}, [](const auto& one) { return one.route.scope; });
     return found != migrations_.end() && found->route.scope == scope ? *found : MigrationRoute{default_route()};
 }
 

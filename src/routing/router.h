@@ -14,6 +14,7 @@
 #include "base/result.h"
 #include "base/strong.h"
 #include "cql/schema/schema.h"
+#include "routing/borrowed_schema.h"
 #include "routing/closures.h"
 #include "routing/phase.h"
 #include "routing/phase_set.h"
@@ -95,7 +96,7 @@ class Router {
   public:
     /// `migrations` are those of `scopes`, in its order, which must be the order of their ids.
     Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-           Availability availability, Closures closures = {});
+           Availability availability, Closures closures = {}, BorrowedSchemaPtr borrowed = nullptr);
     Router(const Router&) = delete;
     Router& operator=(const Router&) = delete;
 
@@ -104,9 +105,10 @@ class Router {
         Phase default_phase = Phase::source_only;
         TenantColumns tenant_column;  ///< empty: no tenants by column
         std::vector<ScopeRoute> migrations;
-        cql::SchemaPtr schema;  ///< of metadata_side(): types of tenant columns
+        cql::SchemaPtr schema;  ///< see SchemaCombiner
         Availability availability = {};
         Closures closures = {};
+        BorrowedSchemaPtr borrowed = nullptr;
     };
     /// A router with a ScopeMap of its own. See ScopeMap::add() for `warnings`.
     static std::shared_ptr<const Router> build(Input input, std::vector<std::string>* warnings = nullptr);
@@ -124,14 +126,22 @@ class Router {
     /// A scope that is no migration has the default route.
     MigrationRoute of_scope(ScopeId scope) const;
     const Closures& closures() const { return closures_; }
+    enum class Among : std::uint8_t { all, splitting };  ///< see Scope::splits_partitions
     /// Whether another tenant key of this table would move rows into or out of a migration that has begun.
-    bool pins_tenant_key(std::string_view keyspace, std::string_view name) const;
+    bool pins_tenant_key(std::string_view keyspace, std::string_view name, Among among = Among::all) const;
+    /// Whether this cluster is the primary of some rows of a known table. An empty name stands for the keyspace.
+    bool has_rows_on(Side side, std::string_view keyspace, std::string_view name) const;
+    /// Whether completed migrations have all rows of the table, and one of them moved it as a whole. The table need not
+    /// exist yet. An empty name stands for all present and future tables of the keyspace.
+    bool is_complete(std::string_view keyspace, std::string_view name = {}) const;
 
     const ScopeMapPtr& scopes() const { return scopes_; }
     const TenantColumns& tenant_column() const { return scopes_->tenant_column(); }
     /// The name of the column in this table or view, or the default name if it has none.
     std::string_view tenant_column_of(std::string_view keyspace, std::string_view name) const;
     const cql::SchemaPtr& schema() const { return scopes_->schema(); }
+    /// Null if schema() is that of one cluster.
+    const BorrowedSchemaPtr& borrowed_schema() const { return borrowed_; }
     /// Of a statement that may touch anything: not understood, or no table of the schema.
     Phase of_everything() const;
     /// Everything is target_only: nothing of the source is read, written or kept in step any more, and it may be gone.
@@ -144,12 +154,14 @@ class Router {
 
   private:
     TableRoutes routes_of(const ScopeMap::Table& table, std::span<const PhaseSet> by_selector) const;
+    bool is_complete_by_name(std::string_view keyspace, std::string_view name) const;
 
     Epoch epoch_;
     ScopeMapPtr scopes_;
     std::vector<MigrationRoute> migrations_;
     Availability availability_;
     Closures closures_;
+    BorrowedSchemaPtr borrowed_;
     PhaseSet migration_phases_;
     bool has_cleanups_ = false;
     TableRoutes untouched_;

@@ -65,6 +65,10 @@ bool TablePattern::matches(std::string_view keyspace, std::string_view table) co
     return glob(keyspace_, keyspace) && glob(table_, table);
 }
 
+bool TablePattern::matches_keyspace(std::string_view keyspace) const {
+    return glob(keyspace_, keyspace);
+}
+
 bool TablePattern::overlaps(const TablePattern& other) const {
     return globs_meet(keyspace_, other.keyspace_) && globs_meet(table_, other.table_);
 }
@@ -76,12 +80,26 @@ bool Scope::covers_table(std::string_view keyspace, std::string_view table) cons
     return allow.empty() || std::ranges::any_of(allow, hit);
 }
 
+// Only a pattern for all tables matches the empty name.
+bool Scope::covers_keyspace(std::string_view keyspace) const {
+    return covers_table(keyspace, {}) &&
+           std::ranges::none_of(deny, [keyspace](const auto& pattern) { return pattern.matches_keyspace(keyspace); });
+}
+
+bool Scope::reaches_keyspace(std::string_view keyspace) const {
+    const auto denies_all = [keyspace](const auto& pattern) { return pattern.matches(keyspace, {}); };
+    const auto allows_some = [keyspace](const auto& pattern) { return pattern.matches_keyspace(keyspace); };
+    return !is_system_keyspace(keyspace) && std::ranges::none_of(deny, denies_all) &&
+           (allow.empty() || std::ranges::any_of(allow, allows_some));
+}
+
 bool Scope::can_select(const cql::Table& table, const TenantColumns& tenant_column) const {
     if (all_tenants()) return true;
     const auto* column = tenant_column.column_of(table);
     if (column == nullptr || (!splits_partitions && column->kind != cql::ColumnKind::partition_key)) return false;
     // A tenant that is no value of the column has no rows in the table.
-    return std::ranges::any_of(tenants, [column](const auto& one) { return cql::from_text(*column->type, one).has_value(); });
+    return std::ranges::any_of(tenants,
+                               [column](const auto& one) { return cql::from_text(*column->type, one).has_value(); });
 }
 
 bool Scope::names(const cql::Table& table) const {

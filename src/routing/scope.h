@@ -25,6 +25,7 @@ class TablePattern {
   public:
     static Result<TablePattern> parse(std::string_view text);
     bool matches(std::string_view keyspace, std::string_view table) const;
+    bool matches_keyspace(std::string_view keyspace) const;
     /// Whether some table matches both; exact for what `*` can say.
     bool overlaps(const TablePattern& other) const;
     const std::string& text() const { return text_; }
@@ -56,6 +57,10 @@ struct Scope {
     bool all_tenants() const { return tenants.empty(); }
     /// By name alone; system keyspaces never.
     bool covers_table(std::string_view keyspace, std::string_view table) const;
+    /// Whether covers_table() holds for every possible name in the keyspace.
+    bool covers_keyspace(std::string_view keyspace) const;
+    /// Whether covers_table() may hold for some name in the keyspace.
+    bool reaches_keyspace(std::string_view keyspace) const;
     /// Whether this scope can select the rows of its tenants in the table, whatever the table's name.
     bool can_select(const cql::Table& table, const TenantColumns& tenant_column) const;
     /// Whether the patterns name the table, and no scope in `except` has all of it.

@@ -78,6 +78,12 @@ std::uint32_t ScopeMap::selector_for(const Scope& scope, const std::vector<bool>
     const auto key = scope.is_rest ? fmt::format("r{}", selector_of_.size()) : selector_key(scope, fits);
     const auto [known, is_new] = selectors_.try_emplace(key, selectors_.size());
     if (!is_new) return known->second;
+    outlines_.push_back(
+        std::make_shared<const Scope>(Scope{.tenants = std::vector<std::string>(scope.all_tenants() ? 0 : 1),
+                                            .allow = scope.allow,
+                                            .deny = scope.deny,
+                                            .splits_partitions = scope.splits_partitions,
+                                            .is_rest = scope.is_rest}));
     for (auto& table : tables_) {
         const bool covers = scope.moves(*table.base, tenant_column_) && !(scope.is_rest && table.whole);
         table.selectors.push_back(covers);

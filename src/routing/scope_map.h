@@ -49,6 +49,8 @@ class ScopeMap {
     /// By migration.
     const std::vector<std::uint32_t>& selectors() const { return selector_of_; }
     std::size_t selector_count() const { return selectors_.size(); }
+    /// The patterns and flags of a migration's scope. Of its tenants, only Scope::all_tenants() is valid.
+    const Scope& outline(std::size_t migration) const { return *outlines_[selector_of_[migration]]; }
 
   private:
     struct TenantType {
@@ -67,6 +69,7 @@ class ScopeMap {
     std::vector<TenantType> types_;
     std::map<std::string, std::uint32_t> selectors_;
     std::vector<std::uint32_t> selector_of_;
+    std::vector<std::shared_ptr<const Scope>> outlines_;  ///< by selector
 };
 using ScopeMapPtr = std::shared_ptr<const ScopeMap>;
 

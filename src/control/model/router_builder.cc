@@ -20,21 +20,28 @@ routing::Availability availability_of(const RouterBuilder::Input& input,
     return input.availability ? input.availability(phases) : routing::Availability();
 }
 
-/// Clients may use the tables of the schema's authority. Until that is known, complete scopes are served anyway.
-cql::SchemaPtr schema_of(const RouterBuilder::Input& input, const routing::Availability& availability) {
-    const auto authority = availability.stand_in.value_or(routing::primary_of(input.default_phase));
-    auto schema = input.schema(authority);
-    return schema ? schema : input.schema(routing::other(authority));
-}
-
 }  // namespace
+
+routing::SchemaCombiner::Combined RouterBuilder::schema_of(const Input& input,
+                                                           const routing::Availability& availability,
+                                                           std::span<const routing::MigrationRoute> routes,
+                                                           std::function<const routing::Scope&(std::size_t)> scope,
+                                                           std::size_t unchanged) {
+    const auto side = availability.stand_in.value_or(routing::primary_of(input.default_phase));
+    return schemas_.combine({side, input.schema(side), input.schema(routing::other(side)), input.tenant_column, routes,
+                             std::move(scope), unchanged});
+}
 
 routing::RouterPtr RouterBuilder::build(const Input& input) {
     routes_.clear();
     for (const auto* migration : input.migrations) routes_.push_back(route_of(*migration));
     const auto availability = availability_of(input, routes_);
-    map_scopes(input, schema_of(input, availability));
-    return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability);
+    const auto unchanged = is_prefix_of(input.migrations) ? mapped_.size() : 0;
+    const auto scope = [&](std::size_t at) -> const routing::Scope& { return input.migrations[at]->scope; };
+    const auto combined = schema_of(input, availability, routes_, scope, unchanged);
+    map_scopes(input, combined.schema, unchanged);
+    return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
+                                             input.closures, combined.borrowed);
 }
 
 routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& migration) {
@@ -45,10 +52,15 @@ routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& mig
     if (is_new) routes.emplace_back();
     routes[static_cast<std::size_t>(known - mapped_.begin())] = route_of(migration);
     const auto availability = availability_of(input, routes);
-    if (schema_of(input, availability) != scopes_->schema()) return nullptr;
+    const auto scope = [&](std::size_t at) -> const routing::Scope& {
+        return at < mapped_.size() ? mapped_[at].scope : migration.scope;
+    };
+    const auto combined = schema_of(input, availability, routes, scope, mapped_.size());
+    if (combined.schema != scopes_->schema()) return nullptr;
     if (is_new) extend(*scopes_, std::array{&migration});
     routes_ = std::move(routes);
-    return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability);
+    return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
+                                             input.closures, combined.borrowed);
 }
 
 bool RouterBuilder::is_prefix_of(std::span<const Migration* const> migrations) {
@@ -63,9 +75,9 @@ bool RouterBuilder::is_prefix_of(std::span<const Migration* const> migrations) {
     return true;
 }
 
-void RouterBuilder::map_scopes(const Input& input, cql::SchemaPtr schema) {
+void RouterBuilder::map_scopes(const Input& input, cql::SchemaPtr schema, std::size_t unchanged) {
     const bool can_extend = scopes_ && scopes_->schema() == schema && scopes_->tenant_column() == input.tenant_column &&
-                            is_prefix_of(input.migrations);
+                            unchanged == mapped_.size();
     if (can_extend && mapped_.size() == input.migrations.size()) return;
     if (!can_extend) mapped_.clear();
     extend(can_extend ? *scopes_ : routing::ScopeMap(std::move(schema), input.tenant_column),

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "control/model/migration.h"
 #include "routing/router.h"
+#include "routing/schema_combiner.h"
 
 namespace penumbra::control {
 
@@ -23,6 +24,7 @@ class RouterBuilder {
         /// Gets the phases of the migrations. May be empty.
         std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
         std::function<cql::SchemaPtr(routing::Side)> schema = {};  ///< null while unknown
+        routing::Closures closures = {};
     };
 
     routing::RouterPtr build(const Input& input);
@@ -40,9 +42,15 @@ class RouterBuilder {
 
     /// Whether the mapped migrations are the first of these, with unchanged scopes.
     bool is_prefix_of(std::span<const Migration* const> migrations);
-    void map_scopes(const Input& input, cql::SchemaPtr schema);
+    /// `scope` returns the scope at a position in `routes`. The first `unchanged` ones are those of `mapped_`.
+    routing::SchemaCombiner::Combined schema_of(const Input& input, const routing::Availability& availability,
+                                                std::span<const routing::MigrationRoute> routes,
+                                                std::function<const routing::Scope&(std::size_t)> scope,
+                                                std::size_t unchanged);
+    void map_scopes(const Input& input, cql::SchemaPtr schema, std::size_t unchanged);
     void extend(routing::ScopeMap scopes, std::span<const Migration* const> migrations);
 
+    routing::SchemaCombiner schemas_;
     routing::ScopeMapPtr scopes_;
     std::vector<Mapped> mapped_;
     std::vector<routing::MigrationRoute> routes_;  ///< as `mapped_`

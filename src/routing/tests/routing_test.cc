@@ -214,6 +214,54 @@ TEST(Router, TheSourceIsDoneWhenNobodyComesBackToIt) {
     EXPECT_TRUE(done({migration(1, Phase::target_only, {kAcme})}, Phase::target_only));
 }
 
+TEST(Router, ATenantKeyIsPinnedByABegunMigrationOfNamedTenants) {
+    const auto pins = [](ScopeRoute one, std::string_view name) {
+        return Router::build(input({std::move(one)}))->pins_tenant_key("shop", name);
+    };
+    EXPECT_TRUE(pins(migration(1, Phase::shadow_async, {kAcme}), "orders"));
+    EXPECT_TRUE(pins(migration(1, Phase::target_only, {kAcme}), "settings")) << "it could get a tenant column";
+    EXPECT_FALSE(pins(migration(1, Phase::source_only, {kAcme}), "orders"));
+    EXPECT_FALSE(pins(migration(1, Phase::target_only, {kAcme}, {"shop.orders"}), "settings"));
+    EXPECT_FALSE(pins(migration(1, Phase::target_only, {}), "orders"));
+}
+
+TEST(Router, TablesAndKeyspacesAreCompleteByWholeMigrations) {
+    const auto whole =
+        Router::build(input({migration(1, Phase::target_only, {}, {"shop.*", "logs.*"}, {"logs.kept"})}));
+    EXPECT_TRUE(whole->is_complete("shop"));
+    EXPECT_TRUE(whole->is_complete("shop", "orders"));
+    EXPECT_TRUE(whole->is_complete("logs", "future"));
+    EXPECT_FALSE(whole->is_complete("logs", "kept"));
+    EXPECT_FALSE(whole->is_complete("logs"));
+    EXPECT_FALSE(Router::build(input({migration(1, Phase::target_only, {kAcme})}))->is_complete("shop", "orders"));
+
+    auto rest = migration(2, Phase::target_only, {});
+    rest.scope.is_rest = true;
+    const auto mixed = Router::build(input({migration(1, Phase::shadow_sync, {kAcme}, {"shop.*"}), rest}));
+    EXPECT_TRUE(mixed->is_complete("shop", "settings"));
+    EXPECT_TRUE(mixed->is_complete("logs"));
+    EXPECT_FALSE(mixed->is_complete("shop", "orders"));
+    EXPECT_FALSE(mixed->is_complete("shop", "future"));
+    EXPECT_FALSE(mixed->is_complete("system"));
+}
+
+TEST(Closures, CloseRowsByTableSideScopeAndIndex) {
+    using Rows = ClosedTable::Rows;
+    const Closures closures{{{"shop", "orders", Rows::on_target, "behind"},
+                             {"logs", "", Rows::of_no_migration, "unowned"},
+                             {"shop", "carts", Rows::all, "building", "v"}},
+                            {ScopeId(9)}};
+    const Route moved{ScopeId(1), Phase::target_primary}, unmoved;
+    EXPECT_EQ(closures.refusal("shop", "orders", moved), "behind");
+    EXPECT_EQ(closures.refusal("shop", "orders", unmoved), "");
+    EXPECT_EQ(closures.refusal("logs", "any", unmoved), "unowned");
+    EXPECT_EQ(closures.refusal("logs", "any", moved), "");
+    EXPECT_EQ(closures.refusal("shop", "carts", moved, {"v"}), "building");
+    EXPECT_EQ(closures.refusal("shop", "carts", moved), "");
+    EXPECT_NE(closures.refusal("any", "any", {ScopeId(9), Phase::source_only}), "");
+    EXPECT_EQ(closures.refusal("system", "local", {ScopeId(9), Phase::source_only}), "");
+}
+
 TEST(Router, ATenantThatIsNoValueOfTheColumnIsNamed) {
     std::vector<std::string> warnings;
     const auto router = Router::build(input({migration(1, Phase::shadow_sync, {"acme"}, {"shop.orders"})}), &warnings);
