@@ -93,7 +93,7 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
     // The control connection accepts an adopted cluster at its next attempt.
     const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
     while (!context_.cluster(to).is_connected() && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(250));
-    schema::SchemaCopy copy(context_.schema_context(), routing::other(to));
+    schema::SchemaCopy copy(context_.schema_context(), routing::other(to), [this] { return with_.proxy.router(); });
     auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
     CO_TRY(auto report, std::move(copied));
     co_return std::move(report.left);
@@ -177,9 +177,6 @@ Task<Status> Workflow::start_upkeep() {
     schema::SchemaKeeper::Options keeping;
     keeping.continues = fleet_ == nullptr;
     keeping.router = [this] { return with_.proxy.router(); };
-    keeping.on_resync = [this](schema::TableName table, std::string why) {
-        return coordinator_->void_table(std::move(table.first), std::move(table.second), std::move(why));
-    };
     schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(keeping));
     auto kept = co_await schema_keeper_->start();
     CO_TRY(std::move(kept));
@@ -272,7 +269,8 @@ void Workflow::start_watch() {
 void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     api.schema_changes = context_.schema_changes.get();
     schema_copy_ =
-        std::make_unique<schema::SchemaCopy>(context_.schema_context(), routing::primary_of(with_.default_phase()));
+        std::make_unique<schema::SchemaCopy>(context_.schema_context(), routing::primary_of(with_.default_phase()),
+                                             [this] { return with_.proxy.router(); });
     schema_copy_->accept(coordinator_->schema_adjuster().accepted());
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);

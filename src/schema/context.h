@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <memory>
 
 #include "cluster/cluster.h"
@@ -22,6 +23,8 @@ struct Context {
     std::shared_ptr<OwedSchema> owed_schema;
     Nanos request_timeout{};
     Nanos schema_timeout{};
+    /// Closes and opens tables by OwedSchema::closed_tables(). May be empty.
+    std::function<Task<void>()> on_pending_schema = {};
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
 };

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
+#include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 
 namespace penumbra::schema {
@@ -35,7 +37,25 @@ SchemaObject object_of(const cql::Statement& statement, std::string_view keyspac
     // Of an index or a view it is the table that matters: dropped with it, and made after it.
     const auto& name = statement.table ? statement.table : statement.schema ? statement.schema->name : statement.table;
     object.keyspace = name.keyspace.empty() ? keyspace : name.keyspace;
+    // CREATE MATERIALIZED VIEW ks.v AS SELECT .. FROM t
+    if (name.keyspace.empty() && statement.schema && statement.schema->name.qualified())
+        object.keyspace = statement.schema->name.keyspace;
     object.name = name.name;
+    return object;
+}
+
+SchemaObject subject_of(const cql::Statement& statement, std::string_view keyspace, const cql::Schema* schema) {
+    using Object = cql::SchemaStatement::Object;
+    auto object = object_of(statement, keyspace);
+    const auto kind = statement.schema ? statement.schema->object : Object::table;
+    if (kind == Object::table || kind == Object::materialized_view || kind == Object::trigger) return object;
+    if (kind == Object::index && statement.table) return object;
+    const auto name = std::exchange(object.name, {});
+    if (kind != Object::index || schema == nullptr) return object;
+    for (const auto* table : schema->tables()) {
+        if (table->keyspace == object.keyspace && std::ranges::count(table->indexes, name, &cql::Index::name) > 0)
+            object.name = table->name;
+    }
     return object;
 }
 
@@ -72,6 +92,7 @@ Task<Status> OwedSchema::load() {
     CO_TRY(auto changes, std::move(loaded));
     const std::lock_guard lock(mutex_);
     changes_ = std::move(changes);
+    for (const auto& change : changes_) note_removal(cql::parse(change.statement), change.keyspace, change.at);
     count_ = changes_.size();
     if (!changes_.empty()) {
         last_ = changes_.back().id;
@@ -86,6 +107,7 @@ Task<OwedSchemaChange> OwedSchema::begin(OwedSchemaChange change) {
         change.id = ++last_;
         change.in_flight = true;
         changes_.push_back(change);
+        note_removal(cql::parse(change.statement), change.keyspace, change.at);
         count_ = changes_.size();
     }
     if (ledger_ != nullptr) {
@@ -170,6 +192,64 @@ bool OwedSchema::is_behind(const OwedSchemaChange& change) const {
         // A refused one holds up what is about the same, any other all: they are made in their order.
         return one.state != State::refused || object_behind(one).meets(object);
     });
+}
+
+std::vector<routing::ClosedTable> OwedSchema::closed_tables() const {
+    std::vector<routing::ClosedTable> closed;
+    if (count_ == 0 || INJECT("proxy.forget_pending_ddl")) return closed;
+    for (const auto side : routing::kSides) {
+        for (const auto& change : list(side)) {
+            const auto statement = cql::parse(change.statement);
+            if (change.in_flight || change.state == State::asked || !statement.schema) continue;
+            if (change.state == State::refused && !cql::ddl::removes_data(statement)) continue;
+            auto subject = subject_of(statement, change.keyspace, nullptr);
+            const bool makes_or_drops_keyspace = statement.schema->object == cql::SchemaStatement::Object::keyspace &&
+                                                 statement.schema->verb != cql::SchemaStatement::Verb::alter;
+            if (subject.keyspace.empty() || (subject.name.empty() && !makes_or_drops_keyspace)) continue;
+            auto why = fmt::format(
+                "the {} does not serve {}{}{} until it has applied a pending schema change; see `penumbra schema "
+                "report`",
+                routing::to_string(side), subject.keyspace, subject.name.empty() ? "" : ".", subject.name);
+            routing::ClosedTable table{std::move(subject.keyspace), std::move(subject.name),
+                                       routing::ClosedTable::rows_on(side), std::move(why)};
+            if (std::ranges::count(closed, table) == 0) closed.push_back(std::move(table));
+        }
+    }
+    return closed;
+}
+
+OwedSchema::Announcement::Announcement(OwedSchema& owed, const cql::Statement& statement, std::string_view keyspace,
+                                       std::int64_t at)
+    : owed_(owed) {
+    const std::lock_guard lock(owed_.mutex_);
+    subject_ = owed_.announced_.insert(owed_.announced_.end(), subject_of(statement, keyspace, nullptr));
+    owed_.note_removal(statement, keyspace, at);
+}
+
+OwedSchema::Announcement::~Announcement() {
+    const std::lock_guard lock(owed_.mutex_);
+    owed_.announced_.erase(subject_);
+}
+
+bool OwedSchema::is_changing(std::string_view keyspace, std::string_view table) const {
+    const SchemaObject object{std::string(keyspace), std::string(table)};
+    const std::lock_guard lock(mutex_);
+    return std::ranges::any_of(announced_, [&](const auto& one) { return one.meets(object); }) ||
+           std::ranges::any_of(changes_,
+                               [&](const auto& one) { return one.in_flight && object_behind(one).meets(object); });
+}
+
+void OwedSchema::note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at) {
+    // A server drops no type that a table uses.
+    const bool is_of_type = statement.schema && statement.schema->object == cql::SchemaStatement::Object::type;
+    if (is_of_type || !cql::ddl::removes_data(statement)) return;
+    auto object = object_of(statement, keyspace);
+    emptied_.note(std::move(object.keyspace), std::move(object.name), at);
+}
+
+bool OwedSchema::was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const {
+    const std::lock_guard lock(mutex_);
+    return emptied_.since(keyspace, table, wall_micros);
 }
 
 std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope) const {

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -12,10 +13,13 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "cql/language/statement.h"
+#include "cql/schema/schema.h"
 #include "cql/types/uuid.h"
+#include "routing/closures.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
+#include "schema/emptied_tables.h"
 
 namespace penumbra::schema {
 
@@ -39,6 +43,19 @@ struct OwedSchemaChange {
 };
 std::string_view to_string(OwedSchemaChange::State state);
 Result<OwedSchemaChange::State> parse_owed_state(std::string_view text);
+
+/// The keyspace and the table, type, … that a statement changes; the name is empty for a whole keyspace.
+struct SchemaObject {
+    std::string keyspace;
+    std::string name;
+    bool meets(const SchemaObject& other) const {
+        return keyspace == other.keyspace && (name.empty() || other.name.empty() || name == other.name);
+    }
+};
+SchemaObject object_of(const cql::Statement& statement, std::string_view keyspace);
+/// The table or view whose requests a statement affects, or else its keyspace. The table of a DROP INDEX is looked up
+/// in `schema`, which may be null.
+SchemaObject subject_of(const cql::Statement& statement, std::string_view keyspace, const cql::Schema* schema);
 
 /// A table as it was seen last. Made again, or without a column that was dropped, it has another `identity`.
 struct SeenTable {
@@ -64,6 +81,19 @@ class SchemaLedger {
 /// them. While one that concerns a migration's tables is here, `schemas_agree` is closed for it. Any shard.
 class OwedSchema {
   public:
+    /// Makes is_changing() and was_emptied_since() aware of a client's statement, also of one that only one cluster
+    /// gets. It lives from before the first cluster is asked until the new schemas are loaded.
+    class Announcement {
+      public:
+        Announcement(OwedSchema& owed, const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
+        ~Announcement();
+        Announcement(const Announcement&) = delete;
+
+      private:
+        OwedSchema& owed_;
+        std::list<SchemaObject>::iterator subject_;
+    };
+
     /// Null: what is owed is forgotten with the process.
     explicit OwedSchema(SchemaLedger* ledger = nullptr) : ledger_(ledger) {}
     OwedSchema(const OwedSchema&) = delete;
@@ -90,27 +120,28 @@ class OwedSchema {
     /// A sentence for each that concerns tables of the scope.
     std::vector<std::string> problems_of(const routing::Scope& scope) const;
 
+    /// The rows that a cluster must not serve, because it lacks a change that may have been acknowledged.
+    std::vector<routing::ClosedTable> closed_tables() const;
+    /// Whether a client's change of this table or of its keyspace is in flight.
+    bool is_changing(std::string_view keyspace, std::string_view table) const;
+    /// Whether a TRUNCATE or a change that removes data of the table began at or after that time. See EmptiedTables.
+    bool was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const;
+
   private:
     void tell(const Status& how) const;
+    /// Requires the lock.
+    void note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
 
     SchemaLedger* const ledger_;
     Log log_{"schema"};
     mutable std::mutex mutex_;  // guards the rest
     std::vector<OwedSchemaChange> changes_;
+    std::list<SchemaObject> announced_;
+    EmptiedTables emptied_;
     std::uint64_t last_ = 0;
     bool is_loaded_ = false;
     std::function<void()> listener_;
     std::atomic<std::size_t> count_{0};  ///< of changes_, to be read without the lock
 };
-
-/// The keyspace and the table, type, … that a statement changes; the name is empty for a whole keyspace.
-struct SchemaObject {
-    std::string keyspace;
-    std::string name;
-    bool meets(const SchemaObject& other) const {
-        return keyspace == other.keyspace && (name.empty() || other.name.empty() || name == other.name);
-    }
-};
-SchemaObject object_of(const cql::Statement& statement, std::string_view keyspace);
 
 }  // namespace penumbra::schema

@@ -35,6 +35,36 @@ std::set<std::string> keyspaces_of(const cql::Schema& schema) {
     return found;
 }
 
+/// The part of a schema that passes both filters.
+cql::SchemaPtr part_of(const cql::Schema& schema, const std::function<bool(const std::string&)>& has_keyspace,
+                       const std::function<bool(const cql::Table&)>& has_table) {
+    auto part = std::make_shared<cql::Schema>();
+    part->set_features(schema.features());
+    for (const auto& [keyspace, replication] : schema.keyspaces()) {
+        if (!has_keyspace(keyspace)) continue;
+        part->add_keyspace(keyspace, replication);
+        part->edit_keyspace_options(keyspace) = schema.keyspace_options(keyspace);
+        for (const auto& type : schema.udts(keyspace)) part->add_udt(type);
+    }
+    for (const auto& function : schema.functions()) {
+        if (part->has_keyspace(function.keyspace)) part->add_function(function);
+    }
+    for (const auto* table : schema.tables()) {
+        const bool is_kept = part->has_keyspace(table->keyspace) && !schema.is_servers_own(*table) && has_table(*table);
+        if (is_kept || routing::is_system_keyspace(table->keyspace)) part->add_table(*table);
+    }
+    return part;
+}
+
+cql::SchemaPtr without_complete(cql::SchemaPtr schema, const routing::Router& router) {
+    if (std::ranges::count(router.migration_phases(), routing::Phase::target_only) == 0) return schema;
+    return part_of(
+        *schema, [&](const std::string& keyspace) { return !router.is_complete(keyspace); },
+        [&](const cql::Table& table) {
+            return !router.is_complete(table.keyspace, table.is_view ? table.base : table.name);
+        });
+}
+
 Result<std::string> create_function(const cql::Row& row) {
     TRY(const auto keyspace, row.text("keyspace_name"));
     TRY(const auto name, row.text("function_name"));
@@ -68,10 +98,11 @@ Result<std::string> create_aggregate(const cql::Row& row) {
 
 }  // namespace
 
-SchemaCopy::SchemaCopy(Context context, routing::Side primary)
+SchemaCopy::SchemaCopy(Context context, routing::Side primary, std::function<routing::RouterPtr()> router)
     : context_(std::move(context)),
       from_(primary),
       to_(routing::other(primary)),
+      router_(std::move(router)),
       from_session_(context_.cluster(from_).session()),
       to_session_(context_.cluster(to_).session()) {}
 
@@ -82,7 +113,8 @@ Task<Result<SchemaCopy::Schemas>> SchemaCopy::look() {
     if (!primary) co_return fail(std::move(primary).error().in(fmt::format("the {}", routing::to_string(from_))));
     auto there = co_await to_session_->schema_as_of(now, by);
     if (!there) co_return fail(std::move(there).error().in(fmt::format("the {}", routing::to_string(to_))));
-    co_return Schemas{primary.value(), there.value()};
+    const auto router = router_();
+    co_return Schemas{without_complete(primary.value(), *router), without_complete(there.value(), *router)};
 }
 
 Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
@@ -137,27 +169,16 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     CO_TRY(const auto details, std::move(read));
     Report report;
     report.from = from_;
-    auto options = context_.ddl[static_cast<std::size_t>(to_)];
-    options.tables = schemas.from;
     auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
+    auto back = statements_back(schemas);
     if (dry_run == DryRun::yes) {
-        for (const auto& text : statements) {
-            auto translation = translate_for(*to_session_, options, text, {});
-            SchemaChangeRecord step;
-            step.statement = text;
-            step.outcome = translation.refused()         ? Outcome::refused
-                           : translation.steps.empty()   ? Outcome::nothing
-                           : translation.changes.empty() ? Outcome::same
-                                                         : Outcome::translated;
-            step.error = std::move(translation.refusal);
-            step.changes = std::move(translation.changes);
-            for (const auto& one : translation.steps) step.sent.push_back(one.text);
-            add_step(std::move(step), report);
-        }
+        plan_all(to_, statements, schemas.from, report);
+        plan_all(from_, back, schemas.to, report);
         report.not_carried = not_carried(schemas);
         co_return report;
     }
-    co_await make_all(std::move(statements), std::move(options), &report);
+    co_await make_all(to_, std::move(statements), schemas.from, &report);
+    co_await make_all(from_, std::move(back), schemas.to, &report);
     auto again = co_await look();
     CO_TRY(const auto now, std::move(again));
     report.left = problems(now);
@@ -165,30 +186,73 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     co_return report;
 }
 
-Task<void> SchemaCopy::make_all(std::vector<std::string> statements, cql::ddl::Options options, Report* report) {
+std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas) const {
+    const auto router = router_();
+    const auto is_shadow = [this](routing::Phase phase) {
+        return routing::is_shadowed(phase) && routing::primary_of(phase) == to_;
+    };
+    const auto is_wanted = [&](const cql::Table& table) {
+        const auto& base = table.is_view ? table.base : table.name;
+        // A pending change may be the DROP that the table has missed.
+        return !schemas.from->table(table.keyspace, base) &&
+               !context_.owed_schema->concerns(to_, table.keyspace, base) &&
+               std::ranges::any_of(router->table(table.keyspace, base).phases(), is_shadow);
+    };
+    std::set<std::string> keyspaces;
+    for (const auto* table : schemas.to->tables()) {
+        if (!schemas.to->is_servers_own(*table) && is_wanted(*table)) keyspaces.insert(table->keyspace);
+    }
+    const auto wanted = part_of(
+        *schemas.to, [&](const std::string& keyspace) { return keyspaces.contains(keyspace); }, is_wanted);
+    return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
+}
+
+void SchemaCopy::plan_all(routing::Side side, const std::vector<std::string>& statements, const cql::SchemaPtr& tables,
+                          Report& report) const {
+    auto options = context_.ddl[static_cast<std::size_t>(side)];
+    options.tables = tables;
+    for (const auto& text : statements) {
+        auto translation = translate_for(session(side), options, text, {});
+        SchemaChangeRecord step;
+        step.statement = text;
+        step.outcome = translation.refused()         ? Outcome::refused
+                       : translation.steps.empty()   ? Outcome::nothing
+                       : translation.changes.empty() ? Outcome::same
+                                                     : Outcome::translated;
+        step.error = std::move(translation.refusal);
+        step.changes = std::move(translation.changes);
+        for (const auto& one : translation.steps) step.sent.push_back(one.text);
+        add_step(side, std::move(step), report);
+    }
+}
+
+Task<void> SchemaCopy::make_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables,
+                                Report* report) {
+    auto options = context_.ddl[static_cast<std::size_t>(side)];
+    options.tables = std::move(tables);
     const auto& clock = Shard::here().clock();
     const std::string no_keyspace;
     std::optional<Endpoint> node;
     for (const auto& text : statements) {
-        auto made = co_await make_there(to_session_.get(), options, text, no_keyspace, context_.schema_timeout, &node);
+        auto made = co_await make_there(&session(side), options, text, no_keyspace, context_.schema_timeout, &node);
         if (made.not_taken) node.reset();
         // A node that is down never agrees, so after one timeout only the last statement waits.
         if (node && (report->nodes_agree || &text == &statements.back())) {
             const auto by = Deadline::in(clock, context_.request_timeout);
-            report->nodes_agree = co_await await_agreement(to_session_.get(), *node, by);
+            report->nodes_agree = co_await await_agreement(&session(side), *node, by);
         }
         // The options that a table can have depend on whether its keyspace got tablets.
         if (text.starts_with("CREATE KEYSPACE")) {
             const auto seen = co_await look();
             if (!seen) made.record.changes.push_back({"the new keyspace could not be read back", seen.error().what});
         }
-        add_step(std::move(made.record), *report);
+        add_step(side, std::move(made.record), *report);
     }
 }
 
-void SchemaCopy::add_step(SchemaChangeRecord step, Report& report) const {
+void SchemaCopy::add_step(routing::Side side, SchemaChangeRecord step, Report& report) const {
     step.at = Shard::here().clock().wall_micros();
-    step.cluster = routing::to_string(to_);
+    step.cluster = routing::to_string(side);
     report.steps.push_back(std::move(step));
 }
 

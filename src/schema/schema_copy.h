@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -7,6 +8,7 @@
 
 #include "cluster/session.h"
 #include "cql/ddl/describe.h"
+#include "routing/router.h"
 #include "schema/accepted_losses.h"
 #include "schema/context.h"
 #include "schema/schema_changes.h"
@@ -14,6 +16,7 @@
 namespace penumbra::schema {
 
 /// Compares the whole schemas of both clusters, and gives the one that is not the primary of `--phase` what it lacks.
+/// The primary gets the tables that only the other cluster has, if it is their shadow. Complete tables are left out.
 /// Lives on the shard that made it, which is one of both clusters'.
 class SchemaCopy {
   public:
@@ -33,7 +36,8 @@ class SchemaCopy {
         bool nodes_agree = true;
     };
 
-    SchemaCopy(Context context, routing::Side primary);
+    /// `router` returns the newest router.
+    SchemaCopy(Context context, routing::Side primary, std::function<routing::RouterPtr()> router);
 
     void accept(AcceptedLosses accepted) { accepted_ = std::move(accepted); }
 
@@ -44,20 +48,27 @@ class SchemaCopy {
 
   private:
     struct Schemas {
-        cql::SchemaPtr from, to;
+        cql::SchemaPtr from, to;  ///< without complete tables and keyspaces
     };
     Task<Result<Schemas>> look();
     /// The bodies of functions, which a Schema does not hold.
     Task<Result<cql::ddl::SchemaDetails>> read_details();
     std::vector<std::string> problems(const Schemas& schemas) const;
     std::vector<std::string> not_carried(const Schemas& schemas) const;
-    /// Sends all statements to one node, which therefore knows what each depends on.
-    Task<void> make_all(std::vector<std::string> statements, cql::ddl::Options options, Report* report);
-    void add_step(SchemaChangeRecord step, Report& report) const;
+    /// The statements for the tables that only `to_` has, and whose shadow is `from_`.
+    std::vector<std::string> statements_back(const Schemas& schemas) const;
+    /// Adds the steps that make_all() would take.
+    void plan_all(routing::Side side, const std::vector<std::string>& statements, const cql::SchemaPtr& tables,
+                  Report& report) const;
+    /// Sends all statements to one node, which therefore knows what each depends on. They describe `tables`.
+    Task<void> make_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);
+    void add_step(routing::Side side, SchemaChangeRecord step, Report& report) const;
+    cluster::Session& session(routing::Side side) const { return side == to_ ? *to_session_ : *from_session_; }
 
     const Context context_;
     const routing::Side from_;
     const routing::Side to_;
+    const std::function<routing::RouterPtr()> router_;
     std::unique_ptr<cluster::Session> from_session_, to_session_;
     AcceptedLosses accepted_;
 };

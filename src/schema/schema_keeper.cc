@@ -4,10 +4,10 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
+#include "schema/column_drop.h"
 #include "schema/schema_there.h"
 
 namespace penumbra::schema {
@@ -107,6 +107,10 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
             const bool paid = co_await self->pay_all(side);
             takes = takes && paid;
         }
+        if (owes && self->context_.on_pending_schema) {
+            auto opening = self->context_.on_pending_schema();
+            co_await std::move(opening);
+        }
         const bool watched = co_await self->watch();
         takes = takes && watched;
         pause = takes ? self->options_.gather
@@ -170,20 +174,17 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
     co_return takes;
 }
 
-std::string SchemaKeeper::columns_to_drop(const cql::Statement& statement, const SchemaObject& object,
-                                          const cql::Schema& primary, const cql::Schema& there) {
-    const auto* wanted = primary.table(object.keyspace, object.name);
-    const auto* present = there.table(object.keyspace, object.name);
-    if (present == nullptr) return {};
-    std::vector<std::string> columns;
-    for (const auto& name : cql::ddl::altered_columns(statement)) {
-        const auto* column = present->column(name);
-        const auto* again = wanted ? wanted->column(name) : nullptr;
-        if (column != nullptr && (again == nullptr || !(*again == *column)))
-            columns.push_back(cql::quote_identifier(name));
+std::set<std::string> SchemaKeeper::columns_added_later(const OwedSchemaChange& drop) const {
+    const auto object = object_of(cql::parse(drop.statement), drop.keyspace);
+    std::set<std::string> columns;
+    for (const auto& later : context_.owed_schema->list(drop.to)) {
+        const auto statement = cql::parse(later.statement);
+        if (later.id <= drop.id || cql::ddl::removes_data(statement) ||
+            !object_of(statement, later.keyspace).meets(object))
+            continue;
+        for (auto& name : cql::ddl::altered_columns(statement)) columns.insert(std::move(name));
     }
-    if (columns.empty()) return {};
-    return fmt::format("ALTER TABLE {} DROP ({})", present->cql_name(), fmt::join(columns, ", "));
+    return columns;
 }
 
 Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
@@ -194,8 +195,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const auto object = object_of(*statement, change.keyspace);
     if (statement->kind == cql::StatementKind::truncate) {
         TableName table(object.keyspace, object.name);
-        auto why = fmt::format("a TRUNCATE did not reach the {} in time", routing::to_string(to));
-        const bool ordered = co_await resync(std::move(table), std::move(why));
+        const bool ordered = co_await resync(std::move(table));
         co_return ordered ? Paid::yes : Paid::not_now;
     }
     const auto now = Shard::here().clock().now();
@@ -221,7 +221,15 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     auto text = change.statement;
-    if (drops_columns && knows_primary) text = columns_to_drop(*statement, object, *primary.value(), *there.value());
+    ColumnDrop drop;
+    if (drops_columns && knows_primary) {
+        // A resync cannot remove the old values of rows whose authority is this cluster.
+        const bool is_authority = options_.router()->has_rows_on(to, object.keyspace, object.name);
+        drop = plan_column_drop(change, *primary.value(), *there.value(),
+                                is_authority ? columns_added_later(change) : std::set<std::string>());
+        text = drop.dated.empty() ? drop.text : drop.dated;
+        if (!drop.dated.empty()) on_primary = Effect::there;
+    }
 
     MadeThere made;
     made.record.statement = change.statement;
@@ -245,7 +253,13 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     } else {
         made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text),
                                    change.keyspace, context_.schema_timeout);
+        if (!drop.dated.empty() && !made.is_made() && !made.not_taken) {
+            // Older releases of ScyllaDB take no timestamp here.
+            made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], drop.text,
+                                       change.keyspace, context_.schema_timeout);
+        }
         made.record.statement = change.statement;
+        if (made.not_taken && !context_.cluster(to).is_connected()) co_return Paid::not_now;
         if (made.not_taken && ++tries_[change.id] < kMostTries) {
             log_.warn("a cluster cannot apply a schema change now; retrying",
                       {kv("cluster", to), kv("error", made.record.error)});
@@ -263,7 +277,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
                   {kv("cluster", to), kv("keyspace", object.keyspace), kv("name", object.name)});
         co_return Paid::yes;
     }
-    if (!cql::ddl::is_kept(*statement)) co_return Paid::yes;  // reported, and compared
+    if (!made.not_taken && !cql::ddl::is_kept(*statement)) co_return Paid::yes;  // reported, and compared
     if (change.state != State::refused) {
         log_.error("a cluster rejected a pending schema change; see `penumbra schema report`",
                    {kv("cluster", to), kv("error", made.record.error)});
@@ -316,15 +330,13 @@ Task<bool> SchemaKeeper::watch() {
     }
     bool ordered = true;
     for (const auto& [table, clusters] : remade) {
-        // Made on both in one turn it is empty on both, and only older entries of the journal could differ there.
-        const bool both = clusters == 2 && !was_late(table);
-        std::string why = both ? "" : "it was recreated on one cluster before the other";
-        const bool done = co_await resync(table, std::move(why));
+        // Also if both made it in one turn: older entries of the journal could still differ.
+        const bool done = co_await resync(table);
         ordered = ordered && done;
     }
     for (const auto& [table, clusters] : narrowed) {
         if ((clusters == 2 && !was_late(table)) || remade.contains(table)) continue;
-        const bool done = co_await resync(table, "a column was dropped on one cluster before the other");
+        const bool done = co_await resync(table);
         ordered = ordered && done;
     }
     // Only now: should we end before, the next process orders them again.
@@ -340,8 +352,7 @@ Task<bool> SchemaKeeper::watch() {
     co_return true;
 }
 
-/// `why` empty: the log stays silent.
-Task<bool> SchemaKeeper::resync(TableName table, std::string why) {
+Task<bool> SchemaKeeper::resync(TableName table) {
     for (const auto side : {Side::source, Side::target}) {
         const auto known = schema(side);
         // Where one has no such table there is nothing to compare yet; when it gets it, we come here again. Of a
@@ -356,7 +367,6 @@ Task<bool> SchemaKeeper::resync(TableName table, std::string why) {
                    {kv("table", table.first + "." + table.second), kv("error", ordered.error().what)});
         co_return false;
     }
-    if (!why.empty() && options_.on_resync) co_await options_.on_resync(std::move(table), std::move(why));
     co_return true;
 }
 

@@ -38,8 +38,6 @@ class SchemaKeeper {
         bool continues = true;
         /// The newest router.
         std::function<routing::RouterPtr()> router;
-        /// Told of a table whose rows were not the same on both clusters for a while, and why.
-        std::function<Task<void>(TableName table, std::string why)> on_resync;
     };
     SchemaKeeper(Context context, Options options);
     ~SchemaKeeper();
@@ -64,10 +62,8 @@ class SchemaKeeper {
     /// False: the cluster takes nothing now.
     Task<bool> pay_all(Side to);
     Task<Paid> pay(OwedSchemaChange change);
-    /// An ALTER TABLE .. DROP for the columns that still have to go there; empty: none. One that the primary has again
-    /// stays: dropped now, it would lose what was written since. The table's resync takes away what is older.
-    static std::string columns_to_drop(const cql::Statement& statement, const SchemaObject& object,
-                                       const cql::Schema& primary, const cql::Schema& there);
+    /// The columns of a pending ALTER TABLE .. DROP that a later pending change adds again.
+    std::set<std::string> columns_added_later(const OwedSchemaChange& drop) const;
     /// False: what has to be resynced is not on disk yet.
     Task<bool> watch();
     static Identities identities(const cql::Schema& schema);
@@ -77,7 +73,7 @@ class SchemaKeeper {
     bool was_late(const TableName& table) const {
         return late_.contains(table) || late_.contains(TableName(table.first, std::string()));
     }
-    Task<bool> resync(TableName table, std::string why);
+    Task<bool> resync(TableName table);
     cluster::Session& session(Side side) { return *sessions_[static_cast<std::size_t>(side)]; }
     cql::SchemaPtr schema(Side side) const { return context_.cluster(side).schema(); }
 

@@ -1,0 +1,53 @@
+#include "schema/column_drop.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cql/ddl/effect.h"
+#include "cql/language/parser.h"
+
+namespace penumbra::schema {
+
+namespace {
+
+/// In microseconds. Cassandra stores milliseconds, and ScyllaDB microseconds.
+std::optional<std::int64_t> dropped_at(const cql::Table& table, const std::string& column) {
+    constexpr std::int64_t kMostMillis = 100'000'000'000'000;
+    const auto found = table.dropped.find(column);
+    if (found == table.dropped.end()) return std::nullopt;
+    return found->second > kMostMillis ? found->second : (found->second + 1) * 1000;
+}
+
+}  // namespace
+
+ColumnDrop plan_column_drop(const OwedSchemaChange& change, const cql::Schema& primary, const cql::Schema& there,
+                            const std::set<std::string>& added_later) {
+    const auto statement = cql::parse(change.statement);
+    const auto object = object_of(statement, change.keyspace);
+    const auto* wanted = primary.table(object.keyspace, object.name);
+    const auto* present = there.table(object.keyspace, object.name);
+    if (present == nullptr) return {};
+    std::vector<std::string> columns;
+    std::optional<std::int64_t> at;
+    for (const auto& name : cql::ddl::altered_columns(statement)) {
+        const auto* column = present->column(name);
+        if (column == nullptr) continue;
+        if (const auto* again = wanted ? wanted->column(name) : nullptr; again != nullptr && *again == *column) {
+            // The primary's record shows whether it applied a DROP that it did not confirm.
+            const auto dropped = dropped_at(*wanted, name).value_or(0);
+            const bool is_applied = change.state != OwedSchemaChange::State::asked || dropped >= change.at;
+            if (!is_applied || !added_later.contains(name)) continue;
+            at = std::max({at.value_or(0), change.at, dropped});
+        }
+        columns.push_back(cql::quote_identifier(name));
+    }
+    if (columns.empty()) return {};
+    const auto text = fmt::format("ALTER TABLE {} DROP ({})", present->cql_name(), fmt::join(columns, ", "));
+    return {text, at ? fmt::format("{} USING TIMESTAMP {}", text, *at) : std::string()};
+}
+
+}  // namespace penumbra::schema

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "cql/schema/schema.h"
+#include "schema/owed_schema.h"
+
+namespace penumbra::schema {
+
+/// A pending ALTER TABLE .. DROP, as a cluster gets it late.
+struct ColumnDrop {
+    std::string text;  ///< empty if no column has to go
+    /// The same at the time of the primary's DROP, so that later values survive. Empty unless a column comes back.
+    std::string dated;
+};
+
+/// A column that the primary has again is dropped only if it is in `added_later`. Otherwise a resync removes its old
+/// values, which works only for rows whose authority is the primary.
+ColumnDrop plan_column_drop(const OwedSchemaChange& change, const cql::Schema& primary, const cql::Schema& there,
+                            const std::set<std::string>& added_later);
+
+}  // namespace penumbra::schema
