@@ -18,6 +18,7 @@
 #include "app/settings/login_map.h"
 #include "cql/ddl/datacenter_names.h"
 #include "member/founding.h"
+#include "proxy/ddl/schema_events.h"
 
 namespace penumbra::app {
 
@@ -373,7 +374,7 @@ Task<Status> Server::start_workers() {
     // Of both clusters each change would be told twice.
     for (const auto side : routing::kSides) {
         context_->cluster(side).on_schema_event([this, side](const Bytes& frame) {
-            if (proxy_->router()->metadata_side() == side) proxy_->push_schema_event(frame);
+            if (proxy::shows_schema_event(*proxy_->router(), side, frame)) proxy_->push_schema_event(frame);
         });
     }
     roles_->start();

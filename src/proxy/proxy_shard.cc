@@ -444,11 +444,21 @@ void ProxyShard::report_not_understood(std::string_view text, Plan::Kind taken_f
               {kv("taken_for", read ? "read" : "write"), kv("statement", cql::shape(text)), kv("more", dropped)});
 }
 
+bool ProxyShard::may_borrow_schema() const {
+    return std::ranges::count(router_->migration_phases(), routing::other(default_primary()), routing::primary_of) > 0;
+}
+
 Task<Status> ProxyShard::see_schema() {
     const auto now = shard_.clock().now();
-    const auto by = Deadline{now + options().request_timeout};
-    auto seen = co_await context_.cluster(default_primary()).schema_as_of(now, by);
-    if (!seen) co_return fail(std::move(seen.error()));
+    std::vector<Task<Result<cql::SchemaPtr>>> looks;
+    looks.push_back(context_.cluster(default_primary()).schema_as_of(now, Deadline{now + options().request_timeout}));
+    // A silent cluster must leave time for the tables of the other one.
+    if (auto& other = context_.cluster(routing::other(default_primary())); may_borrow_schema() && other.is_connected())
+        looks.push_back(other.schema_as_of(now, Deadline{now + options().request_timeout / 2}));
+    auto seen = co_await when_all(std::move(looks));
+    for (auto& one : seen) {
+        if (!one) co_return fail(std::move(one.error()));
+    }
     co_return ok();
 }
 

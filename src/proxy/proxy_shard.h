@@ -99,8 +99,8 @@ struct ProxyContext {
     sync::RangeOrders* range_orders = nullptr;
     PreparedRegistry* prepared = nullptr;
     storage::OpenWrites* open_writes = nullptr;  ///< null in a fleet, which has WrittenScopes
-    TlsContextPtr tls;                          ///< of the listener; null: clients speak in clear
-    std::shared_ptr<ClientFiles> client_files;  ///< null: clients may take every descriptor
+    TlsContextPtr tls;                           ///< of the listener; null: clients speak in clear
+    std::shared_ptr<ClientFiles> client_files;   ///< null: clients may take every descriptor
     std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
     LoginVerifiers* login_verifiers = nullptr;
@@ -136,7 +136,8 @@ struct ProxyContext {
                 .schema_turns = schema_turns,
                 .owed_schema = owed_schema,
                 .request_timeout = options.request_timeout,
-                .schema_timeout = options.schema_timeout};
+                .schema_timeout = options.schema_timeout,
+                .on_pending_schema = on_pending_schema};
     }
 };
 
@@ -160,7 +161,7 @@ class ProxyShard final : Deferred {
     bool may_write(std::span<const routing::ScopeId> scopes) { return written_.may_write(scopes, fleet_->announce); }
     WrittenScopes& written_scopes() { return written_; }
     void hang_up();
-    /// A SCHEMA_CHANGE event frame of the primary, as Cluster::on_schema_event() gives it.
+    /// A SCHEMA_CHANGE event frame, as Cluster::on_schema_event() gives it.
     void push_schema_event(const Bytes& frame);
     /// Another proxy came or went: shown in the virtual tables from now on, and told to whoever registered.
     void set_peers(ProxiesUp up, const PeerChange& change);
@@ -242,9 +243,10 @@ class ProxyShard final : Deferred {
     void report_not_understood(std::string_view text, Plan::Kind taken_for);
     /// Starts the exchange again once routing knows the schema as the nodes have it now: one look for all who wait.
     void start_after_refresh(Exchange& exchange);
-    /// Returns when routing knows the schema as the default primary's nodes have it now, or have it later. A look that
-    /// finds nothing new loads nothing.
+    /// Returns when routing knows the schema as the nodes have it now, or later. It loads nothing if nothing is new.
     Task<Status> see_schema();
+    /// Whether the cluster that is not the metadata side is the primary of a migration, and so may define tables.
+    bool may_borrow_schema() const;
 
     void client_opened(ClientConnection& client) {
         clients_.insert(&client);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "cql/language/parser.h"
+#include "cql/language/rewrite.h"
 #include "cql/protocol/requests.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
@@ -496,7 +497,12 @@ void ClientConnection::handle_register(const cql::FrameView& frame) {
 }
 
 void ClientConnection::run(std::int16_t stream, Plan::Kind kind, BytesView frame, std::string_view text,
-                           const cql::Statement& statement, const std::string& keyspace) {
+                           const cql::Statement& statement, const std::string& session_keyspace) {
+    // A cluster refuses connections in a keyspace that only the other one has.
+    const auto& borrowed = shard_.router()->borrowed_schema();
+    const bool leaves_keyspace =
+        borrowed && borrowed->keyspaces.contains(session_keyspace) && cql::fully_qualified(statement);
+    const auto keyspace = leaves_keyspace ? std::string() : session_keyspace;
     const auto request = cql::view_frame(frame, cql::Direction::request);
     const auto traced =
         request && request.value().header.has(cql::header_flag::kTracing) ? cluster::Traced::yes : cluster::Traced::no;
@@ -558,8 +564,9 @@ Task<void> ClientConnection::charged(Ptr self, std::size_t bytes, Task<void> wor
 Task<void> ClientConnection::use(Ptr self, std::int16_t stream, std::string keyspace) {
     auto schema = self->shard_.router()->schema();
     if (!schema || !schema->has_keyspace(keyspace)) {
-        auto refreshed = co_await self->shard_.see_schema();
-        schema = refreshed ? self->shard_.router()->schema() : nullptr;
+        // The keyspace may be on one cluster while the other one is down.
+        [[maybe_unused]] const auto refreshed = co_await self->shard_.see_schema();
+        schema = self->shard_.router()->schema();
     }
     if (!schema || !schema->has_keyspace(keyspace)) {
         self->reply_error(stream, cql::ErrorCode::invalid, fmt::format("Keyspace '{}' does not exist", keyspace));

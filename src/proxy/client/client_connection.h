@@ -121,7 +121,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     /// Answers a statement that is no exchange's: what is ours to say, or takes several steps on both clusters.
     /// `frame`: the request as it came. `keyspace`: what completes the statement's names; not always the connection's.
     void run(std::int16_t stream, Plan::Kind kind, BytesView frame, std::string_view text,
-             const cql::Statement& statement, const std::string& keyspace);
+             const cql::Statement& statement, const std::string& session_keyspace);
     void hold_back_if_busy();
 
     friend class Exchange;

@@ -1,14 +1,18 @@
 #include "proxy/ddl/schema_change.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/ddl/key_change.h"
 #include "proxy/proxy_shard.h"
 #include "schema/schema_there.h"
 
@@ -65,10 +69,23 @@ struct Work {
     cql::OwnedStatement statement;
     std::string keyspace;
     cluster::Traced traced;
-    routing::Side primary;
+    routing::Side primary = routing::Side::source;
     /// Both clusters need the schema before rows come, whatever the phase: a tenant's first step must not wait for it.
     /// Only a source that nobody comes back to does not.
-    bool wanted_there;
+    bool wanted_there = false;
+    /// The target is the only authority of the subject for good, so the source's schema does not matter.
+    bool is_complete = false;
+    schema::SchemaObject subject = {};
+
+    /// By the newest router.
+    void choose_primary() {
+        const auto& router = *shard->router();
+        subject = schema::subject_of(*statement, keyspace, router.schema().get());
+        is_complete = router.is_complete(subject.keyspace, subject.name);
+        primary = is_complete ? routing::Side::target : router.metadata_side();
+        wanted_there = !is_complete && !router.is_retired(there());
+    }
+    bool is_authority_there() const { return shard->router()->has_rows_on(there(), subject.keyspace, subject.name); }
 
     routing::Side there() const { return routing::other(primary); }
     ProxyContext& context() const { return shard->context(); }
@@ -88,18 +105,46 @@ struct Work {
         return !schema || cql::ddl::effect_of(*statement, keyspace, *schema) != cql::ddl::Effect::missing;
     }
     Task<Result<Bytes>> ask() const {
-        const auto names = shard->shown_names(primary);
-        const bool differ = names && names->differ();
-        auto frame = cluster::text_request(
-            client->version(), differ ? names->for_cluster(statement.text()) : std::string(statement.text()), traced);
+        auto frame = cluster::text_request(client->version(), text_for_primary(), traced);
         const auto by = Deadline::in(Shard::here().clock(), shard->options().schema_timeout);
         return ask_primary(client, primary, keyspace, std::move(frame), by);
     }
+    std::string text_for_primary() const;
+    /// The error for a change that no cluster may get.
+    std::optional<Bytes> refusal() const;
     schema::OwedSchemaChange note() const;
     void report(schema::SchemaChangeRecord record, std::uint64_t id) const;
-    static Task<void> make(const Work* work, schema::OwedSchemaChange change);
+    static Task<schema::MadeThere> make(const Work* work, schema::OwedSchemaChange change);
+    static Task<std::optional<Bytes>> follow(const Work* work, schema::OwedSchemaChange change);
+    static Task<void> offer_to_source(const Work* work, std::string text);
+    static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
     static Task<void> see_schemas(const Work* work);
 };
+
+std::string Work::text_for_primary() const {
+    if (primary != shard->default_primary()) {
+        // The application may still use the dialect of the source.
+        const auto translation = schema::translate_for(
+            shard->session(primary), context().ddl[static_cast<std::size_t>(primary)], note().statement, keyspace);
+        if (!translation.refused() && translation.steps.size() == 1) return translation.steps.front().text;
+    }
+    const auto names = shard->shown_names(primary);
+    return names && names->differ() ? names->for_cluster(statement.text()) : std::string(statement.text());
+}
+
+std::optional<Bytes> Work::refusal() const {
+    if (const auto why = key_change_refusal(*statement, keyspace, *shard->router()); !why.empty())
+        return error_frame(client->version(), cql::ErrorCode::invalid, why);
+    const auto is_earlier = [this](const schema::OwedSchemaChange& change) {
+        return change.state == State::owed &&
+               schema::object_of(cql::parse(change.statement), change.keyspace).meets(subject);
+    };
+    if (is_complete && std::ranges::any_of(context().owed_schema->list(primary), is_earlier)) {
+        return error_frame(client->version(), cql::ErrorCode::overloaded,
+                           "earlier schema changes are pending for the target; this one was not executed");
+    }
+    return std::nullopt;
+}
 
 schema::OwedSchemaChange Work::note() const {
     schema::OwedSchemaChange change;
@@ -128,38 +173,68 @@ void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     context().schema_changes->add(std::move(record));
 }
 
-/// The primary has it. Where the other cluster cannot have it now, it is owed.
-Task<void> Work::make(const Work* work, schema::OwedSchemaChange change) {
-    auto& owed = *work->context().owed_schema;
-    schema::SchemaChangeRecord late;
-    late.statement = change.statement;
-    late.outcome = Outcome::owed;
-    if (owed.is_behind(change)) {
-        late.error = "earlier schema changes are still pending";
+Task<schema::MadeThere> Work::make(const Work* work, schema::OwedSchemaChange change) {
+    schema::MadeThere made;
+    made.record.statement = change.statement;
+    made.not_taken = true;
+    if (work->context().owed_schema->is_behind(change)) {
+        made.record.error = "earlier schema changes are still pending";
     } else if (!work->cluster(work->there()).is_connected()) {
-        late.error = "the cluster is not reachable";
+        made.record.error = "the cluster is not reachable";
     } else {
         auto* session = &work->shard->session(work->there());
-        auto made =
-            co_await schema::make_there(session, work->context().ddl[static_cast<std::size_t>(work->there())],
-                                        change.statement, work->keyspace, work->shard->options().schema_timeout);
-        if (made.not_taken) made.record.outcome = Outcome::owed;
-        const bool waits = made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement));
-        if (waits) {
-            change.state = made.not_taken ? State::owed : State::refused;
-            change.error = made.record.error;
-            work->report(std::move(made.record), change.id);
-            co_await owed.update(std::move(change));
-        } else {
-            work->report(std::move(made.record), change.id);
-            co_await owed.settle(change.id);
-        }
-        co_return;
+        made = co_await schema::make_there(session, work->context().ddl[static_cast<std::size_t>(work->there())],
+                                           change.statement, work->keyspace, work->shard->options().schema_timeout);
     }
-    change.state = State::owed;
-    change.error = late.error;
-    work->report(std::move(late), change.id);
-    co_await owed.update(std::move(change));
+    if (made.not_taken) made.record.outcome = Outcome::owed;
+    work->report(made.record, change.id);
+    co_return made;
+}
+
+/// Gives the other cluster a change that the primary has, or leaves it pending. Returns the client's error if that
+/// cluster refuses it and is an authority of the subject.
+Task<std::optional<Bytes>> Work::follow(const Work* work, schema::OwedSchemaChange change) {
+    const bool was_authority = work->is_authority_there();
+    const auto made = co_await make(work, change);
+    // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
+    co_await see_schemas(work);
+    if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement))) {
+        change.state = made.not_taken ? State::owed : State::refused;
+        change.error = made.record.error;
+        co_await leave_pending(work, std::move(change));
+    } else {
+        co_await work->context().owed_schema->settle(change.id);
+    }
+    if (made.not_taken || made.is_made() || !(was_authority || work->is_authority_there())) co_return std::nullopt;
+    co_return error_frame(
+        work->client->version(), cql::ErrorCode::invalid,
+        fmt::format("the {} applied this change, but the {} refused it and is the primary of some affected rows: {}. "
+                    "See `penumbra schema report`",
+                    routing::to_string(work->primary), routing::to_string(work->there()), made.record.error));
+}
+
+/// Tools that read the source's schema see a change of a complete table if the source takes it. Nothing depends on
+/// that.
+Task<void> Work::offer_to_source(const Work* work, std::string text) {
+    const auto side = work->there();
+    if (work->shard->router()->is_retired(side) || !work->cluster(side).is_connected()) co_return;
+    auto made =
+        co_await schema::make_there(&work->shard->session(side), work->context().ddl[static_cast<std::size_t>(side)],
+                                    std::move(text), work->keyspace, work->shard->options().request_timeout);
+    if (!made.is_made()) {
+        made.record.outcome = Outcome::nothing;
+        made.record.changes.push_back({"not applied: " + std::exchange(made.record.error, {}),
+                                       "ignored, because only the target serves these tables"});
+    }
+    work->report(std::move(made.record), 0);
+}
+
+/// Returns when the cluster that lacks the change has stopped serving its tables.
+Task<void> Work::leave_pending(const Work* work, schema::OwedSchemaChange change) {
+    co_await work->context().owed_schema->update(std::move(change));
+    if (!work->context().on_pending_schema) co_return;
+    auto closing = work->context().on_pending_schema();
+    co_await std::move(closing);
 }
 
 /// Routing knows the new schema before the client does: its next write may be for the new table. And an application's
@@ -169,7 +244,7 @@ Task<void> Work::see_schemas(const Work* work) {
     const Deadline by{now + work->shard->options().schema_timeout};
     std::vector<Task<Result<cql::SchemaPtr>>> looks;
     looks.push_back(work->cluster(work->primary).schema_as_of(now, by));
-    if (work->wanted_there && work->cluster(work->there()).is_connected())
+    if (!work->shard->router()->is_retired(work->there()) && work->cluster(work->there()).is_connected())
         looks.push_back(work->cluster(work->there()).schema_as_of(now, by));
     const auto seen = co_await when_all(std::move(looks));
     for (const auto& one : seen) {
@@ -181,14 +256,8 @@ Task<void> Work::see_schemas(const Work* work) {
 
 Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text,
                          std::string keyspace, cluster::Traced traced) {
-    const auto primary = shard->default_primary();
-    const Work work{shard,
-                    client,
-                    cql::OwnedStatement(std::move(text)),
-                    std::move(keyspace),
-                    traced,
-                    primary,
-                    !shard->router()->is_retired(routing::other(primary))};
+    Work work{shard, client, cql::OwnedStatement(std::move(text)), std::move(keyspace), traced};
+    work.choose_primary();
     const auto turn_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     std::optional<schema::SchemaTurns::Turn> turn;
     std::optional<Result<Bytes>> reply;
@@ -197,7 +266,7 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
             // Nothing to put in an order, so it waits for nobody.
             reply = co_await work.ask();
             if (!is_schema_change(*reply)) {
-                reply_outcome(*client, stream, *reply, primary);
+                reply_outcome(*client, stream, *reply, work.primary);
                 co_return;
             }
             // It did change something: the schema had been changed past us.
@@ -210,11 +279,17 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
                                 "another schema change is in progress; this one was not executed");
             co_return;
         }
+        if (!reply) work.choose_primary();
         // Another instance of the application may have made it meanwhile.
         if (!reply && work.changes_nothing()) turn.reset();
     }
+    if (auto refusal = reply ? std::nullopt : work.refusal()) {
+        reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
+        co_return;
+    }
     auto& owed = *shard->context().owed_schema;
     auto change = work.note();
+    const schema::OwedSchema::Announcement announcement(owed, *work.statement, work.keyspace, change.at);
     if (work.wanted_there) change = co_await owed.begin(std::move(change));
     const bool in_passing = reply.has_value();
     if (!in_passing) reply = co_await work.ask();
@@ -224,9 +299,12 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
         if (in_passing && !work.is_on_primary()) {
             co_await owed.settle(change.id);
         } else if (work.wanted_there) {
-            co_await Work::make(&work, std::move(change));
+            auto error = co_await Work::follow(&work, std::move(change));
+            if (error) reply.emplace(std::move(*error));
+        } else {
+            if (work.is_complete) co_await Work::offer_to_source(&work, change.statement);
+            co_await Work::see_schemas(&work);
         }
-        co_await Work::see_schemas(&work);
     } else if (work.wanted_there && cluster::is_surely_refused(*reply)) {
         co_await owed.settle(change.id);
     } else if (work.wanted_there) {
@@ -235,10 +313,10 @@ Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t strea
         record.outcome = Outcome::unknown;
         record.error = cluster::error_text(*reply);
         work.report(std::move(record), change.id);
-        co_await owed.update(std::move(change));
+        co_await Work::leave_pending(&work, std::move(change));
     }
     turn.reset();
-    reply_outcome(*client, stream, *reply, primary);
+    reply_outcome(*client, stream, *reply, work.primary);
 }
 
 }  // namespace penumbra::proxy

@@ -6,6 +6,7 @@
 
 #include "cql/language/parser.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/plan/closed_rows.h"
 #include "proxy/plan/plan.h"
 #include "proxy/proxy_shard.h"
 #include "schema/table_orders.h"
@@ -45,6 +46,11 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
             co_return;
         }
     }
+    if (const auto why = closure_of(*plan, {}); !why.empty()) {
+        for (const auto scope : scopes) shard->gate(scope).count_failure();
+        client->reply_error(stream, cql::ErrorCode::overloaded, why);
+        co_return;
+    }
     std::vector<std::pair<ScopeGate*, ScopeGate::Turn>> entered;
     for (const auto scope : scopes) entered.emplace_back(&shard->gate(scope), shard->gate(scope).enter());
 
@@ -54,6 +60,8 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
     const auto soon = [shard] { return Deadline::in(Shard::here().clock(), shard->options().schema_timeout); };
     const bool shadowed = routing::is_shadowed(phase);
     auto& owed_schema = *shard->context().owed_schema;
+    const schema::OwedSchema::Announcement announcement(owed_schema, statement, keyspace,
+                                                        Shard::here().clock().wall_micros());
     schema::OwedSchemaChange change;
     if (shadowed) {
         // Should we end before the orders below are on disk, the next process gives them.

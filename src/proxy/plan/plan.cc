@@ -8,10 +8,12 @@
 #include "cql/language/rewrite.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
+#include "proxy/plan/closed_rows.h"
 #include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/plan/mergeable.h"
 #include "proxy/plan/read_back_plan.h"
+#include "proxy/plan/schema_select.h"
 #include "proxy/plan/server_times.h"
 #include "proxy/plan/shape_hash.h"
 #include "proxy/topology/virtual_tables.h"
@@ -100,6 +102,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     if (part.keyspace.empty() || part.table.empty()) return;  // the server will say what is missing
     part.shape = shape_hash(statement, part.keyspace);
     part.routes = &plan.router->table(part.keyspace, part.table);
+    if (plan.is_select && !plan.router->closures().empty()) note_restricted_columns(statement, part);
     const auto* table = plan.router->schema() ? plan.router->schema()->table(part.keyspace, part.table) : nullptr;
     if (const auto* base = table && plan.is_select ? plan.router->schema()->base_of_cdc_log(*table) : nullptr) {
         // A log is read where its stream ids come from, whatever the patterns of a migration say of its name.
@@ -243,7 +246,10 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
         plan->reads_traces = table && table->keyspace == "system_traces";
         plan->tells_names = statement.kind == StatementKind::describe ||
                             (table && table->keyspace == "system_schema" && table->table == "keyspaces");
+        plan->reads_borrowed_schema = plan->router->borrowed_schema() && plan->is_select && table &&
+                                      table->keyspace == "system_schema" && is_plain_schema_select(statement);
     }
+    plan->needs_screening = plan->reads_borrowed_schema || !plan->router->closures().empty();
     if (plan->kind == Plan::Kind::write && plan->router->has_cleanups()) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);
         for (const auto& part : statement.parts()) add_timestamp(part, finder, *plan);
@@ -290,6 +296,15 @@ std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView
     Tenants tenants;
     if (part.tenant_list && part.tenant_list->append_to(values, tenants)) return tenants;
     return std::nullopt;
+}
+
+std::vector<routing::Route> routes_of(const PlanPart& part, const cql::ValuesView& values) {
+    const auto tenants = named_tenants(part, values);
+    if (!tenants) return part.routes->all();
+    if (tenants->empty()) return {part.routes->others()};
+    std::vector<routing::Route> routes;
+    for (const auto tenant : *tenants) routes.push_back(part.routes->of_tenant(tenant));
+    return routes;
 }
 
 bool binds_server_time(const Plan& plan, const cql::ValuesView& values) {

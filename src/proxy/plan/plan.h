@@ -73,6 +73,7 @@ struct PlanPart {
     CollectionEffectPtr collection_effect;
     std::vector<ValueSource> counter_clustering;  ///< in place of `clustering`
     std::uint64_t shape = 0;                      ///< see shape_hash()
+    std::vector<std::string> restricted;          ///< the columns that a SELECT searches by; empty without closures
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).
@@ -118,6 +119,10 @@ struct Plan {
     bool not_understood = false;
     /// INSERT JSON .. IF NOT EXISTS: every ScyllaDB so far takes it and passes over the condition.
     bool has_json_condition = false;
+    /// A SELECT of system_schema whose rows come from both clusters: see schema_read().
+    bool reads_borrowed_schema = false;
+    /// That, or the router has closures. Other requests pay one branch for both.
+    bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;
     std::vector<JsonSource> json;
@@ -153,6 +158,9 @@ struct Routed {
 using Tenants = boost::container::small_vector<BytesView, 16>;
 /// The tenants that the part names with these values. Nothing if it may be about any tenant.
 std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView& values);
+
+/// The routes of all rows that the part may touch with these values. It allocates, unlike collect_routes().
+std::vector<routing::Route> routes_of(const PlanPart& part, const cql::ValuesView& values);
 
 /// Adds the phases and scopes of all rows that a request with these values may touch.
 void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& phases, Scopes& scopes);

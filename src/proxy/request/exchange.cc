@@ -11,10 +11,12 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
 #include "proxy/plan/cdc_read.h"
+#include "proxy/plan/closed_rows.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/conditional_write.h"
 #include "proxy/request/usage_report.h"
 #include "proxy/split/merged_read.h"
+#include "proxy/split/schema_read.h"
 #include "proxy/split/split_write.h"
 
 namespace penumbra::proxy {
@@ -35,8 +37,9 @@ void recycle(Bytes& buffer) {
 
 /// Whether each cluster is the primary of some rows in every table of the statement.
 bool has_two_primaries(const Plan& plan) {
-    return !plan.parts.empty() &&
-           std::ranges::none_of(plan.parts, [](const auto& part) { return routing::share_primary(part.routes->phases()); });
+    return !plan.parts.empty() && std::ranges::none_of(plan.parts, [](const auto& part) {
+        return routing::share_primary(part.routes->phases());
+    });
 }
 
 }  // namespace
@@ -139,7 +142,7 @@ void Exchange::plan_pieces() {
     kind_ = Plan::Kind::read;
     mirroring_ = Mirroring::exact;
     needs_keyspace_ = has_strange_piece_ = repeats_names_ = binds_json_ = has_json_condition_ = has_observations_ =
-        false;
+        needs_screening_ = false;
     for (auto& piece : pieces_) {
         if (piece.prepared) {
             piece.plan = Statements::plan_of(*piece.prepared, router);
@@ -153,6 +156,7 @@ void Exchange::plan_pieces() {
         repeats_names_ |= piece.plan->repeated_names != nullptr;
         binds_json_ |= !piece.plan->json.empty();
         has_observations_ |= !piece.plan->observations.empty();
+        needs_screening_ |= piece.plan->needs_screening;
         has_json_condition_ |= piece.plan->has_json_condition;
         // A batch that also writes to a system table is still a write: its other rows belong on both clusters.
         if (piece.plan->kind == Plan::Kind::write) kind_ = Plan::Kind::write;
@@ -252,18 +256,13 @@ void Exchange::start() {
     Phases phases;
     scopes_.clear();
     if (opcode_ == cql::Opcode::prepare) {
-        phases.push_back(preparing_phase(*pieces_.front().plan));
+        const auto& plan = *pieces_.front().plan;
         kind_ = Plan::Kind::read;
+        if (plan.unknown_table && !refreshed_ && shard_.may_borrow_schema()) return refresh_schema();
+        phases.push_back(preparing_phase(plan));
     } else {
         const bool unknown = std::ranges::any_of(pieces_, [](const auto& piece) { return piece.plan->unknown_table; });
-        if (unknown && !refreshed_) {
-            // The table may have been made on a cluster a moment ago, and its rows may belong to a shadowed scope.
-            refreshed_ = true;
-            waiting_for_schema_ = true;
-            phase_ = shard_.router()->default_phase();
-            shard_.start_after_refresh(*this);
-            return;
-        }
+        if (unknown && !refreshed_) return refresh_schema();
         for (const auto& piece : pieces_) collect_routes(*piece.plan, piece.values, phases, scopes_);
         if (mirroring_ == Mirroring::resync) [[unlikely]]
             note_conditions();
@@ -275,6 +274,8 @@ void Exchange::start() {
         return;
     if (shard_.fleet() && is_elsewhere()) [[unlikely]]
         return;
+    if (needs_screening_ && screen()) [[unlikely]]
+        return;
     if (mirroring_ == Mirroring::resync && !take_turn()) [[unlikely]]
         return;
     if (opcode_ != cql::Opcode::prepare && !pass_gates()) return;
@@ -285,6 +286,32 @@ void Exchange::start() {
         return;
     }
     dispatch();
+}
+
+void Exchange::refresh_schema() {
+    refreshed_ = true;
+    waiting_for_schema_ = true;
+    phase_ = shard_.router()->default_phase();
+    shard_.start_after_refresh(*this);
+}
+
+bool Exchange::screen() {
+    if (opcode_ == cql::Opcode::prepare) return false;
+    for (const auto& piece : pieces_) {
+        const auto why = closure_of(*piece.plan, piece.values);
+        if (why.empty()) continue;
+        if (is_held_) count_hold();
+        ++shard_.counters().errors;
+        count_failure();
+        reply_error(cql::ErrorCode::overloaded, why);
+        note_answered();
+        finish();
+        return true;
+    }
+    if (kind_ != Plan::Kind::read || !pieces_.front().plan->reads_borrowed_schema || has_cursor()) return false;
+    is_split_ = true;
+    shard_.tasks().spawn(run_split(this));
+    return true;
 }
 
 bool Exchange::take_turn() {
@@ -324,7 +351,10 @@ void Exchange::copy_row() {
 bool Exchange::needs_split(const Phases& phases) const {
     if (kind_ == Plan::Kind::write) return !routing::share_clusters(phases) && touches_rows();
     if (kind_ != Plan::Kind::read || !touches_rows() || !pieces_.front().plan->is_select) return false;
-    return !routing::share_primary(phases) ||
+    // A trace may be on either cluster.
+    const bool follows_old_primary = page_side_ && *page_side_ != routing::primary_of(phase_) &&
+                                     !routing::is_system_keyspace(pieces_.front().plan->parts.front().keyspace);
+    return !routing::share_primary(phases) || follows_old_primary ||
            (parameters_.paging_state && is_merged_paging_state(parameters_.paging_state->bytes()));
 }
 
@@ -339,7 +369,9 @@ Task<void> Exchange::run_split(Exchange* self) {
                          .batch_type = self->batch_type_,
                          .timestamp = own_timestamp.value_or(self->shard_.next_timestamp()),
                          .by = {self->request_due_}};
-    auto running = self->kind_ == Plan::Kind::write ? split_write(&request) : merged_read(&request);
+    const bool reads_schema = self->pieces_.front().plan->reads_borrowed_schema && !self->has_cursor();
+    auto* const run = self->kind_ == Plan::Kind::write ? split_write : reads_schema ? schema_read : merged_read;
+    auto running = run(&request);
     const auto response = co_await std::move(running);
     if (self->needs_lease_ && self->lost_lease())
         self->answer_failure(Error(Errc::timeout, "the fleet may have a new leader"), Applied::unknown);
@@ -458,10 +490,11 @@ bool Exchange::refuse_write_below_cleanup() {
         return oldest_timestamp(*piece.plan, piece.values, parameters_.timestamp).value_or(INT64_MAX) <= cleaned_at;
     };
     if (cleaned_at == 0 || std::ranges::none_of(pieces_, is_hidden)) return false;
-    reply_error(cql::ErrorCode::invalid,
-                fmt::format("a cleanup deleted this tenant on the target at timestamp {}, and its tombstones would hide "
-                            "this write. Write with a later timestamp. The write was not executed",
-                            cleaned_at));
+    reply_error(
+        cql::ErrorCode::invalid,
+        fmt::format("a cleanup deleted this tenant on the target at timestamp {}, and its tombstones would hide "
+                    "this write. Write with a later timestamp. The write was not executed",
+                    cleaned_at));
     note_answered();
     finish();
     return true;
@@ -566,7 +599,8 @@ bool Exchange::prepare_on_other_cluster() {
     const auto other = routing::other(primary_.side);
     const bool has_time = request_hook_.is_linked();
     const bool may_answer = shard_.context().cluster(other).is_connected() || has_two_primaries(*pieces_.front().plan);
-    if (!has_time || !may_answer || shard_.router()->is_retired(other) || std::exchange(asked_both_, true)) return false;
+    if (!has_time || !may_answer || shard_.router()->is_retired(other) || std::exchange(asked_both_, true))
+        return false;
     primary_.cancel();
     primary_.send(other);
     return true;
@@ -663,7 +697,8 @@ bool Exchange::is_strict() const {
         return false;
     if (shadow_.outcome != Outcome::refused && shadow_.outcome != Outcome::unknown) return true;
     // A failover is the decision to go on without the other cluster.
-    return std::ranges::none_of(scopes_, [this](auto scope) { return shard_.router()->of_scope(scope).has_failed_over; });
+    return std::ranges::none_of(scopes_,
+                                [this](auto scope) { return shard_.router()->of_scope(scope).has_failed_over; });
 }
 
 // ---- what the merge rule says

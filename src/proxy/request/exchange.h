@@ -161,10 +161,16 @@ class Exchange {
     bool add_prepared(BytesView id, const cql::ValuesView& values);
     void add_text(std::string_view text, const cql::ValuesView& values);
     void plan_pieces();
+    /// Starts again with a fresh schema: an unknown table may have been created a moment ago, and belong to a
+    /// migration.
+    void refresh_schema();
     void note_usage();
     /// Whether the rows of the request go to different clusters: see proxy/split.
     bool needs_split(const Phases& phases) const;
     static Task<void> run_split(Exchange* self);
+    /// Refuses a request for closed rows, or starts a schema_read(). Returns false if the request goes its usual way.
+    bool screen();
+    bool has_cursor() const { return parameters_.paging_state && !parameters_.paging_state->bytes().empty(); }
     void start_subrequest();
     /// Sends the request under phase_.
     void dispatch();
@@ -332,6 +338,7 @@ class Exchange {
     bool binds_json_ = false;          ///< some statement of it binds JSON that may hold a timestamp
     bool has_json_condition_ = false;  ///< some statement of it is an INSERT JSON with a condition
     bool has_observations_ = false;
+    bool needs_screening_ = false;
     bool is_split_ = false;             ///< run_split() owns the request
     bool asked_both_ = false;           ///< a read that the first cluster had nothing for
     bool refreshed_ = false;            ///< the schema was loaded anew for an unknown table

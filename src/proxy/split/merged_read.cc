@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/types/scalars.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
@@ -28,12 +29,21 @@ const PlanPart& read_part(const SplitRequest& request) {
 }
 
 std::vector<routing::Route> read_routes(const SplitRequest& request) {
+    return routes_of(read_part(request), request.pieces.front().values);
+}
+
+bool has_two_primaries(const SplitRequest& request) {
+    const auto routes = read_routes(request);
+    const auto primary = [](const routing::Route& route) { return routing::primary_of(route.phase); };
+    return std::ranges::adjacent_find(routes, std::not_equal_to(), primary) != routes.end();
+}
+
+bool lacks_schema_change(const SplitRequest& request, Side side) {
     const auto& part = read_part(request);
-    const auto tenants = named_tenants(part, request.pieces.front().values);
-    if (!tenants || tenants->empty()) return part.routes->all();
-    std::vector<routing::Route> routes;
-    for (const auto tenant : *tenants) routes.push_back(part.routes->of_tenant(tenant));
-    return routes;
+    const auto& schema = request.pieces.front().plan->router->schema();
+    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    return request.shard.context().owed_schema->concerns(side, part.keyspace,
+                                                         table && table->is_view ? table->base : part.table);
 }
 
 std::string read_refusal(const SplitRequest& request, std::string_view why) {
@@ -44,16 +54,19 @@ std::string read_refusal(const SplitRequest& request, std::string_view why) {
         part.keyspace, part.table, why, request.shard.router()->tenant_column_of(part.keyspace, part.table));
 }
 
-/// Waits until `side` has every acknowledged write of the read's scopes. Returns false if it does not get them in time.
+/// Waits until `side` has every acknowledged write of the read's scopes. Returns false if it does not get them in time,
+/// or if it is a shadow that is not proven whole.
 Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto& clock = Shard::here().clock();
     const auto started = clock.wall_micros();
     const auto by = Deadline::in(clock, request->shard.options().shadow_timeout).or_sooner(request->by);
+    if (INJECT("proxy.read_unproven_shadow")) co_return true;
     const auto routes = read_routes(*request);
     for (const auto& route : routes) {
         if (routing::primary_of(route.phase) == side) continue;
-        if (!routing::waits_for_shadow(route.phase)) co_return false;
+        if (!routing::waits_for_shadow(route.phase) || lacks_schema_change(*request, side)) co_return false;
         for (;;) {
+            if (!request->shard.context().whole_shadows->contains(route.scope)) co_return false;
             const auto pending =
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
             if (pending.entries == 0 || pending.oldest_appended_at > started) break;
@@ -64,17 +77,35 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     co_return true;
 }
 
-Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side, std::string why_not_merged) {
-    if (!request->shard.context().allows_stale_reads) {
-        const bool in_step = co_await catches_up(request, side);
-        if (!in_step) {
-            auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
-            co_return refusal;
-        }
-    }
+Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
     const auto sent = request->send(side, copy_of(request->frame.whole));
     auto response = co_await sent->response;
     co_return SplitResponse{std::move(response), side};
+}
+
+Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::string why_not_merged) {
+    bool may_answer = side == Side::source && request->shard.context().allows_stale_reads;
+    if (!may_answer) may_answer = co_await catches_up(request, side);
+    if (!may_answer) {
+        auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
+        co_return refusal;
+    }
+    auto response = co_await read_one_cluster(request, side);
+    co_return response;
+}
+
+/// The next page of a read that began on one cluster, which is not the primary of all its rows any more.
+Task<SplitResponse> continue_read(SplitRequest* request, Side side) {
+    const bool in_step = co_await catches_up(request, side);
+    if (!in_step) {
+        const auto& part = read_part(*request);
+        co_return request->refusal(
+            fmt::format("continue this read of {}.{}: its first page is from before a switch, and the {} may lack "
+                        "writes, so the read must start again",
+                        part.keyspace, part.table, routing::to_string(side)));
+    }
+    auto response = co_await read_one_cluster(request, side);
+    co_return response;
 }
 
 /// Produces one page of a merged read. Rows of both clusters are consumed in order, including the rows that are
@@ -292,8 +323,12 @@ Task<SplitResponse> merged_read(SplitRequest* request) {
     auto query = plan_merge(*request);
     if (!is_merged_paging_state(state) && (!query || !state.empty())) {
         const auto tagged = untag_paging_state(state);
-        auto why = query ? "its first page is from before a switch, so the read must start again" : query.error().what;
-        auto response = co_await read_one_cluster(request, tagged ? tagged->side : Side::source, std::move(why));
+        // A state without a tag is from before the application used Penumbra.
+        const auto side = tagged ? tagged->side : Side::source;
+        const bool is_unmergeable = !query && (state.empty() || has_two_primaries(*request));
+        Task<SplitResponse> reading =
+            is_unmergeable ? read_unmergeable(request, side, query.error().what) : continue_read(request, side);
+        auto response = co_await std::move(reading);
         co_return response;
     }
     auto cursor = state.empty() ? Result<MergeCursor>(MergeCursor()) : MergeCursor::decode(state);

@@ -118,6 +118,7 @@ TEST_F(ProxyTest, ThePageAfterASwitchComesFromWhereTheFirstOneCame) {
     ASSERT_TRUE(first.paging_state());
     EXPECT_NE(*first.paging_state(), state);
     world.set_phase(Phase::target_primary);
+    world.context().whole_shadows->set({kAcme});
     cql::Parameters parameters;
     parameters.paging_state = cql::CellView(*first.paging_state());
     EXPECT_EQ(Client::rows(client->run(text, parameters))[0].text("v").value(), "source");

@@ -41,16 +41,8 @@ class SchemaKeeperTest : public ::testing::Test {
     void SetUp() override {
         for (auto* one : {world.source.get(), world.target.get()}) one->on_request = change;
         world.set_phase(Phase::shadow_sync, Phase::shadow_sync);
-        schema::SchemaKeeper::Options options;
-        options.on_resync = [this](schema::TableName table, std::string why) {
-            return note(this, std::move(table), std::move(why));
-        };
-        world.keep_schema(std::move(options));
+        world.keep_schema();
         client = world.client();
-    }
-    static Task<void> note(SchemaKeeperTest* self, schema::TableName table, std::string) {
-        self->resynced.push_back(table.first + "." + table.second);
-        co_return;
     }
     void run(const std::string& text) { EXPECT_TRUE(Client::is_result(client->run(text))) << text; }
     void lose_target() {
@@ -77,7 +69,6 @@ class SchemaKeeperTest : public ::testing::Test {
 
     World world{2s};
     std::unique_ptr<Client> client;
-    Texts resynced;
 };
 
 TEST_F(SchemaKeeperTest, WhatAClusterMissedIsMadeThereInItsOrderWhenItIsBack) {
@@ -92,7 +83,6 @@ TEST_F(SchemaKeeperTest, WhatAClusterMissedIsMadeThereInItsOrderWhenItIsBack) {
     EXPECT_EQ(asked_there(), (Texts{kDropTable, kCreateTable}));
     EXPECT_EQ(world.schema_changes().list()[0].outcome, Outcome::same);
     EXPECT_GE(orders("settings"), 1U) << "what was written since may have gone to the old table";
-    EXPECT_FALSE(resynced.empty()) << "what was copied and verified is void";
 }
 
 TEST_F(SchemaKeeperTest, AColumnThatIsBackByThenIsNotDroppedThere) {
@@ -103,17 +93,29 @@ TEST_F(SchemaKeeperTest, AColumnThatIsBackByThenIsNotDroppedThere) {
     world.loop.until([this] { return nothing_is_owed(); });
     EXPECT_TRUE(asked_there().empty()) << "dropped now, it would lose what was written since";
     EXPECT_GE(orders("settings"), 1U) << "which takes away what is older";
-    EXPECT_EQ(resynced, Texts{"app.settings"});
 }
 
-TEST_F(SchemaKeeperTest, ChangesInTurnVoidNothing) {
+TEST_F(SchemaKeeperTest, AnAuthorityDropsAndAddsTheColumnInOrder) {
+    world.scope.tenants.clear();
+    world.set_phase(Phase::target_primary);
+    lose_target();
+    run("ALTER TABLE app.settings DROP value");
+    run("ALTER TABLE app.settings ADD value text");
+    world.loop.on([this] { world.target->restart(); });
+    world.loop.until([this] { return nothing_is_owed(); });
+    ASSERT_EQ(asked_there().size(), 2U);
+    EXPECT_TRUE(asked_there()[0].starts_with("ALTER TABLE app.settings DROP (value) USING TIMESTAMP "))
+        << asked_there()[0];
+    EXPECT_EQ(asked_there()[1], "ALTER TABLE app.settings ADD value text");
+}
+
+TEST_F(SchemaKeeperTest, ChangesInTurnLeaveNothingPending) {
     run(kDropTable);
     run(kCreateTable);
     run("ALTER TABLE app.settings DROP value");
     world.loop.turn();
     EXPECT_TRUE(nothing_is_owed());
     EXPECT_EQ(asked_there().size(), 3U);
-    EXPECT_TRUE(resynced.empty());
 }
 
 TEST_F(SchemaKeeperTest, ARefusedChangeHoldsUpItsTableAloneUntilTheSchemaThereChanges) {
@@ -139,7 +141,6 @@ TEST_F(SchemaKeeperTest, ARefusedChangeHoldsUpItsTableAloneUntilTheSchemaThereCh
     world.loop.until([this] { return nothing_is_owed(); });
     EXPECT_EQ(std::ranges::count(asked_there(), kCreateTable), 0) << "it is so there already";
     EXPECT_GE(orders("settings"), 1U);
-    EXPECT_FALSE(resynced.empty());
 }
 
 TEST_F(SchemaKeeperTest, ATableThatSomebodyMadeAgainOnOneClusterIsResynced) {
@@ -150,9 +151,7 @@ TEST_F(SchemaKeeperTest, ATableThatSomebodyMadeAgainOnOneClusterIsResynced) {
         ++world.target->schema_number;
         world.target->push(cql::SchemaChange{"CREATED", "TABLE", "app", "hits", {}});
     });
-    world.loop.until([this] { return !resynced.empty(); });
-    EXPECT_EQ(resynced, Texts{"app.hits"});
-    EXPECT_GE(orders("hits"), 1U);
+    world.loop.until([this] { return orders("hits") >= 1; });
 }
 
 TEST_F(SchemaKeeperTest, WhetherThePrimaryDidItIsLookedUp) {

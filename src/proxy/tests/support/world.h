@@ -17,6 +17,7 @@
 #include "proxy/proxy.h"
 #include "proxy/tests/support/client.h"
 #include "routing/router.h"
+#include "routing/schema_combiner.h"
 #include "schema/schema_keeper.h"
 #include "sync/pending/owed_write.h"
 #include "sync/pending/range_orders.h"
@@ -89,7 +90,7 @@ class World {
             ++loads;
             return publish_and_look(this);
         });
-        clusters_[1]->on_schema([this](cql::SchemaPtr) { return look(this); });
+        clusters_[1]->on_schema([this](cql::SchemaPtr) { return borrow_and_look(this); });
         proxy = std::make_unique<Proxy>(context_, std::vector<Shard*>{&loop.shard()});
         set_phase(Phase::source_only);
         address = loop.run<Result<Endpoint>>([this] { return proxy->listen(); }).value();
@@ -159,9 +160,9 @@ class World {
 
     /// Every request under way now has ended, on both clusters and in the journal.
     void settle() {
-        for (const auto scope : {kAcme, routing::kDefaultScope}) {
+        for (const auto id : {kAcme, routing::kDefaultScope}) {
             const auto settled = loop.run<Status>(
-                [this, scope] { return proxy->settle(scope, Deadline::in(Clock::system(), std::chrono::seconds(5))); });
+                [this, id] { return proxy->settle(id, Deadline::in(Clock::system(), std::chrono::seconds(5))); });
             EXPECT_TRUE(settled) << settled.error().what;
         }
     }
@@ -191,8 +192,12 @@ class World {
     schema::SchemaTurns& schema_turns() { return *context_.schema_turns; }
     schema::OwedSchema& owed_schema() { return *context_.owed_schema; }
     cluster::Cluster& cluster(Side side) { return *clusters_[static_cast<std::size_t>(side)]; }
+    ProxyContext& context() { return context_; }
     cql::SchemaPtr schema() const { return clusters_[0]->schema(); }
 
+    /// The next set_phase() publishes these two.
+    routing::Scope scope{{"acme"}, {routing::TablePattern::parse("app.*").value()}, {}};
+    routing::Closures closures;
     Loop loop;
     std::unique_ptr<LyingServer> source;
     std::unique_ptr<LyingServer> target;
@@ -208,12 +213,23 @@ class World {
         co_await publish_again(self);
         if (self->keeper) self->keeper->look();
     }
-    static Task<void> look(World* self) {
+    static Task<void> borrow_and_look(World* self) {
+        if (routing::primary_of(self->phase_) == Side::target) co_await publish_again(self);
         if (self->keeper) self->keeper->look();
-        co_return;
     }
     static Task<void> publish_again(World* self) {
-        co_await self->proxy->publish(router(self->phase_, self->default_phase_, self->schema(), ++self->epoch_));
+        const std::vector<routing::MigrationRoute> routes{{{kAcme, self->phase_}}};
+        const auto scope_at = [self](std::size_t) -> const routing::Scope& { return self->scope; };
+        auto combined = routing::SchemaCombiner().combine(
+            {Side::source, self->schema(), self->cluster(Side::target).schema(), "tenant", routes, scope_at});
+        auto router = routing::Router::build({.epoch = routing::Epoch(++self->epoch_),
+                                              .default_phase = self->default_phase_,
+                                              .tenant_column = "tenant",
+                                              .migrations = {{kAcme, "acme", self->phase_, self->scope}},
+                                              .schema = std::move(combined.schema),
+                                              .closures = self->closures,
+                                              .borrowed = std::move(combined.borrowed)});
+        co_await self->proxy->publish(std::move(router));
     }
 
     std::string directory_;

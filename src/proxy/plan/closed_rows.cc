@@ -1,0 +1,33 @@
+#include "proxy/plan/closed_rows.h"
+
+#include "base/inject.h"
+
+namespace penumbra::proxy {
+
+void note_restricted_columns(const cql::Statement& select, PlanPart& part) {
+    for (const auto& restriction : select.where) {
+        if (!restriction.column.empty()) part.restricted.emplace_back(restriction.column);
+        if (restriction.subject == cql::Restriction::Subject::tuple)
+            part.restricted.insert(part.restricted.end(), restriction.columns.begin(), restriction.columns.end());
+    }
+    for (const auto& ordering : select.order_by) {
+        if (ordering.direction == cql::Ordering::Direction::nearest) part.restricted.emplace_back(ordering.column);
+    }
+}
+
+std::string_view closure_of(const Plan& plan, const cql::ValuesView& values) {
+    const auto& closures = plan.router->closures();
+    if (closures.empty() || INJECT("proxy.forget_closures")) return {};
+    const auto& schema = plan.router->schema();
+    for (const auto& part : plan.parts) {
+        const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+        for (const auto& route : routes_of(part, values)) {
+            auto why = closures.refusal(part.keyspace, part.table, route, part.restricted);
+            if (why.empty() && table && table->is_view) why = closures.refusal(part.keyspace, table->base, route);
+            if (!why.empty()) return why;
+        }
+    }
+    return {};
+}
+
+}  // namespace penumbra::proxy

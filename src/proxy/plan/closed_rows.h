@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string_view>
+
+#include "proxy/plan/plan.h"
+
+namespace penumbra::proxy {
+
+/// Sets PlanPart::restricted. Only routers with closures require it.
+void note_restricted_columns(const cql::Statement& select, PlanPart& part);
+
+/// Why a request with these values must not be executed (routing::Closures), or an empty text. The text lives in the
+/// plan's router.
+std::string_view closure_of(const Plan& plan, const cql::ValuesView& values);
+
+}  // namespace penumbra::proxy
