@@ -140,6 +140,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
             plan.read_back = plan.parts.empty() ? read_back_of(statement, *table, part, finder) : nullptr;
         part.key_only = key_only_of(statement, finder, *table, part);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
+        part.deletes_rows = statement.kind == cql::StatementKind::delete_ && statement.deletions.empty();
         add_observations(statement, finder, *table, plan);
     }
     plan.parts.push_back(std::move(part));

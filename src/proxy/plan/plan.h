@@ -74,6 +74,7 @@ struct PlanPart {
     std::vector<ValueSource> counter_clustering;  ///< in place of `clustering`
     std::uint64_t shape = 0;                      ///< see shape_hash()
     std::vector<std::string> restricted;          ///< the columns that a SELECT searches by; empty without closures
+    bool deletes_rows = false;                    ///< a DELETE that names no columns
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).

@@ -309,17 +309,28 @@ void Exchange::encode_hidden_parts(OwedOrders& effects) const {
     // Of unknown fate, the row that is there may be an older one, which lives longer.
     if (primary_.outcome != Outcome::ok || !is_conditional()) return;
     auto& all = shard_.scratch();
+    // The timestamp is from before the Paxos round, so that every later write wins.
+    const auto before_paxos = [this] {
+        const auto elapsed = std::chrono::duration_cast<Micros>(Shard::here().now() - primary_.sent_at());
+        return shard_.next_timestamp() - elapsed.count();
+    };
     for (const auto& piece : pieces_) {
-        for (const auto& part : piece.plan->parts) {
+        std::vector<sync::EffectWrite> plain;  // by part, without the condition
+        if (std::ranges::any_of(piece.plan->parts, &PlanPart::deletes_rows) && !INJECT("proxy.forget_deletion"))
+            append_effect_writes(piece, before_paxos(), plain);
+        for (std::size_t i = 0; i < piece.plan->parts.size(); ++i) {
+            const auto& part = piece.plan->parts[i];
             const auto at = all.size();
-            if (part.key_only) {
+            if (part.deletes_rows) {
+                // A resync cannot see the deletion once the row is written again, and the row marker would stay.
+                if (!plain.empty() && !plain[i].frame.empty())
+                    sync::encode_owed_statement({}, {}, {plain[i].row}, plain[i].frame, all);
+            } else if (part.key_only) {
                 append_key_only_row(part, piece.values,
                                     conditional_ ? conditional_->effect_timestamp() : shard_.next_timestamp(), all);
             } else if (part.collection_effect &&
                        sync::element_times(shard_.session(primary_.side)) == sync::ElementTimes::hidden) {
-                // The timestamp is from before the Paxos round, so that every later write wins.
-                const auto elapsed = std::chrono::duration_cast<Micros>(Shard::here().now() - primary_.sent_at());
-                append_collection_effect(part, piece.values, shard_.next_timestamp() - elapsed.count(), all);
+                append_collection_effect(part, piece.values, before_paxos(), all);
             }
             if (all.size() > at) effects.push_back({at, all.size() - at});
         }

@@ -526,6 +526,29 @@ TEST_F(MergeTest, ALockIsOwedWithItsLifetime) {
     EXPECT_LE(std::get<sync::OwedResync>(owed[2]).expires, std::time(nullptr) + 30);
 }
 
+TEST_F(MergeTest, AConditionalDeletionOfARowIsOwedAsADeletion) {
+    world.set_phase(Phase::shadow_sync);
+    auto client = world.client();
+    const auto* release = "DELETE FROM app.rows WHERE tenant = 'acme' AND id = 1 IF v = 'a'";
+    EXPECT_TRUE(Client::is_result(client->run(release)));
+    world.settle();
+    const auto owed = world.owed(Side::target);
+    ASSERT_EQ(owed.size(), 2U);
+    const auto& statement = std::get<sync::OwedStatement>(owed[0]);
+    EXPECT_EQ(statement.rows, std::vector{row_of_acme(1)});
+    const auto query = cql::decode_query(cql::view_frame(statement.frame, cql::Direction::request).value()).value();
+    EXPECT_EQ(query.query, "DELETE FROM app.rows WHERE tenant = 'acme' AND id = 1 ");
+    EXPECT_TRUE(query.parameters.timestamp);
+
+    client->run("DELETE v FROM app.rows WHERE tenant = 'acme' AND id = 1 IF v = 'a'");
+    world.settle();
+    EXPECT_EQ(world.owed(Side::target).size(), 3U) << "a resync sees that a cell is gone";
+    world.source->on_request = [](const auto& asked) { asked.server->not_applied(asked); };
+    client->run(release);
+    world.settle();
+    EXPECT_EQ(world.owed(Side::target).size(), 3U);
+}
+
 TEST_F(MergeTest, AConditionalBatchOwesItsRowsOrTheirPartition) {
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
