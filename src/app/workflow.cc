@@ -8,7 +8,11 @@
 namespace penumbra::app {
 
 Workflow::Workflow(Services services, control::StateStore store, member::Membership* fleet)
-    : with_(std::move(services)), fleet_(fleet), store_(std::move(store)), sessions_(with_.background.size()) {}
+    : with_(std::move(services)), fleet_(fleet), store_(std::move(store)), sessions_(with_.background.size()) {
+    sync::WriteGuard::Options guard;
+    guard.is_up = [this](routing::Side side) { return context_.cluster(side).is_connected(); };
+    evidence_.guard = std::make_shared<sync::WriteGuard>(std::move(guard));
+}
 
 Task<void> Workflow::open_background() {
     const auto open = [this](routing::Side side) {
@@ -28,13 +32,14 @@ Task<void> Workflow::open_background() {
             const auto changes = pending->list(side);
             return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
         };
-        made->promoter = std::make_unique<sync::Promoter>(
-            sync::Promoter::Dependencies{*context_.journal,
-                                         *context_.range_orders,
-                                         *with_.evidence.coverage,
-                                         *with_.evidence.at_risk,
-                                         {sessions_[0].source.get(), sessions_[0].target.get()},
-                                         awaits_schema});
+        made->promoter =
+            std::make_unique<sync::Promoter>(sync::Promoter::Dependencies{*context_.journal,
+                                                                          *context_.range_orders,
+                                                                          *with_.evidence.coverage,
+                                                                          *with_.evidence.at_risk,
+                                                                          {*sessions_[0].source, *sessions_[0].target},
+                                                                          awaits_schema,
+                                                                          evidence_.guard});
         return made;
     };
     work_ = co_await call_on(*with_.background[0], make_work);
@@ -112,7 +117,7 @@ Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
 control::MakeMover Workflow::movers() {
     return [this](control::MoverOrder order) {
         sync::WorkOptions options;
-        options.evidence = with_.evidence;
+        options.evidence = evidence_;
         options.replayed = work_->replayed;
         const sync::ScanOptions scan{
             .scanner = work_->scanner, .parallelism = copy_parallelism_, .allowed_p99 = allowed_p99_};
@@ -146,7 +151,7 @@ Task<Status> Workflow::start() {
         with_.owed,      *with_.views[0],
         *with_.views[1], *with_.background[0],
         movers(),        [this](const routing::Scope& scope) { return schema_problems(scope); },
-        fleet_,          with_.evidence};
+        fleet_,          evidence_};
     surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
         return run_on<Result<sync::Promotion>>(
             *with_.background[0],
@@ -217,7 +222,7 @@ void Workflow::start_replay() {
     if (fleet_) replay.is_suspended = [this](routing::ScopeId scope) { return !fleet_->may_resync(scope); };
     replay.range_orders = context_.range_orders;
     replay.late = context_.late_writes.get();
-    replay.evidence = with_.evidence;
+    replay.evidence = evidence_;
     replay.records = &with_.records;
     replay.scanner = work_->scanner;
     replay.replayed = work_->replayed;
@@ -259,6 +264,7 @@ void Workflow::start_watch() {
         continuous_differences_ += count;
         control_.post([this, scope, table, count] { coordinator_->note_differences(scope, table, count); });
     };
+    watch.evidence = evidence_;
     watch.scanner = work_->scanner;
     watch.budget = idle_budget_;
     const sync::WatchedClusters clusters{*sessions_[0].source, *sessions_[0].target, with_.proxy, work_->range_lock};
@@ -275,9 +281,10 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);
     api.set_aside = set_aside_.get();
-    repair_undo_ = std::make_unique<control::RepairUndo>(*with_.evidence.undo, *context_.journal, *coordinator_,
-                                                         std::array{context_.cluster(routing::Side::source).session(),
-                                                                    context_.cluster(routing::Side::target).session()});
+    repair_undo_ =
+        std::make_unique<control::RepairUndo>(*evidence_.undo, *evidence_.guard, *context_.journal, *coordinator_,
+                                              std::array{context_.cluster(routing::Side::source).session(),
+                                                         context_.cluster(routing::Side::target).session()});
     api.undo = repair_undo_.get();
     std::array<control::RoleCopy::Names, 2> mapped;
     for (std::size_t side = 0; side < mapped.size(); ++side) {

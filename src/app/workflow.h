@@ -103,6 +103,7 @@ class Workflow {
     const Services with_;
     const Settings& settings_ = with_.settings;
     proxy::ProxyContext& context_ = with_.context;
+    sync::Evidence evidence_ = with_.evidence;  ///< with the WriteGuard of this workflow
     member::Membership* const fleet_;
     std::optional<control::StateStore> store_;
     std::vector<Sessions> sessions_;  ///< by background shard

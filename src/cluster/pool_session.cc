@@ -113,9 +113,6 @@ class PoolSession final : public Session {
         if (options.page_size > 0) parameters.page_size = options.page_size;
         if (!options.paging_state.empty()) parameters.paging_state = cql::CellView(options.paging_state);
         const auto version = cluster_.newest_version();
-        if (options.now_in_seconds && version < cql::ProtocolVersion::v5)
-            co_return fail(Errc::unsupported, "a read with now_in_seconds requires protocol v5");
-        parameters.now_in_seconds = options.now_in_seconds;
         std::vector<Prepared> prepared;
         Pool::Placement placement;
         if (!values.empty()) {

@@ -28,8 +28,6 @@ struct QueryOptions {
     Bytes paging_state;                     ///< from Rows::paging_state, empty at the start
     std::optional<std::int64_t> timestamp;  ///< default timestamp of writes, microseconds
     Deadline by = Deadline::never();        ///< never: the cluster's own request timeout from now
-    /// The server evaluates TTLs as of this time. Errc::unsupported before protocol v5.
-    std::optional<std::int32_t> now_in_seconds;
     std::string datacenter = {};  ///< of the coordinator; empty: the local one
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "control/model/refusals.h"
+#include "sync/evidence/undo_check.h"
 
 namespace penumbra::control {
 
@@ -13,14 +14,14 @@ Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::list(std::string migratio
     co_return entries;
 }
 
-Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string migration,
-                                                    std::vector<std::uint64_t> ids, std::string by) {
+Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string migration, Selection selection,
+                                                    std::string by) {
     const auto turn = co_await commands_.take();
     if (!turn) co_return too_many();
     auto found = coordinator_.find(migration);
     CO_TRY(const auto known, std::move(found));
     Outcome outcome;
-    auto applied = co_await apply_to(action, known, std::move(ids), &outcome);
+    auto applied = co_await apply_to(action, known, std::move(selection), &outcome);
     AuditEntry audit;
     audit.at = Shard::here().clock().wall_micros();
     audit.migration = known.name;
@@ -35,16 +36,16 @@ Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string m
     co_return outcome;
 }
 
-Task<Status> RepairUndo::apply_to(Action action, Migration migration, std::vector<std::uint64_t> ids,
-                                  Outcome* outcome) {
+Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection selection, Outcome* outcome) {
+    const auto& ids = selection.ids;
     if (ids.empty() && action == Action::drop) {
-        auto removed = co_await log_.remove(migration.id, 0, INT64_MAX);
+        auto removed = co_await log_.remove(migration.id, std::min(selection.after, INT64_MAX - 1) + 1, INT64_MAX);
         CO_TRY(outcome->done, std::move(removed));
         co_return ok();
     }
     std::vector<sync::UndoEntry> entries;
     if (ids.empty()) {
-        auto page = co_await log_.list(migration.id, 0, kPageSize);
+        auto page = co_await log_.list(migration.id, selection.after, kPageSize);
         CO_TRY(entries, std::move(page));
     }
     const std::set<std::uint64_t> distinct(ids.begin(), ids.end());
@@ -57,24 +58,57 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, std::vecto
     }
     for (const auto& entry : entries) {
         if (action == Action::restore) {
-            auto restored = co_await restore(&migration, &entry);
+            auto restored = co_await restore(&migration, &entry, ids.empty() ? Chosen::with_all : Chosen::by_id);
             if (!restored) co_return fail(std::move(restored).error().in(fmt::format("undo entry {}", entry.id)));
+            if (!restored.value()) {
+                ++outcome->kept;
+                continue;
+            }
         }
         auto removed = co_await log_.remove(migration.id, entry.id, entry.id);
         CO_TRY(std::move(removed));
         ++outcome->done;
     }
-    auto next = co_await log_.list(migration.id, 0, ids.empty() ? 1 : 0);
+    if (!ids.empty() || entries.empty()) co_return ok();
+    auto next = co_await log_.list(migration.id, entries.back().id, 1);
     CO_TRY(const auto left, std::move(next));
-    outcome->has_more = !left.empty();
+    if (!left.empty()) outcome->next = entries.back().id;
     co_return ok();
 }
 
-Task<Status> RepairUndo::restore(const Migration* migration, const sync::UndoEntry* entry) {
-    // A repair overwrites a newer value one microsecond above its timestamp.
-    const auto timestamp = std::max(entry->saved_at, std::min(entry->timestamp.value_or(0), INT64_MAX - 2) + 2);
-    auto statement = entry->statement(timestamp, Shard::here().clock().wall_micros() / 1'000'000);
-    if (statement.empty()) co_return ok();
+Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen) {
+    using Kind = sync::UndoCheck::Kind;
+    auto statement = entry->statement(sync::restore_timestamp(*entry, unknown_timestamp(*migration)),
+                                      Shard::here().clock().wall_micros() / 1'000'000);
+    if (statement.empty()) co_return true;  // it has expired
+    const auto primary = primary_of(*migration);
+    const auto schema = primary.schema();
+    if (!schema) co_return fail(Errc::unavailable, "the schema of the primary is not loaded yet");
+    const auto* table = schema->table(entry->keyspace, entry->table);
+    if (table == nullptr) co_return false;
+    const auto made = sync::UndoCheck::make(*entry, *table);
+    if (!made) co_return false;
+    const auto& check = made.value();
+    // A negative change is usually what the shadow had missed. It would take acknowledged increments back.
+    if (check.kind() == Kind::counter && check.delta() <= 0 && chosen == Chosen::with_all) co_return false;
+    if (check.kind() == Kind::list) {
+        auto reading = primary.select(check.select(), {}, {});
+        auto read = co_await std::move(reading);
+        CO_TRY(const auto before, std::move(read));
+        CO_TRY(const bool is_there, check.is_shown(before));
+        if (is_there) co_return true;  // a second write would double its elements
+        if (!entry->timestamp && !sync::UndoCheck::is_null(before)) co_return false;
+    }
+    auto written = co_await write(migration, entry, std::move(statement));
+    CO_TRY(std::move(written));
+    auto reading = primary.select(check.select(), {}, {});
+    auto read = co_await std::move(reading);
+    if (!read && check.kind() == Kind::counter) co_return true;  // a second restore would count it twice
+    CO_TRY(const auto after, std::move(read));
+    co_return check.is_shown(after);
+}
+
+Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry* entry, std::string statement) {
     const auto primary = routing::primary_of(migration->phase);
     // The resync is pending before the write, so a switch waits for both.
     std::optional<journal::EntryId> resync;
@@ -87,7 +121,13 @@ Task<Status> RepairUndo::restore(const Migration* migration, const sync::UndoEnt
         auto appended = co_await durable;
         CO_TRY(resync, std::move(appended));
     }
-    auto writing = sessions_[static_cast<std::size_t>(primary)]->execute(std::move(statement), {}, {});
+    auto permitted = guard_.permit(sync::WritePurpose::restore(migration->id, primary),
+                                   sync::WrittenRow{entry->keyspace, entry->table, entry->partition});
+    if (!permitted) {
+        if (resync) journal_.settle(*resync);
+        co_return fail(std::move(permitted.error()));
+    }
+    auto writing = primary_of(*migration).write(std::move(permitted.value()), std::move(statement), {}, {});
     auto written = co_await std::move(writing);
     if (resync) journal_.release(*resync);
     CO_TRY(std::move(written));

@@ -2,11 +2,13 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "control/coordinator.h"
 #include "sync/evidence/undo_log.h"
+#include "sync/guard/guarded_session.h"
 
 namespace penumbra::control {
 
@@ -15,25 +17,39 @@ class RepairUndo {
   public:
     static constexpr std::size_t kPageSize = 500;
     enum class Action : std::uint8_t { restore, drop };
+    /// The entries with these ids. Without ids, all entries; a restore then takes one page of those above `after`.
+    struct Selection {
+        std::vector<std::uint64_t> ids;
+        std::int64_t after = 0;
+    };
     struct Outcome {
         std::int64_t done = 0;
-        bool has_more = false;  ///< a restore of all entries takes one page for each call
+        std::int64_t kept = 0;             ///< not restored, and still in the log
+        std::optional<std::int64_t> next;  ///< Selection::after of the next page, if there is one
     };
 
-    RepairUndo(sync::UndoLog& log, journal::Journal& journal, Coordinator& coordinator,
+    RepairUndo(sync::UndoLog& log, const sync::WriteGuard& guard, journal::Journal& journal, Coordinator& coordinator,
                std::array<std::unique_ptr<cluster::Session>, 2> sessions)
-        : log_(log), journal_(journal), coordinator_(coordinator), sessions_(std::move(sessions)) {}
+        : log_(log), guard_(guard), journal_(journal), coordinator_(coordinator), sessions_(std::move(sessions)) {}
 
     Task<Result<std::vector<sync::UndoEntry>>> list(std::string migration, std::int64_t after);
-    /// Acts on the entries with these ids, or on all if there are none, and records that in the audit log.
-    Task<Result<Outcome>> apply(Action action, std::string migration, std::vector<std::uint64_t> ids, std::string by);
+    /// Records the action in the audit log. A restored entry leaves the log only if the primary shows its value.
+    Task<Result<Outcome>> apply(Action action, std::string migration, Selection selection, std::string by);
 
   private:
-    Task<Status> apply_to(Action action, Migration migration, std::vector<std::uint64_t> ids, Outcome* outcome);
-    /// Writes the value to the primary as of the repair, so that later writes win. The shadow gets it by a resync.
-    Task<Status> restore(const Migration* migration, const sync::UndoEntry* entry);
+    enum class Chosen : std::uint8_t { by_id, with_all };
+
+    Task<Status> apply_to(Action action, Migration migration, Selection selection, Outcome* outcome);
+    /// Returns whether the entry may leave the log.
+    Task<Result<bool>> restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen);
+    /// Writes to the primary. The shadow gets the value by a resync.
+    Task<Status> write(const Migration* migration, const sync::UndoEntry* entry, std::string statement);
+    sync::GuardedSession primary_of(const Migration& migration) const {
+        return *sessions_[static_cast<std::size_t>(routing::primary_of(migration.phase))];
+    }
 
     sync::UndoLog& log_;
+    const sync::WriteGuard& guard_;
     journal::Journal& journal_;
     Coordinator& coordinator_;
     std::array<std::unique_ptr<cluster::Session>, 2> sessions_;  ///< by Side

@@ -9,6 +9,7 @@ using routing::Side;
 Task<void> RoutePublisher::publish(std::optional<routing::ScopeId> changed) {
     auto turn = co_await publishing_.take(SIZE_MAX);
     router_ = next_router(changed);
+    surroundings_.evidence.guard->set_router(router_);
     co_await surroundings_.data_plane.publish(router_);
 }
 

@@ -20,14 +20,16 @@ Result<std::int64_t> parse_undo_cursor(const http::Query& query) {
     return after;
 }
 
-/// The ids of the entries; none for "all".
-Result<std::vector<std::uint64_t>> parse_undo_selection(std::string_view text) {
+Result<control::RepairUndo::Selection> parse_undo_selection(std::string_view text) {
     TRY(auto body, Body::parse(text));
     TRY(auto ids, body.numbers("entries"));
     TRY(const bool all, body.boolean("all"));
+    TRY(const auto after, body.number("after"));
     TRY(body.finish());
     if (all != ids.empty()) return fail(Errc::invalid_argument, R"(give either "entries" or "all": true)");
-    return ids;
+    if (after && (!all || *after > INT64_MAX))
+        return fail(Errc::invalid_argument, R"("after" is the number of an entry, and requires "all": true)");
+    return control::RepairUndo::Selection{std::move(ids), static_cast<std::int64_t>(after.value_or(0))};
 }
 
 boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_seconds) {
@@ -60,13 +62,16 @@ Task<Result<http::Response>> handle_undo(control::RepairUndo* undo, http::Reques
         co_return http::json_response(out);
     }
     auto parsed = parse_undo_selection(request.body);
-    CO_TRY(auto ids, std::move(parsed));
+    CO_TRY(auto selection, std::move(parsed));
     using Action = control::RepairUndo::Action;
     const auto action = request.path.back() == "restore" ? Action::restore : Action::drop;
-    auto applied = co_await undo->apply(action, migration, std::move(ids), request.by);
+    auto applied = co_await undo->apply(action, migration, std::move(selection), request.by);
     CO_TRY(const auto outcome, std::move(applied));
     out["done"] = outcome.done;
-    out["has_more"] = outcome.has_more;
+    out["kept"] = outcome.kept;
+    // A client that repeats the same request must stop once it gets only kept entries.
+    out["has_more"] = outcome.next.has_value() && outcome.done > 0;
+    if (outcome.next) out["next"] = *outcome.next;
     co_return http::json_response(out);
 }
 

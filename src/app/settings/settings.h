@@ -296,8 +296,8 @@ struct Settings {
         {},
         {.live = true}};
     config::Setting<bool> probe_ttls{registry, "probe-ttls",
-                                     "Find the exact TTL of collection elements by additional reads, on Cassandra 4.x "
-                                     "and on ScyllaDB from 5.4. Without it, collection-ttl applies.",
+                                     "Find the exact TTL of collection elements on ScyllaDB from 5.4, by additional "
+                                     "reads of MUTATION_FRAGMENTS. Without it, collection-ttl applies.",
                                      true};
     config::Setting<config::Size> undo_quota{
         registry,

@@ -122,7 +122,8 @@ constexpr VerbHelp kVerbs[] = {
      "Each statement has the value's original timestamp and its remaining TTL.\n\n"
      "Example:\n  penumbra undo export acme > acme.cql"},
     {Verb::undo_restore, "undo restore", "NAME", "Write saved values to both clusters",
-     "Applications read the values afterwards. A write made after the repair stays.\n\n"
+     "A value never replaces a later write. If the primary does not show it afterwards, it stays in the log.\n"
+     "A counter that would decrease requires --entry.\n\n"
      "Examples:\n  penumbra undo restore acme --entry 17\n  penumbra undo restore acme --all"},
     {Verb::undo_drop, "undo drop", "NAME", "Delete saved values permanently",
      "This frees space in the undo log. The clusters do not change.\n\n"

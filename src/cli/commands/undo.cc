@@ -19,17 +19,28 @@ Exit change_undo_log(const Command& command, const Ask& ask, std::ostream& out) 
     const bool restores = command.verb == Verb::undo_restore;
     Request request{Method::post, undo_path(command) + (restores ? "/restore" : "/drop"), {{"all", command.all}}};
     if (!command.all) request.body["entries"] = boost::json::array(command.entries.begin(), command.entries.end());
-    std::uint64_t done = 0;
+    std::uint64_t done = 0, kept = 0;
     for (bool more = true; more;) {
         const auto reply = ask(request);
         if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-        done += count(std::get<Reply>(reply).document, "done");
-        more = truth(std::get<Reply>(reply).document, "has_more");
+        const auto& outcome = std::get<Reply>(reply).document;
+        done += count(outcome, "done");
+        kept += count(outcome, "kept");
+        const auto next = count(outcome, "next");
+        if (next != 0) request.body["after"] = next;
+        more = next != 0 || truth(outcome, "has_more");
     }
     if (command.format == Format::json) {
-        out << boost::json::object{{"done", done}} << '\n';
-    } else {
-        out << counted(done, "value") << (restores ? " restored\n" : " dropped\n");
+        boost::json::object total{{"done", done}};
+        if (restores) total["kept"] = kept;
+        out << total << '\n';
+        return Exit::done;
+    }
+    out << counted(done, "value") << (restores ? " restored\n" : " dropped\n");
+    if (kept > 0) {
+        out << counted(kept, "value") << " kept in the undo log\n"
+            << "A value is kept if a later write or deletion hides it, or if its column is gone.\n"
+            << "A counter that would decrease requires --entry. See `penumbra undo list " << command.name << "`.\n";
     }
     return Exit::done;
 }

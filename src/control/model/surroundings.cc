@@ -101,13 +101,13 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         const bool forward = primary == routing::Side::source;
         std::vector<sync::Helper> helpers;
         for (const auto& one : shards) {
-            helpers.push_back({one.shard, forward ? one.source : one.target, forward ? one.target : one.source});
+            helpers.push_back({one.shard, forward ? *one.source : *one.target, forward ? *one.target : *one.source});
             if (is_cleanup) helpers.back().to = helpers.back().from;  // it gets no session of the authority
         }
         const auto own = helpers.front();
         helpers.erase(helpers.begin());
-        sync::Pair pair{*own.from,
-                        *own.to,
+        sync::Pair pair{own.from,
+                        own.to,
                         traffic,
                         range_lock,
                         order.migration.id,

@@ -4,6 +4,7 @@
 
 #include "sync/evidence/observations.h"
 #include "sync/evidence/ttl_rules.h"
+#include "sync/guard/write_guard.h"
 
 namespace penumbra::sync {
 
@@ -16,7 +17,8 @@ class UndoLog;
 struct Evidence {
     std::shared_ptr<Observations> observations = std::make_shared<Observations>();
     std::shared_ptr<TtlRules> ttl_rules = std::make_shared<TtlRules>();
-    bool probes_ttls = false;  ///< see find_element_expiries()
+    std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>();
+    bool probes_ttls = false;  ///< see date_by_fragments()
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;
     AtRiskLog* at_risk = nullptr;

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cluster/session.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/permits.h"
 #include "sync/evidence/evidence.h"
+#include "sync/guard/guarded_session.h"
 #include "sync/io/all_replicas.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/range_lock.h"
@@ -31,8 +31,8 @@ class TableShape;
 
 /// Between whom, and for which rows. The sessions, the traffic and whatever uses the pair live on one shard.
 struct Pair {
-    cluster::Session& from;  ///< the primary
-    cluster::Session& to;    ///< the shadow
+    GuardedSession from;  ///< the primary
+    GuardedSession to;    ///< the shadow
     LiveTraffic& traffic;
     RangeLock& range_lock;
     routing::ScopeId scope_id;
@@ -45,12 +45,6 @@ struct Pair {
     /// and everything older is in what we read.
     std::int64_t unknown_timestamp = 0;
 };
-
-/// Repair cannot make the shadow's cell older than it is. Where it won over the primary's by a write that the primary
-/// never took, the primary's value goes to the shadow above that time, and, with `yes`, to the primary at the same: its
-/// value and expiry stay what they were, only the write time rises, under a hold. With `no` such cells keep differing
-/// in time.
-enum class RaisePrimary : std::uint8_t { no, yes };
 
 struct WorkOptions {
     /// Every read is charged to these, and the pages of a scan wait for them in this order.
@@ -66,8 +60,7 @@ struct WorkOptions {
     /// waited out without the hold, see HeldRepair.
     Nanos hold_patience = Seconds(2);
     bool under_hold = false;
-    PlacePtr hold = nullptr;                         ///< a read fails if it ends after this has expired
-    RaisePrimary raise_primary = RaisePrimary::yes;  ///< repair and resync only; a copy never writes to the primary
+    PlacePtr hold = nullptr;  ///< a read fails if it ends after this has expired
     /// When the oldest write that the shadow is still owed was appended (wall clock, microseconds; 0: nothing is owed).
     /// With it, settle() waits for what is owed too, so that a verify does not call a write that is on its way a
     /// difference. Not for who pays what is owed: it would wait for itself.

@@ -15,7 +15,7 @@ namespace penumbra::sync {
 namespace {
 
 /// Major and minor release of the oldest node.
-std::pair<int, int> version_of(const cluster::Session& session) {
+std::pair<int, int> version_of(const GuardedSession& session) {
     const auto text = session.release_version();
     const auto* const end = text.data() + text.size();
     std::pair<int, int> version{0, 0};
@@ -37,11 +37,11 @@ const Error kStaticsBehindTombstones(
 
 }  // namespace
 
-std::string_view scan_suffix(const cluster::Session& session) {
+std::string_view scan_suffix(const GuardedSession& session) {
     return session.is_scylla() ? " BYPASS CACHE" : "";
 }
 
-ElementTimes element_times(const cluster::Session& session) {
+ElementTimes element_times(const GuardedSession& session) {
     return !session.is_scylla() && version_of(session).first >= 5 ? ElementTimes::shown : ElementTimes::hidden;
 }
 

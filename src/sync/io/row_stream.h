@@ -117,10 +117,10 @@ Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, 
                                                std::optional<cql::Consistency> level = {});
 
 /// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
-std::string_view scan_suffix(const cluster::Session& session);
+std::string_view scan_suffix(const GuardedSession& session);
 
 /// Cassandra shows times inside collections from 5.0 on. `release_version` is that of the oldest node, so all of them
 /// do.
-ElementTimes element_times(const cluster::Session& session);
+ElementTimes element_times(const GuardedSession& session);
 
 }  // namespace penumbra::sync

@@ -11,7 +11,7 @@ Work::Work(Pair p, WorkOptions o, StopSignal& s)
       options(std::move(o)),
       stop(s),
       from(pair.from, pair.primary, options, stop, report),
-      to(pair.to, routing::other(pair.primary), options, stop, report),
+      to(pair.to, WritePurpose::repair(pair.scope_id, routing::other(pair.primary)), options, stop, report),
       from_times(element_times(pair.from)),
       to_times(element_times(pair.to)) {
     from.ask(options.all_replicas);

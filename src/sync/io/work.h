@@ -4,8 +4,8 @@
 
 #include "runtime/async.h"
 #include "sync/io/options.h"
-#include "sync/io/requester.h"
 #include "sync/io/row_stream.h"
+#include "sync/io/row_writer.h"
 #include "sync/rows/report.h"
 
 namespace penumbra::sync {
@@ -20,7 +20,8 @@ class Work {
     WorkOptions options;
     StopSignal& stop;
     Report report;
-    Requester from, to;
+    Requester from;  ///< reads the primary
+    RowWriter to;    ///< reads and repairs the shadow
     ElementTimes from_times, to_times;
     /// How long a job may still wait, in all, to see whether rows that are their key alone end.
     Nanos patience_for_ends = Seconds(60);

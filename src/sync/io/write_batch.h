@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/session.h"
-#include "sync/io/requester.h"
+#include "sync/io/row_writer.h"
 
 namespace penumbra::sync {
 

@@ -33,6 +33,8 @@ class DeletePass {
     Work& work_ = run_->work;
     const ShapePtr shape_ = run_->split.shape;
     const std::optional<std::int64_t> timestamp_;
+    RowWriter writer_{work_.pair.from, WritePurpose::cleanup(work_.pair.scope_id, work_.pair.primary), work_.options,
+                      work_.stop, work_.report};
     std::optional<RowKey> partition_;  ///< is deleted after its last row was read
     std::vector<KeyedWrite> deletes_;
     std::uint64_t rows_ = 0;  ///< since the last flush
@@ -72,8 +74,8 @@ Task<Status> DeletePass::reset_counters(const RowItem* row) {
         if (value != 0) changes.push_back({counter.column, negated});
     }
     if (changes.empty()) co_return ok();
-    auto write = plan_counter_change(*shape_, row->key, changes);
-    auto written = co_await work_.from.write_once(std::move(write), cql::WriteKind::counter);
+    KeyedWrite write{shape_, row->key, plan_counter_change(*shape_, row->key, changes)};
+    auto written = co_await writer_.write_once(std::move(write), cql::WriteKind::counter);
     co_return written;
 }
 
@@ -107,7 +109,7 @@ void DeletePass::end_partition() {
 
 Task<Status> DeletePass::flush() {
     auto writes = std::make_shared<std::vector<KeyedWrite>>(std::exchange(deletes_, {}));
-    auto written = co_await work_.from.write_all(std::move(writes));
+    auto written = co_await writer_.write_all(std::move(writes));
     const auto rows = std::exchange(rows_, 0);
     // A later pass finds rows that the first one has counted.
     if (written && timestamp_) run_->count(rows);

@@ -60,7 +60,7 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
         }
         if (!row.image.wholes.empty()) wholes->push_back(std::move(row));
     }
-    auto written = co_await work->to.write_all(std::move(writes), Requester::Together::yes);
+    auto written = co_await work->to.write_all(std::move(writes), RowWriter::Together::yes);
     CO_TRY(std::move(written));
     if (const auto& table = shape->table(); !bare.empty() && table.default_ttl > 0) {
         const Observation seen{

@@ -74,7 +74,7 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     std::vector<ShapePtr> shapes;
     for (const auto* table : tables_in_scope(*from, pair_.scope, pair_.tenant_column)) {
         const auto* other = to->table(table->keyspace, table->name);
-        if (other == nullptr) continue;  // counted above, as are other keys and tenants that are no values
+        if (other == nullptr) continue;  // counted above, as are other keys
         auto shape = TableShape::make(*table, *other, pair_.scope, pair_.tenant_column);
         if (shape) shapes.push_back(std::move(shape).value());
     }

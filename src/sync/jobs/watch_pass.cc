@@ -92,6 +92,7 @@ Task<Status> WatchPass::scan(const Group* group, const cql::Table* source, const
     CO_TRY(auto shape, std::move(made));
     WorkOptions work_options;
     work_options.attempts = 2;
+    work_options.evidence = options_.evidence;
     work_options.budgets.push_back(options_.budget);
     const ReplayScope all{group->scope, group->tenant_column, 0, group->primary};
     Work work(pair_of(routing::kDefaultScope, all), std::move(work_options), *stop);

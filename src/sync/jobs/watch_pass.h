@@ -16,8 +16,8 @@ namespace penumbra::sync {
 using WatchedScopes = std::map<routing::ScopeId, ReplayScope>;
 
 struct WatchedClusters {
-    cluster::Session& source;
-    cluster::Session& target;
+    GuardedSession source;
+    GuardedSession target;
     LiveTraffic& traffic;
     RangeLock& range_lock;
 };
@@ -37,6 +37,7 @@ struct RowWatchOptions {
     std::function<bool(routing::ScopeId)> is_copied;
     std::function<void(routing::ScopeId, const std::string& table, std::uint64_t differences)> differs;
 
+    Evidence evidence;
     std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
     std::shared_ptr<ReadBudget> budget = std::make_shared<ReadBudget>();  ///< of all passes together
     Nanos pause = Seconds(1);                                             ///< between two searches of a table, at least

@@ -36,6 +36,7 @@ class ListEdit : public OwedEdit {
     ListEdit(const cql::FrameView& frame, const cql::Schema* schema) : OwedEdit(frame), schema_(schema) {}
 
     bool complete = true;
+    bool overwrites = false;
     ListTimes times;
 
     std::optional<std::string> apply(std::string_view text, std::string_view keyspace, const cql::ValuesView& values,
@@ -59,6 +60,7 @@ class ListEdit : public OwedEdit {
                 const auto* column = table->column(assignment.column);
                 if (column == nullptr || column->type->kind != cql::TypeKind::list || !column->type->is_multi_cell())
                     continue;
+                overwrites |= assignment.kind == cql::AssignmentKind::set;
                 if (empty_one(text, assignment.value, *column->type, values, written))
                     replacements.push_back({assignment.value.range, "[]"});
             }
@@ -123,7 +125,7 @@ Result<ListsEmptied> without_list_elements(OwedStatement statement, const cql::S
     TRY(const auto frame, cql::view_frame(statement.frame, cql::Direction::request));
     ListEdit change(frame, schema);
     TRY(edit_owed(frame, change, statement));
-    return ListsEmptied{std::move(statement), change.complete, std::move(change.times)};
+    return ListsEmptied{std::move(statement), change.complete, std::move(change.times), change.overwrites};
 }
 
 }  // namespace penumbra::sync

@@ -38,6 +38,7 @@ struct ListsEmptied {
     /// statement may not be sent.
     bool complete = true;
     ListTimes times;  ///< of the elements that were left out
+    bool overwrites = false;  ///< it sets a list, so it deletes the elements that are there
 };
 Result<ListsEmptied> without_list_elements(OwedStatement statement, const cql::Schema* schema);
 

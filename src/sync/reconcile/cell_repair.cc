@@ -150,17 +150,12 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
 Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t now) {
     const auto& key = suspect->key;
     auto to = std::make_shared<std::vector<KeyedWrite>>();
-    auto from = std::make_shared<std::vector<KeyedWrite>>();
-    // One cell to both clusters at one time, so that they end up with the same cell.
+    // The primary's cell, at a time that wins on the shadow. The primary keeps its own time: see DiffLimits.
     const auto raise = [&](const CellImage& cell, std::int64_t at) {
         auto at_that = times(*shape, key);
         at_that.all = std::max(at, cell.written.value_or(at));
-        for (auto& one : plan_writes(*shape, key, {&cell}, Marker::none, at_that).writes) {
-            to->push_back({shape, key, one});
-            // Where the primary does not show the cell's time there is nothing to make equal.
-            if (cell.written && work_.options.raise_primary == RaisePrimary::yes)
-                from->push_back({shape, key, std::move(one)});
-        }
+        for (auto& one : plan_writes(*shape, key, {&cell}, Marker::none, at_that).writes)
+            to->push_back({shape, key, std::move(one)});
     };
     std::vector<std::pair<const WholeImage*, const WholeImage*>> lists;
     bool surplus = false;
@@ -202,15 +197,8 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
                 break;
             }
             case DifferenceKind::write_time:
-                // The same value, and the shadow's is the later write of it: no way back for the shadow.
-                if (!difference.is_conflict()) {
-                    raise(*difference.primary, now);  // a table with CDC has refused the primary's own time
-                } else if (work_.options.raise_primary == RaisePrimary::yes) {
-                    auto at_shadows = times(*shape, key);
-                    at_shadows.all = difference.shadow->written;
-                    for (auto& one : plan_writes(*shape, key, {difference.primary}, Marker::none, at_shadows).writes)
-                        from->push_back({shape, key, std::move(one)});
-                }
+                // A table with CDC has refused the primary's own time. A time in the future cannot be lowered.
+                if (!difference.is_conflict()) raise(*difference.primary, now);
                 break;
             case DifferenceKind::value:
             case DifferenceKind::expiry:
@@ -224,11 +212,8 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
                 break;
         }
     }
-    // The shadow first: if we end here, the primary's value is on both, and the next repair raises the primary.
     auto written = co_await work_.to.write_all(to);
     CO_TRY(std::move(written));
-    auto raised = co_await work_.from.write_all(from);
-    CO_TRY(std::move(raised));
     for (const auto& [primary, shadow] : lists) {
         auto done = co_await repair_list(&rows_, shape, suspect, primary, shadow);
         CO_TRY(std::move(done));
@@ -246,7 +231,7 @@ Task<Status> CellRepair::remove_bare(ShapePtr shape, Suspect* suspect, std::int6
     auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);
     CO_TRY(std::move(looked));
     if (!suspect->shadow || !suspect->shadow->cells.empty() || !suspect->shadow->wholes.empty()) co_return ok();
-    auto write = plan_row_delete(*shape, suspect->key, now);
+    KeyedWrite write{shape, suspect->key, plan_row_delete(*shape, suspect->key, now)};
     auto removed = co_await work_.to.write(std::move(write));
     co_return removed;
 }

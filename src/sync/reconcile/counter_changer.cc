@@ -22,12 +22,12 @@ cql::Uuid new_shard() {
 
 Task<Status> add_to_counters(Work* work, ShapePtr shape, const RowKey* key, const std::vector<CounterChange>* changes) {
     if (work->pair.to.is_scylla() && work->knows_counter_shards) {
-        auto write = plan_counter_shards(*shape, *key, *changes, new_shard());
+        KeyedWrite write{shape, *key, plan_counter_shards(*shape, *key, *changes, new_shard())};
         auto done = co_await work->to.write(std::move(write));
         if (done || !refuses_text(done.error())) co_return done;
         work->knows_counter_shards = false;
     }
-    auto write = plan_counter_change(*shape, *key, *changes);
+    KeyedWrite write{shape, *key, plan_counter_change(*shape, *key, *changes)};
     auto done = co_await work->to.write_once(std::move(write), cql::WriteKind::counter);
     co_return done;
 }

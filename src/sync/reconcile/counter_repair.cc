@@ -10,7 +10,7 @@ namespace penumbra::sync {
 Task<Status> repair_counters(Work* work, ShapePtr shape, const Suspect* suspect) {
     const auto& key = suspect->key;
     if (!suspect->primary && !key.is_static) {
-        auto write = plan_row_delete(*shape, key, work->wall_micros());
+        KeyedWrite write{shape, key, plan_row_delete(*shape, key, work->wall_micros())};
         auto deleted = co_await work->to.write(std::move(write));
         co_return deleted;
     }
@@ -42,7 +42,7 @@ Task<Status> repair_counters(Work* work, ShapePtr shape, const Suspect* suspect)
     }
     for (const auto& counter : image_or_nothing(suspect->shadow).wholes) {
         if (whole_of(wanted_row, counter.column) != nullptr) continue;
-        auto write = plan_column_delete(*shape, key, counter.column, work->wall_micros());
+        KeyedWrite write{shape, key, plan_column_delete(*shape, key, counter.column, work->wall_micros())};
         auto deleted = co_await work->to.write(std::move(write));
         CO_TRY(std::move(deleted));
     }

@@ -15,9 +15,9 @@ enum class ExpirySource : std::uint8_t { server, rule, none };
 
 /// Sets the expiry of collection elements in rows of a primary that hides their TTL. The sources are, in this order:
 ///
-/// 1. The server. Protocol v5 lets a read state the current time, so a search finds the second in which each element
-///    disappears. The row's other cells provide the first guess. ScyllaDB shows the TTL and also the write
-///    time: from 5.4 as in fragment_reader.h, and from 2026.2 for sets, maps and UDTs as in element_lookup.h.
+/// 1. The server. ScyllaDB shows the TTL and the write time: from 5.4 as in fragment_reader.h, and from 2026.2 for
+///    sets, maps and UDTs as in element_lookup.h. Cassandra before 5.0 shows neither. A read that states a future time
+///    must not be used to find them: it can start a read repair, which writes tombstones over live cells.
 /// 2. The operator's rule for the table.
 /// 3. None. The elements get no TTL, since a wrong guess would delete data. The table is reported to the gate
 ///    `ttls_known` if its default TTL, a cell of the row or a statement suggests that they expire.

@@ -191,7 +191,7 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
 
 }  // namespace
 
-bool shows_fragments(const cluster::Session& session, const cql::Table& table) {
+bool shows_fragments(const GuardedSession& session, const cql::Table& table) {
     const auto schema = session.schema();
     if (!schema) return false;
     // MUTATION_FRAGMENTS has no feature of its own. It came with 5.4, as the check of compaction options did. With

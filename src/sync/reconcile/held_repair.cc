@@ -95,6 +95,11 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
     const bool is_job = outside_.work.is_job();
     WaitNote::Wait wait(outside_.work.options.note);
     for (std::size_t failures = 0, expiries = 0;;) {
+        if (rows_.fix == Fix::repair && !suspects->empty()) {
+            // Clients must not wait under a hold for a write that the guard withholds.
+            auto allowed = co_await outside_.work.to.await_guard(shape, &suspects->front().key);
+            CO_TRY(std::move(allowed));
+        }
         const auto place =
             std::make_shared<const Place>(shape->table().keyspace, shape->table().name, partitions_of(*suspects));
         auto done = co_await hold_once(place, shape, suspects, step);

@@ -42,11 +42,12 @@ ListSteps list_steps(const cql::DataType& element_type, const std::vector<BytesV
 
 Task<Status> ListChanger::send(Write write) {
     if (write.timestamp) newest_sent_ = std::max(newest_sent_, *write.timestamp);
-    auto done = co_await work_.to.write_once(write, cql::WriteKind::plain);
+    KeyedWrite one{shape_, key_, std::move(write)};
+    auto done = co_await work_.to.write_once(one, cql::WriteKind::plain);
     if (!done && is_too_old_for_cdc(done.error())) {
         // ScyllaDB orders elements by their timestamps, so each one is later than the one before.
-        write.timestamp = newest_sent_ = std::max(newest_sent_ + 1, work_.wall_micros());
-        done = co_await work_.to.write_once(std::move(write), cql::WriteKind::plain);
+        one.write.timestamp = newest_sent_ = std::max(newest_sent_ + 1, work_.wall_micros());
+        done = co_await work_.to.write_once(std::move(one), cql::WriteKind::plain);
     }
     in_doubt_ |= !done && classify(done.error()) == Failure::passing;
     co_return done;

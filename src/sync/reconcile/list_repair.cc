@@ -34,7 +34,7 @@ Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects
     const auto fates = co_await rows->work.to.write_all_once(writes);
     for (std::size_t i = 0; i < fates.size(); ++i) {
         const auto& [suspect, list] = lists[i];
-        if (fates[i] == Requester::Fate::unknown) suspect->doubts[list->column] = *(*writes)[i].write.timestamp;
+        if (fates[i] == RowWriter::Fate::unknown) suspect->doubts[list->column] = *(*writes)[i].write.timestamp;
     }
     auto read = co_await rows->read_shadow_neighbours(shape, suspects);
     CO_TRY(std::move(read));
@@ -49,7 +49,7 @@ Task<Status> copy_lists_of_row(RowComparer* rows, ShapePtr shape, Suspect* suspe
         // What is equal now is not, should that come late whose fate is not known.
         if (!suspect->doubts.contains(list.column) && has_equal(*shape, *suspect, list)) continue;
         const auto* other = whole_of(image_or_nothing(suspect->shadow), list.column);
-        auto done = co_await repair_list(rows, shape, suspect, &list, other);
+        auto done = co_await repair_list(rows, shape, suspect, &list, other, LastLook::none);
         CO_TRY(std::move(done));
     }
     co_return ok();
@@ -67,7 +67,7 @@ bool has_equal(const TableShape& shape, const Suspect& suspect, const WholeImage
 /// alone against what a client writes with timestamps of its own. What is added is sent once, since twice it is
 /// doubled. Where the fate of that is unknown it may still come late, and the list is overwritten above it.
 Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, const WholeImage* primary,
-                         const WholeImage* shadow) {
+                         const WholeImage* shadow, LastLook last_look) {
     const auto& key = suspect->key;
     const auto column = primary ? primary->column : shadow->column;
     const auto& type = *shape->column(column).type;
@@ -77,7 +77,10 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
     if (const auto doubt = suspect->doubts.extract(column)) changer.set_doubt(doubt.mapped());
     for (int attempt = 1; attempt <= kListAttempts; ++attempt) {
         auto done = co_await changer.change(seen ? &*seen : nullptr);
-        if (!done && classify(done.error()) == Failure::fatal) co_return done;
+        if (!done && (classify(done.error()) == Failure::fatal || is_withheld(done.error()))) {
+            if (const auto doubt = changer.doubt()) suspect->doubts[column] = *doubt;
+            co_return done;
+        }
         // A place that is no longer there is refused too: a deletion may have been replayed beside us. Look again.
         if (!done && classify(done.error()) != Failure::passing && attempt == kListAttempts) {
             ++rows->work.report.refused;
@@ -105,7 +108,14 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
         seen.reset();
         if (list != nullptr) seen = *list;
     }
-    co_return ok();  // the caller's last look counts it
+    if (last_look == LastLook::by_caller) co_return ok();
+    ++rows->work.report.unknown_fate;
+    Difference sample{
+        shape->cql_name(), shape->key_text(key), shape->column(column).name, DifferenceKind::value, "", ""};
+    (rows->work.pair.primary == routing::Side::source ? sample.target : sample.source) =
+        "the list still differs after it was written several times";
+    rows->work.report.add_sample(std::move(sample));
+    co_return ok();
 }
 
 Task<Status> copy_lists(RowComparer* rows, ShapePtr shape, Suspects suspects) {

@@ -21,6 +21,7 @@ Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects)
 }
 
 Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects suspects) {
+    read_at_ = work_.wall_micros();
     auto read = co_await read_in_order(shape, suspects);
     CO_TRY(std::move(read));
     auto stable = std::make_shared<std::vector<Suspect>>();
@@ -81,7 +82,7 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects suspects) {
     std::vector<Task<Status>> tasks;
     for (auto& suspect : *suspects) {
         if (markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow))
-            tasks.push_back(markers_.end(shape, &suspect.key, &suspect.primary, &suspect.shadow));
+            tasks.push_back(markers_.end(shape, &suspect.key, &suspect.primary, &suspect.shadow, read_at_));
     }
     if (tasks.empty()) co_return ok();
     auto ended = co_await all_succeed(std::move(tasks));

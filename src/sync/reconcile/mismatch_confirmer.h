@@ -45,6 +45,7 @@ class MismatchConfirmer {
     RowComparer& rows_;
     Work& work_;
     RowMarkers markers_;
+    std::int64_t read_at_ = 0;  ///< wall clock in microseconds at the start of the last find_stable()
 };
 
 }  // namespace penumbra::sync

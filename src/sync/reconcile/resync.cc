@@ -26,20 +26,20 @@ bool same(const cql::Table* left, const cql::Table* right) {
 
 }  // namespace
 
-Task<Result<Schemas>> Schemas::as_of(cluster::Session* from, cluster::Session* to, SteadyTime when, Deadline by) {
+Task<Result<Schemas>> Schemas::as_of(GuardedSession from, GuardedSession to, SteadyTime when, Deadline by) {
     Schemas schemas;
-    auto primary = co_await from->schema_as_of(when, by);
+    auto primary = co_await from.schema_as_of(when, by);
     CO_TRY(schemas.from, std::move(primary));
-    auto shadow = co_await to->schema_as_of(when, by);
+    auto shadow = co_await to.schema_as_of(when, by);
     CO_TRY(schemas.to, std::move(shadow));
     co_return schemas;
 }
 
-Task<Result<Schemas>> Schemas::anew(cluster::Session* from, cluster::Session* to) {
+Task<Result<Schemas>> Schemas::anew(GuardedSession from, GuardedSession to) {
     Schemas schemas;
-    auto primary = co_await from->schema_anew();
+    auto primary = co_await from.schema_anew();
     CO_TRY(schemas.from, std::move(primary));
-    auto shadow = co_await to->schema_anew();
+    auto shadow = co_await to.schema_anew();
     CO_TRY(schemas.to, std::move(shadow));
     co_return schemas;
 }

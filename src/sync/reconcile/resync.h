@@ -17,8 +17,8 @@ namespace penumbra::sync {
 /// Both clusters' schemas, seen at one time.
 struct Schemas {
     cql::SchemaPtr from, to;
-    static Task<Result<Schemas>> as_of(cluster::Session* from, cluster::Session* to, SteadyTime when, Deadline by);
-    static Task<Result<Schemas>> anew(cluster::Session* from, cluster::Session* to);
+    static Task<Result<Schemas>> as_of(GuardedSession from, GuardedSession to, SteadyTime when, Deadline by);
+    static Task<Result<Schemas>> anew(GuardedSession from, GuardedSession to);
     /// Whether a table is the same one here as there, with the same columns. Both may lack it.
     bool same_table(const Schemas& other, const std::string& keyspace, const std::string& table) const;
     /// Neither cluster has it.

@@ -129,7 +129,10 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     // A verify ignores a cell that is about to expire. A resync must not: the cell may be a lock that was just taken or
     // released. It ignores only cells that have expired.
     const bool is_verify = fix != Fix::repair || work.options.newer_since;
-    return compare_rows(shape, primary, shadow, {is_verify ? now : now - tolerance.count(), tolerance.count()});
+    constexpr std::int64_t kClockLeadSeconds = 10;
+    return compare_rows(
+        shape, primary, shadow,
+        {is_verify ? now : now - tolerance.count(), tolerance.count(), (now + kClockLeadSeconds) * 1'000'000});
 }
 
 std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {

@@ -5,6 +5,7 @@
 
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "sync/evidence/shadow_values.h"
 #include "sync/io/row_stream.h"
 #include "sync/rows/row_writes.h"
 
@@ -68,7 +69,7 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
 }
 
 Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
-                             std::optional<RowImage>* shadow) {
+                             std::optional<RowImage>* shadow, std::int64_t read_at) {
     const bool source_answers = work_.pair.primary == routing::Side::source;
     if (!source_answers) {
         // What the source has not got yet is no reason to delete anything where clients read.
@@ -77,12 +78,31 @@ Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<Ro
         CO_TRY(const bool remembers, std::move(asked));
         if (!remembers) co_return ok();
     }
-    auto& target = source_answers ? work_.to : work_.from;
+    auto purpose = WritePurpose::repair(work_.pair.scope_id, routing::Side::target);
+    auto until = std::min(*work_.options.source_known_until, work_.wall_micros() - kStillMoving);
+    if (!source_answers) {
+        const auto proven = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, read_at);
+        if (!proven) {
+            ++work_.report.markers_left;
+            co_return ok();
+        }
+        purpose = *proven;
+        // No marker of a copy is later, and every marker of a shadowed client write is.
+        until = std::min(until, work_.pair.unknown_timestamp);
+    }
+    RowWriter target(source_answers ? work_.pair.to : work_.pair.from, purpose, work_.options, work_.stop,
+                     work_.report);
+    if (!source_answers) target.ask(work_.options.all_replicas);
+    if (!target.may_write(*shape, *key)) {
+        ++work_.report.markers_left;
+        co_return ok();
+    }
+    auto saved = co_await save_for_undo(shape, key);
+    CO_TRY(std::move(saved));
     const auto times = source_answers ? work_.to_times : work_.from_times;
     auto& image = source_answers ? *shadow : *primary;
-    const auto until = std::min(*work_.options.source_known_until, work_.wall_micros() - kStillMoving);
     for (const auto at : marker_times(until)) {
-        auto write = plan_row_delete(*shape, *key, at);
+        KeyedWrite write{shape, *key, plan_row_delete(*shape, *key, at)};
         auto deleted = co_await target.write(std::move(write));
         CO_TRY(std::move(deleted));
         auto read = co_await read_row(shape, &target, times, *key);
@@ -93,6 +113,17 @@ Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<Ro
     }
     ++work_.report.markers_left;
     co_return ok();
+}
+
+Task<Status> RowMarkers::save_for_undo(ShapePtr shape, const RowKey* key) {
+    auto* undo = work_.options.evidence.undo;
+    if (!undo) co_return ok();
+    const std::vector<CellDifference> whole_row(1, {DifferenceKind::extra});
+    auto made = undo_entries(*shape, *key, {}, whole_row, routing::Side::target);
+    CO_TRY(auto entries, std::move(made));
+    auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), UndoLog::Need::required);
+    if (saved) ++work_.report.saved_for_undo;
+    co_return saved;
 }
 
 Task<Result<bool>> RowMarkers::source_remembers(ShapePtr shape) {

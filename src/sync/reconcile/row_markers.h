@@ -17,8 +17,9 @@ namespace penumbra::sync {
 /// source, has a guessed marker that should have ended: the source's had a TTL, or the row never had one and went with
 /// its last cell.
 ///
-/// The row is deleted at the lowest time that does it, and never above source_known_until: a client's later write
-/// wins, also where clients count milliseconds for microseconds. Lives on the shard of the work.
+/// The row is saved for undo, and then deleted at the lowest time that does it. If the target is the primary, that time
+/// is at most Pair::unknown_timestamp, and the WriteGuard has to confirm the proof. A client's later write wins, also
+/// where clients count milliseconds for microseconds. Lives on the shard of the work.
 class RowMarkers {
   public:
     explicit RowMarkers(Work& work) : work_(work) {}
@@ -33,13 +34,14 @@ class RowMarkers {
     /// counts its TTL from when it took the write.
     static bool may_end_soon(const std::optional<RowImage>& primary, const std::optional<RowImage>& shadow);
     /// For a row that may_have_ended(), seen on both while nothing moved. Afterwards the image of the target is what
-    /// is there now.
+    /// is there now. `read_at` is the wall clock, in microseconds, from before the row was read.
     Task<Status> end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
-                     std::optional<RowImage>* shadow);
+                     std::optional<RowImage>* shadow, std::int64_t read_at);
 
   private:
     /// `keys` without those that the shadow has.
     Task<Result<std::vector<RowKey>>> missing(ShapePtr shape, std::vector<RowKey> keys);
+    Task<Status> save_for_undo(ShapePtr shape, const RowKey* key);
     /// False: the table was emptied on the source alone, so that a missing row says nothing.
     Task<Result<bool>> source_remembers(ShapePtr shape);
     Task<Result<std::optional<std::int64_t>>> truncated_at(Requester* side, ShapePtr shape);

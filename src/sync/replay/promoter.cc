@@ -21,7 +21,7 @@ class Promoter::Pass {
           in_flight_(promoter.in_flight_),
           scope_(scope),
           primary_(primary),
-          session_(*with_.sessions[static_cast<std::size_t>(primary)]),
+          session_(with_.sessions[static_cast<std::size_t>(primary)]),
           is_wanted_(std::move(is_wanted)),
           result_(result) {}
 
@@ -55,7 +55,7 @@ class Promoter::Pass {
     Permits& in_flight_;
     const routing::ScopeId scope_;
     const routing::Side primary_;
-    cluster::Session& session_;
+    const GuardedSession session_;
     const std::function<bool()> is_wanted_;
     Promotion& result_;
     Log log_{"sync"};
@@ -249,10 +249,11 @@ Task<Status> Promoter::Pass::send(const OwedStatement* statement, std::int64_t w
     constexpr Nanos kTimeout = Seconds(5);
     constexpr int kMaxFailures = 5;
     const auto counted = kind == EffectWrite::Kind::counter ? cql::WriteKind::counter : cql::WriteKind::plain;
+    const AskPermit ask = [this] { return with_.guard->permit_client_write(); };
     int failures = 0;
     while (is_wanted_()) {
         co_await in_flight_.take(1);
-        auto sent = co_await send_pending(&session_, statement, written_at, kTimeout, &visible_until_);
+        auto sent = co_await send_pending(&session_, &ask, statement, written_at, kTimeout, &visible_until_);
         in_flight_.give(1);
         if (sent) co_return sent;
         const auto& error = sent.error();

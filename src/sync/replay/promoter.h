@@ -3,9 +3,9 @@
 #include <array>
 #include <functional>
 
-#include "cluster/session.h"
 #include "runtime/async.h"
 #include "runtime/permits.h"
+#include "sync/guard/guarded_session.h"
 #include "sync/pending/at_risk_log.h"
 #include "sync/pending/coverage.h"
 #include "sync/pending/range_orders.h"
@@ -30,9 +30,10 @@ class Promoter {
         RangeOrders& ranges;
         Coverage& coverage;
         AtRiskLog& at_risk;
-        std::array<cluster::Session*, 2> sessions;  ///< by Side
+        std::array<GuardedSession, 2> sessions;  ///< by Side
         /// Whether a schema change is about to be applied on that cluster.
         std::function<bool(routing::Side)> awaits_schema;
+        std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>();
     };
 
     explicit Promoter(Dependencies dependencies) : with_(std::move(dependencies)) {}

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/inject.h"
 #include "base/redact.h"
 #include "sync/io/requester.h"
 #include "sync/pending/coverage.h"
@@ -32,7 +33,7 @@ bool is_unclear(const Error& error) {
 
 }  // namespace
 
-Replayer::Replayer(journal::Journal& journal, cluster::Session& owed, cluster::Session& other, LiveTraffic& traffic,
+Replayer::Replayer(journal::Journal& journal, GuardedSession owed, GuardedSession other, LiveTraffic& traffic,
                    RangeLock& range_lock, ReplayOptions options)
     : state_(std::make_unique<State>(journal, owed, other, traffic, range_lock, std::move(options))) {}
 Replayer::~Replayer() = default;
@@ -470,6 +471,13 @@ bool Replayer::State::outlives_tombstones(const OwedStatement& statement, std::i
     return false;
 }
 
+bool Replayer::State::is_overtaken(const OwedStatement& statement, std::int64_t appended_at) const {
+    if (!options.was_emptied_since || INJECT("sync.replay_after_truncate")) return false;
+    return std::ranges::any_of(statement.rows, [&](const OwedResync& row) {
+        return options.was_emptied_since(row.keyspace, row.table, appended_at);
+    });
+}
+
 Task<Outcome> Replayer::State::replace_by_resync(const Job* job, const OwedStatement* statement) {
     // After a forced switch the primary lacks this write, so a resync would delete it. An entry from before a restart
     // is different: the journal offers entries again that were replayed before an ordinary switch.
@@ -486,13 +494,9 @@ Task<Outcome> Replayer::State::replace_by_resync(const Job* job, const OwedState
 Task<Status> Replayer::State::send_guarded(const GuardedWrite* write, std::int64_t appended_at) {
     auto* to = write->is_for_source ? &other : &owed;
     for (const auto& probe : write->probes) {
-        std::optional<Endpoint> node;
-        auto asking = to->send_to(&node, probe, {}, Deadline::in(Shard::here().clock(), options.request_timeout));
-        auto replied = co_await std::move(asking);
-        CO_TRY(const auto reply, std::move(replied));
-        auto viewed = cql::view_frame(reply, cql::Direction::response);
-        CO_TRY(const auto frame, std::move(viewed));
-        auto decoded = cql::Rows::from(frame);
+        auto asking =
+            to->select_frame(std::nullopt, probe, Deadline::in(Shard::here().clock(), options.request_timeout));
+        auto decoded = co_await std::move(asking);
         CO_TRY(const auto rows, std::move(decoded));
         if (!rows.empty()) co_return ok();
     }
@@ -507,6 +511,11 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
                   "the logged batch is older than gc_grace_seconds, so a replay could restore deleted data");
         co_return Outcome::set_aside;
     }
+    if (is_overtaken(*batch, job->appended_at)) {
+        const auto outcome = co_await resync_rows(job, batch);
+        if (outcome == Outcome::settled) journal.discard(job->entries.front());
+        co_return outcome;
+    }
     const OwedStatement for_source{.frame = batch->source_frame};
     auto sent = co_await send(&other, &for_source, job->appended_at);
     if (sent) sent = co_await send(&owed, batch, job->appended_at);
@@ -516,6 +525,28 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
     if (!sent) co_return judge(*job, sent.error());
     journal.discard(job->entries.front());
     co_return Outcome::settled;
+}
+
+/// An overwrite without its elements is no write of a client: it empties the list, and only a resync fills it again. So
+/// it goes only to a shadow, and the guard is asked for each attempt, since a failover may come in between.
+Task<Status> Replayer::State::send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at) {
+    const auto side = static_cast<routing::Side>(options.stream);
+    const AskPermit ask = [&]() -> Result<WritePermit> {
+        const auto& guard = *options.evidence.guard;
+        if (!emptied->overwrites || INJECT("sync.empty_lists_on_primary")) return guard.permit_client_write();
+        const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
+        if (job->stop->requested()) return fail(Errc::cancelled, "stopped");
+        if (!scope || scope->primary == side) return fail(Errc::conflict, "the cluster is not a shadow");
+        std::vector<WrittenRow> rows;
+        for (const auto& row : emptied->statement.rows)
+            rows.push_back({row.keyspace, row.table, row.partition_key, row.clustering});
+        return guard.permit(WritePurpose::repair(job->scope, side), rows);
+    };
+    auto sent = co_await send_pending(&owed, &ask, &emptied->statement, appended_at, options.request_timeout);
+    if (sent) ++statements;
+    // The resync that follows decides by the phase and the owner of each row.
+    if (!sent && (sent.error().code == Errc::conflict || is_withheld(sent.error()))) co_return ok();
+    co_return sent;
 }
 
 Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
@@ -529,7 +560,7 @@ Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
         if (!emptied.value().complete ||
             outlives_tombstones(owed_one.statement, owed_one.appended_at, options.request_timeout))
             continue;
-        auto sent = co_await send(&owed, &emptied.value().statement, owed_one.appended_at);
+        auto sent = co_await send_emptied(job, &emptied.value(), owed_one.appended_at);
         // What the cluster refuses is resynced like the rest.
         if (!sent &&
             (is_stopping(sent.error()) || is_unclear(sent.error()) || classify(sent.error()) == Failure::passing))
@@ -546,6 +577,10 @@ Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
 
 /// To the primary first: until it is known to have the write, an order for its rows would delete them on the shadow.
 Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement* statement) {
+    if (is_overtaken(*statement, job->appended_at)) {
+        const auto outcome = co_await resync_rows(job, statement);
+        co_return outcome;
+    }
     auto sent = co_await send(&other, statement, job->appended_at);
     if (sent) {
         sent = co_await send(&owed, statement, job->appended_at);
@@ -616,9 +651,10 @@ Task<Outcome> Replayer::State::resync_rows(const Job* job, const OwedStatement* 
     co_return Outcome::settled;
 }
 
-Task<Status> Replayer::State::send(cluster::Session* to, const OwedStatement* statement, std::int64_t appended_at,
+Task<Status> Replayer::State::send(const GuardedSession* to, const OwedStatement* statement, std::int64_t appended_at,
                                    std::int64_t* visible_until) {
-    auto sent = co_await send_pending(to, statement, appended_at, options.request_timeout, visible_until);
+    const AskPermit ask = [this] { return options.evidence.guard->permit_client_write(); };
+    auto sent = co_await send_pending(to, &ask, statement, appended_at, options.request_timeout, visible_until);
     if (sent) ++statements;
     co_return sent;
 }

@@ -8,12 +8,12 @@
 #include <string>
 
 #include "base/clock.h"
-#include "cluster/session.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
 #include "sync/evidence/evidence.h"
+#include "sync/guard/guarded_session.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/range_lock.h"
 #include "sync/pending/owed_write.h"
@@ -80,6 +80,10 @@ struct ReplayOptions {
     Nanos detach_after = Millis(100);
     /// Whether that cluster is to get a schema change of the table: its rows then wait however long. May be empty.
     std::function<bool(routing::Side to, const std::string& keyspace, const std::string& table)> owes_schema;
+    /// Whether the table was truncated or dropped, or lost a column, after that wall time in microseconds. A write of
+    /// unknown outcome is then not sent again, since it could bring removed data back. May be empty.
+    std::function<bool(const std::string& keyspace, const std::string& table, std::int64_t appended_at)>
+        was_emptied_since;
     /// Nothing: the scope is gone, its entries are forgotten.
     std::function<std::optional<ReplayScope>(routing::ScopeId)> scope_of;
     /// While this holds, the entries of the scope belong to the Promoter. May be empty.
@@ -108,7 +112,7 @@ struct ReplayCounts {
 class Replayer {
   public:
     /// `owed` is the cluster of options.stream, `other` the one that has what is owed.
-    Replayer(journal::Journal& journal, cluster::Session& owed, cluster::Session& other, LiveTraffic& traffic,
+    Replayer(journal::Journal& journal, GuardedSession owed, GuardedSession other, LiveTraffic& traffic,
              RangeLock& range_lock, ReplayOptions options);
     ~Replayer();
     Replayer(const Replayer&) = delete;

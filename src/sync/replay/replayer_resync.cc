@@ -151,7 +151,7 @@ Task<void> Replayer::State::owe_late_looks() {
 }
 
 Task<Result<Schemas>> Replayer::State::schemas_as_of(SteadyTime when) {
-    return Schemas::as_of(&other, &owed, when, Deadline::in(Shard::here().clock(), options.request_timeout));
+    return Schemas::as_of(other, owed, when, Deadline::in(Shard::here().clock(), options.request_timeout));
 }
 
 bool Replayer::State::is_counter(const OwedResync& order) const {
@@ -186,10 +186,10 @@ Task<Outcome> Replayer::State::quiet(const Job* job, const OwedResync* order, co
         auto text = whole ? shape->select_range(range, ElementTimes::hidden, {})
                           : shape->select_partition(ElementTimes::hidden);
         auto values = whole ? shape->range_values(range) : shape->key_values(order->partition_key, {});
-        auto answered = co_await session->execute(text, values, read);
+        auto answered = co_await session->select(text, values, read);
         if (!answered && rules_out_all(answered.error())) {
             read.consistency = cql::Consistency::local_quorum;
-            answered = co_await session->execute(std::move(text), std::move(values), read);
+            answered = co_await session->select(std::move(text), std::move(values), read);
         }
         if (answered) continue;
         if (is_stopping(answered.error()) || classify(answered.error()) != Failure::passing)
@@ -325,7 +325,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         done ? done.value().refused > 0 : !is_stopping(done.error()) && classify(done.error()) != Failure::passing;
     if (refused) {
         // Perhaps only in the words of a table that has changed meanwhile.
-        auto seen_now = co_await Schemas::anew(&other, &owed);
+        auto seen_now = co_await Schemas::anew(other, owed);
         if (!seen_now) co_return judge(*job, seen_now.error());
         if (!seen_now.value().same_table(schemas, order->keyspace, order->table)) co_return Outcome::again;
     }

@@ -54,7 +54,7 @@ inline CounterSettling::Row counter_row(routing::ScopeId scope, const OwedResync
 }
 
 struct Replayer::State {
-    State(journal::Journal& j, cluster::Session& o, cluster::Session& x, LiveTraffic& t, RangeLock& i, ReplayOptions r)
+    State(journal::Journal& j, GuardedSession o, GuardedSession x, LiveTraffic& t, RangeLock& i, ReplayOptions r)
         : journal(j),
           owed(o),
           other(x),
@@ -68,8 +68,8 @@ struct Replayer::State {
           felt(options.answers) {}
 
     journal::Journal& journal;
-    cluster::Session& owed;
-    cluster::Session& other;
+    GuardedSession owed;
+    GuardedSession other;
     LiveTraffic& traffic;
     RangeLock& range_lock;
     ReplayOptions options;
@@ -218,7 +218,7 @@ struct Replayer::State {
     /// Detaches the job if the resync takes long.
     Task<Result<Report>> run_resync(const Job* job, Resync* resync, ShapePtr shape, const OwedResync* order);
     Task<Outcome> run(const Job* job);
-    Task<Status> send(cluster::Session* to, const OwedStatement* statement, std::int64_t appended_at,
+    Task<Status> send(const GuardedSession* to, const OwedStatement* statement, std::int64_t appended_at,
                       std::int64_t* visible_until = nullptr);
     /// One whose fate on the primary is not known either.
     Task<Outcome> send_to_both(const Job* job, const OwedStatement* statement);
@@ -227,6 +227,9 @@ struct Replayer::State {
     Task<Outcome> send_batch(const Job* job, const OwedStatement* batch);
     /// Whether a later deletion of the statement's rows may have lost its tombstone within `margin` from now.
     bool outlives_tombstones(const OwedStatement& statement, std::int64_t appended_at, Nanos margin) const;
+    /// See ReplayOptions::was_emptied_since.
+    bool is_overtaken(const OwedStatement& statement, std::int64_t appended_at) const;
+    Task<Status> send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at);
     Task<Outcome> replace_by_resync(const Job* job, const OwedStatement* statement);
     /// Without what they add, which is then read back.
     Task<Outcome> send_to_lists(const Job* job);

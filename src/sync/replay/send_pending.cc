@@ -7,8 +7,8 @@
 
 namespace penumbra::sync {
 
-Task<Status> send_pending(cluster::Session* to, const OwedStatement* owed_statement, std::int64_t appended_at,
-                          Nanos timeout, std::int64_t* visible_until) {
+Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const OwedStatement* owed_statement,
+                          std::int64_t appended_at, Nanos timeout, std::int64_t* visible_until) {
     // The other cluster counts a TTL from when it took the write, and all servers in whole seconds of the clock.
     constexpr std::int64_t kSecond = 1'000'000;
     const auto late = Shard::here().clock().wall_micros() / kSecond - appended_at / kSecond;
@@ -33,7 +33,10 @@ Task<Status> send_pending(cluster::Session* to, const OwedStatement* owed_statem
         }
         auto translated = translate_frame(*statement, ids);
         CO_TRY(auto frame, std::move(translated));
-        auto reply = co_await to->send_to(&node, std::move(frame), statement->keyspace, by);
+        auto permitted = (*ask)();
+        if (!permitted) co_return fail(std::move(permitted.error()));
+        auto sending = to->send_to(std::move(permitted.value()), &node, std::move(frame), statement->keyspace, by);
+        auto reply = co_await std::move(sending);
         if (!reply) co_return fail(std::move(reply.error()));
         auto answer = answer_of(reply.value());
         if (has_expired && visible_until)

@@ -62,7 +62,8 @@ std::optional<DifferenceKind> compare_cells(const TableShape& shape, const CellI
     if (p.value != s.value && !cql::equal_values(value_type(shape, p), BytesView(p.value), BytesView(s.value)))
         return DifferenceKind::value;
     if (!p.written || !s.written) return std::nullopt;
-    if (*p.written != *s.written) return DifferenceKind::write_time;
+    const bool may_be_later = limits.later_until && *s.written > *p.written && *s.written <= *limits.later_until;
+    if (*p.written != *s.written && !may_be_later) return DifferenceKind::write_time;
     if (!same_expiry(p.expires, s.expires, limits)) return DifferenceKind::expiry;
     return std::nullopt;
 }

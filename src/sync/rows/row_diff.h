@@ -28,6 +28,9 @@ struct DiffLimits {
     std::int64_t now_seconds = 0;
     /// Expiry instants nearer than this are equal, and a cell that ends within it may be there or not.
     std::int64_t tolerance_seconds = 5;
+    /// Microseconds. A repair cannot lower a time on the shadow, so an equal cell that is later there is no difference
+    /// up to this time. Beyond it, the cell would win over the clients' next writes.
+    std::optional<std::int64_t> later_until = std::nullopt;
 };
 
 /// What differs. An image is null where the cluster has no such row; one without cells is a row that is its key alone.

@@ -6,8 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "cql/types/value.h"
-
 namespace penumbra::sync {
 
 std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const routing::Scope& scope,
@@ -107,15 +105,6 @@ std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema
                                                    twin->cql_name(), column.name));
             }
             if (derived == Derived::required) check_views(from, to, *table, problems);
-        }
-        if (const auto* column = scope.all_tenants() ? nullptr : tenant_column.column_of(*table)) {
-            for (const auto& tenant : scope.tenants) {
-                if (auto value = cql::from_text(*column->type, tenant); !value) {
-                    problems.push_back(fmt::format("{}: tenant '{}' is not a valid value for {} ({}): {}",
-                                                   table->cql_name(), tenant, column->name, cql::to_cql(*column->type),
-                                                   value.error().what));
-                }
-            }
         }
     }
     check_functions(from, to, keyspaces, problems);

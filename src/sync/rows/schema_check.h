@@ -19,7 +19,7 @@ enum class Derived : std::uint8_t { required, ignored };
 
 /// What stops rows of the scope from being kept on both clusters, or `to` from answering as `from` does, a sentence
 /// each: a keyspace, table, column, index, view or function that is missing, a column that only `to` has, another type,
-/// key or lifetime, a tenant that is no value of the tenant column. Empty: nothing does.
+/// key or lifetime. Empty: nothing does.
 std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema& to, const routing::Scope& scope,
                                       const routing::TenantColumns& tenant_column, Derived derived = Derived::required);
 

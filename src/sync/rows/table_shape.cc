@@ -112,7 +112,7 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
     shape->separator_ = tenant_key.separator;
     shape->note_cleanups(scope, tenant_key);
     for (const auto& migration : scope.except) {
-        if (!migration.moves(table, tenant_column)) continue;
+        if (!scope.all_tenants() || !migration.moves(table, tenant_column)) continue;
         for (const auto& text : migration.tenants) {
             // Routing also ignores a tenant that is no value of this column.
             if (auto value = cql::from_text(*tenant->type, text)) shape->tenants_.insert(std::move(value).value());
@@ -125,11 +125,8 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
         return fail(Errc::invalid_argument, fmt::format("{} has no tenant column {}", table.cql_name(), tenant_column.name()));
     shape->tenant_name_ = tenant->name;
     for (const auto& text : scope.tenants) {
-        auto value = cql::from_text(*tenant->type, text);
-        if (!value)
-            return fail(std::move(value.error())
-                            .in(fmt::format("tenant '{}' for {}.{}", text, table.cql_name(), tenant->name)));
-        shape->tenants_.insert(std::move(value.value()));
+        // A tenant that is no value of the column has no rows here.
+        if (auto value = cql::from_text(*tenant->type, text)) shape->tenants_.insert(std::move(value).value());
     }
     const auto position = [&](const std::vector<cql::ColumnDef>& columns) {
         const auto found = std::ranges::find(columns, tenant->name, &cql::ColumnDef::name);

@@ -38,8 +38,8 @@ Scan::Scan(Work& work, ScanOptions options, Reads reads, Handler handler, Progre
       live_tables_(work) {
     work.options.budgets.push_back(options_.pace->budget());
     work.options.budgets.push_back(options_.scanner->budget());
-    const auto write_bytes = [] { return std::make_shared<Permits>(Requester::kMaxWriteBytes); };
-    workers_.push_back({{&Shard::here(), &work.pair.from, &work.pair.to}, nullptr, write_bytes()});
+    const auto write_bytes = [] { return std::make_shared<Permits>(RowWriter::kMaxWriteBytes); };
+    workers_.push_back({{&Shard::here(), work.pair.from, work.pair.to}, nullptr, write_bytes()});
     for (const auto& helper : options_.helpers)
         workers_.push_back({helper, std::make_shared<StopSignal>(), write_bytes()});
 }
@@ -233,8 +233,8 @@ Task<Status> Scan::complete(Running* running) {
 Task<Scan::Attempt> Scan::attempt(Running* running) {
     auto& worker = *std::ranges::min_element(workers_, {}, &Worker::splits);
     const auto& own = work_.pair;
-    Pair pair{*worker.helper.from, *worker.helper.to, own.traffic, own.range_lock,       own.scope_id,
-              own.scope,           own.tenant_column, own.primary, own.unknown_timestamp};
+    Pair pair{worker.helper.from, worker.helper.to,  own.traffic, own.range_lock,       own.scope_id,
+              own.scope,          own.tenant_column, own.primary, own.unknown_timestamp};
     auto options = work_.options;
     options.budgets.insert(options.budgets.begin(), running->budget);
     options.write_bytes = worker.write_bytes;

@@ -6,6 +6,7 @@
 
 #include "cluster/session.h"
 #include "runtime/shard.h"
+#include "sync/guard/guarded_session.h"
 #include "sync/scan/checkpoint.h"
 #include "sync/scan/scanner.h"
 #include "sync/throttle/job_pace.h"
@@ -15,8 +16,8 @@ namespace penumbra::sync {
 /// Another shard that runs splits, with its own sessions.
 struct Helper {
     Shard* shard = nullptr;
-    cluster::Session* from = nullptr;
-    cluster::Session* to = nullptr;
+    GuardedSession from;
+    GuardedSession to;
 };
 
 struct ScanOptions {

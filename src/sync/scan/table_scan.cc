@@ -29,7 +29,9 @@ Result<TableScan> TableScan::make(ShapePtr shape, const std::vector<std::string>
     TableScan scan;
     std::vector<PartitionKey> keys;
     for (std::size_t i = 0; shape->tenants_are_partitions() && i < tenants.size(); ++i) {
-        TRY(auto key, shape->partition_of_tenant(tenants[i]));
+        auto partition = shape->partition_of_tenant(tenants[i]);
+        if (!partition) continue;  // no row has this tenant
+        auto& key = partition.value();
         const auto token = cql::murmur3_token(key);
         if (!wanted.contains(token)) continue;
         ++scan.tenants_;

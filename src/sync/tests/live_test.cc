@@ -266,7 +266,7 @@ Task<void> repair_body(Clusters* clusters) {
     auto found = co_await verified(clusters, Repair::no);
     show(found);
     EXPECT_EQ(found.repaired, 0U);
-    EXPECT_GE(found.differences, 22U);
+    EXPECT_GE(found.differences, 21U) << "an equal cell that is later on the shadow is none";
     auto again = co_await verified(clusters, Repair::no);
     EXPECT_EQ(again.differences, found.differences) << "looking changes nothing";
     auto repaired = co_await verified(clusters, Repair::yes);
@@ -276,14 +276,14 @@ Task<void> repair_body(Clusters* clusters) {
     show(after);
     EXPECT_EQ(after.differences, 0U);
 
-    // The primary still says what it said: only a write time rose where the shadow's could not be lowered.
+    // The repair has not written to the primary.
     const cluster::QueryOptions defaults;
     auto rows = co_await from->execute(
         fmt::format("SELECT v, writetime(v) FROM {}.t WHERE k = 1 AND c = 9", keyspace_name()), {}, defaults);
     EXPECT_TRUE(rows);
     if (rows && rows.value().size() == 1) {
         EXPECT_EQ(rows.value()[0].int32("v").value(), 1);
-        EXPECT_EQ(cql::decode_bigint(rows.value()[0][1].bytes()).value(), 2001);
+        EXPECT_EQ(cql::decode_bigint(rows.value()[0][1].bytes()).value(), 1000);
     }
     co_await drop_keyspace(clusters);
 }

@@ -1,5 +1,3 @@
-#include "sync/io/requester.h"
-
 #include <deque>
 
 #include <gtest/gtest.h>
@@ -7,6 +5,7 @@
 #include "cluster/tests/support/loop.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "sync/io/row_writer.h"
 #include "sync/rows/expiry.h"
 #include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
@@ -28,9 +27,9 @@ struct RequesterTest : ::testing::Test {
             errors.pop_front();
             return fail(std::move(next));
         };
-        Requester requester(session, routing::Side::target, options, *stop, report);
+        RowWriter requester(session, WritePurpose::repair({}, routing::Side::target), options, *stop, report);
         const auto done = loop.run<Status>([&] {
-            return requester.write_once({"UPDATE c SET n = n + 1", {}, {}}, kind);
+            return requester.write_once({test::wide_shape(), {}, {"UPDATE c SET n = n + 1", {}, {}}}, kind);
         });
         return {session.asked.size(), done.has_value()};
     }
@@ -68,11 +67,11 @@ TEST_F(RequesterTest, WhatLivesLongerThanTheClusterCanSayLivesAsLongAsItCan) {
         if (ends > kLastExpiry && !takes_all) return fail(server_says(ErrorCode::invalid));
         return cql::Rows();
     };
-    Requester requester(session, routing::Side::target, options, *stop, report);
+    RowWriter requester(session, WritePurpose::repair({}, routing::Side::target), options, *stop, report);
     const auto ttls_sent = [&](std::int32_t given) {
         session.asked.clear();
         Write write{"INSERT INTO a.t (k) VALUES (?) USING TTL ?", {cql::encode_int(1), cql::encode_int(given)}, {}, 1};
-        EXPECT_TRUE(loop.run<Status>([&] { return requester.write(write); }));
+        EXPECT_TRUE(loop.run<Status>([&] { return requester.write({test::wide_shape(), {}, write}); }));
         std::vector<std::int32_t> sent;
         for (const auto& one : session.asked) sent.push_back(cql::decode_int(*one.values.at(1)).value());
         return sent;
@@ -90,7 +89,7 @@ TEST_F(RequesterTest, AWriteThatIsSentLateExpiresWithItsOriginal) {
     const auto shape = test::wide_shape();
     const auto now = Clock::system().wall_micros() / 1'000'000;
     session.answer = [](const auto&) -> Result<cql::Rows> { return cql::Rows(); };
-    for (const auto together : {Requester::Together::no, Requester::Together::yes}) {
+    for (const auto together : {RowWriter::Together::no, RowWriter::Together::yes}) {
         auto writes = std::make_shared<std::vector<KeyedWrite>>();
         for (const std::int64_t expires : {now + 1000, now - 50, std::int64_t{0}}) {
             const RowKey key{cql::Token(1), cql::encode_int(1), false, {cql::encode_text("c")}};
@@ -99,7 +98,7 @@ TEST_F(RequesterTest, AWriteThatIsSentLateExpiresWithItsOriginal) {
             writes->push_back({shape, key, std::move(plan.writes.at(0))});
         }
         session.asked.clear();
-        Requester requester(session, routing::Side::target, options, *stop, report);
+        RowWriter requester(session, WritePurpose::repair({}, routing::Side::target), options, *stop, report);
         ASSERT_TRUE(loop.run<Status>([&] { return requester.write_all(writes, together); }));
         const auto ttl = [this](std::size_t n) { return cql::decode_int(*session.asked.at(n).values.back()).value(); };
         EXPECT_NEAR(ttl(0), 1000, 30) << "it was planned with 1100";
@@ -121,8 +120,8 @@ TEST_F(RequesterTest, WhatABatchDidNotDoIsWrittenRowByRow) {
             for (auto& write : plan_writes(*shape, key, {&cell}, Marker::by_insert, {}).writes)
                 writes->push_back({shape, key, std::move(write)});
         }
-        Requester requester(session, routing::Side::target, options, *stop, report);
-        return loop.run<Status>([&] { return requester.write_all(writes, Requester::Together::yes); }).has_value();
+        RowWriter requester(session, WritePurpose::repair({}, routing::Side::target), options, *stop, report);
+        return loop.run<Status>([&] { return requester.write_all(writes, RowWriter::Together::yes); }).has_value();
     };
     EXPECT_TRUE(write_rows(25));
     EXPECT_EQ(session.batches, (std::vector<std::size_t>{10, 10, 5}));

@@ -55,7 +55,7 @@ class CopyShardsTest : public ::testing::Test {
         helper.start();
         scan.parallelism = 4;
         options.request_timeout = Millis(200);
-        scan.helpers.push_back({&helper, &there.from, &there.to});
+        scan.helpers.push_back({&helper, there.from, there.to});
         scan.checkpoint = std::make_shared<Checkpoint>();
     }
     ~CopyShardsTest() override {

@@ -213,5 +213,14 @@ TEST_F(BringListsTest, ARewriteDoesNotInheritTheFutureTimestampOfADeletion) {
     EXPECT_LE(rewrite->timestamp.value(), Clock::system().wall_micros() + 1);
 }
 
+TEST_F(BringListsTest, AListThatStaysDifferentKeepsTheCopyFromBeingExact) {
+    target.lists = source.lists;
+    target.lists[8] = {1, 8, 9, 8};
+    target.written[8] = Clock::system().wall_micros() + 3'600'000'000;
+    const auto report = bring();
+    EXPECT_EQ(report.unknown_fate, 1U);
+    EXPECT_FALSE(report.is_clean());
+}
+
 }  // namespace
 }  // namespace penumbra::sync

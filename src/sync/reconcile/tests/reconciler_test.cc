@@ -90,7 +90,7 @@ class ReconcilerTest : public ::testing::Test {
         }
         return examine(Fix::report).differences;
     }
-    /// The time of the row on both clusters after a repair: the primary has it, and on the shadow is a deletion of that
+    /// The time of the row on the shadow after a repair: the primary has it, and on the shadow is a deletion of that
     /// time which the primary never saw.
     std::int64_t repaired_over(std::int64_t deletion) {
         auto primary = std::make_shared<std::int64_t>(10), shadow = std::make_shared<std::int64_t>(deletion);
@@ -106,7 +106,7 @@ class ReconcilerTest : public ::testing::Test {
         play(from, primary, 0);
         play(to, shadow, deletion);
         EXPECT_EQ(examine(Fix::repair).repaired, 1U);
-        EXPECT_EQ(*primary, *shadow);
+        EXPECT_EQ(*primary, 10) << "a repair never writes to the primary";
         return *shadow;
     }
 
@@ -224,7 +224,7 @@ TEST_F(ReconcilerTest, WhatHasToWinGoesNoHigherThanItsRow) {
         return row_of({{"v", shadow > kDeleted ? std::optional(Seen{1, shadow}) : kNone}, {"w", w}});
     };
     EXPECT_EQ(examine(Fix::repair, shape({"w"})).repaired, 1U);
-    EXPECT_EQ(primary, 20);
+    EXPECT_EQ(primary, 10);
     EXPECT_EQ(shadow, 20);
 }
 

@@ -9,6 +9,8 @@
 #include "cluster/tests/support/loop.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "routing/router.h"
+#include "sync/evidence/undo_log.h"
 #include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
@@ -217,6 +219,51 @@ TEST_F(RowMarkersTest, ARowThatIsAboutToEndOnOneClusterIsNoDifference) {
     on_source.marker = 0;
     on_target.marker = std::numeric_limits<std::int64_t>::max();
     EXPECT_EQ(verify_while_it_ends(on_target, 2).differences, 0U);
+}
+
+TEST_F(RowMarkersTest, OnThePrimaryOnlyAMarkerOfTheCopyEnds) {
+    on_target.marker = kShadowed + 1;
+    EXPECT_EQ(examine(routing::Side::target, Fix::markers).markers_left, 1U);
+    EXPECT_TRUE(on_target.is_there());
+}
+
+Task<bool> lacks_proof(routing::ScopeId, std::int64_t) {
+    co_return false;
+}
+
+TEST_F(RowMarkersTest, NothingEndsOnThePrimaryWithoutProofOrAfterComplete) {
+    on_target.marker = 1;
+    auto schema = std::make_shared<cql::Schema>();
+    schema->add_keyspace("ks", "");
+    schema->add_table(seen()->table());
+    const auto search = [&](routing::Phase phase, WriteGuard::Options guard) {
+        options.evidence.guard = std::make_shared<WriteGuard>(std::move(guard));
+        routing::Router::Input input;
+        input.schema = schema;
+        input.migrations = {{routing::ScopeId(1), "all", phase, {}}};
+        options.evidence.guard->set_router(routing::Router::build(input));
+        return examine(routing::Side::target, Fix::markers).markers_ended;
+    };
+    EXPECT_EQ(search(routing::Phase::target_primary, {.confirm_proof = lacks_proof}), 0U);
+    EXPECT_EQ(search(routing::Phase::target_only, {}), 0U);
+    EXPECT_THAT(times(target, "DELETE"), IsEmpty());
+    EXPECT_EQ(search(routing::Phase::target_primary, {}), 1U);
+}
+
+TEST_F(RowMarkersTest, ARowIsSavedBeforeItEnds) {
+    const auto directory = std::filesystem::path(::testing::TempDir()) / "row_markers_undo";
+    std::filesystem::remove_all(directory);
+    std::filesystem::create_directories(directory);
+    const auto log = UndoLog::open(directory, {1 << 20, Seconds(60)}).value();
+    options.evidence.undo = log.get();
+    for (const auto primary : routing::kSides) {
+        on_target = {1, 0};
+        examine(primary, Fix::markers);
+    }
+    const auto saved = loop.run<Result<std::vector<UndoEntry>>>([&] { return log->list(routing::ScopeId(1), 0, 9); });
+    ASSERT_EQ(saved.value().size(), 2U);
+    EXPECT_EQ(saved.value()[1].before_using, "INSERT INTO ks.seen (k) VALUES (7)");
+    std::filesystem::remove_all(directory);
 }
 
 }  // namespace

@@ -65,7 +65,7 @@ class PromoterTest : public testing::Replaying {
     Result<Promotion> promote(std::size_t stop_after = SIZE_MAX) {
         RangeOrders ranges(*journal, 1 << 20);
         AtRiskLog log(*records);
-        Promoter promoter({*journal, ranges, *coverage, log, {&source, &target}, [](routing::Side) { return false; }});
+        Promoter promoter({*journal, ranges, *coverage, log, {source, target}, [](routing::Side) { return false; }});
         return loop.run<Result<Promotion>>([&] {
             return promoter.run(routing::ScopeId(kScope), routing::Side::target,
                                 [&] { return applied.size() < stop_after; });

@@ -113,5 +113,16 @@ TEST_F(ReplayerFateTest, ACancelTakesWhatWasRememberedOfItsEntries) {
     loop.until([this] { return replayer->counts().stuck == 0; });
 }
 
+TEST_F(ReplayerFateTest, AnUnconfirmedWriteDoesNotFollowATruncate) {
+    options.was_emptied_since = [](const std::string&, const std::string& table, std::int64_t) {
+        return table == "rows";
+    };
+    owe_insert_for_both();
+    start();
+    loop.until([this] { return replayer->counts().resyncs == 1 && paid(); });
+    EXPECT_TRUE(source.sent_at.empty());
+    EXPECT_TRUE(target.sent_at.empty());
+}
+
 }  // namespace
 }  // namespace penumbra::sync

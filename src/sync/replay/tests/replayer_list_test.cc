@@ -70,11 +70,12 @@ class ReplayerListTest : public Replaying {
         };
         cql::encode_void(target.reply, {});
     }
-    void owe_append(std::int64_t timestamp) {
+    void owe_append(std::int64_t timestamp) { owe_text("UPDATE app.rows SET l = l + [5] WHERE k = 3", timestamp); }
+    void owe_text(std::string_view text, std::int64_t timestamp) {
         cql::Parameters parameters;
         parameters.timestamp = timestamp;
         Bytes frame, payload;
-        cql::encode_query(frame, {}, "UPDATE app.rows SET l = l + [5] WHERE k = 3", parameters);
+        cql::encode_query(frame, {}, text, parameters);
         encode_owed_statement("app", {}, {{"app", "rows", kKey}}, frame, payload, AddsToLists::yes);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
@@ -144,6 +145,21 @@ TEST_F(LostListTest, ButForAMarkerThatNobodyCanSee) {
     marker = Clock::system().wall_micros();
     pay();
     EXPECT_LT(row_deleted_at.back(), Clock::system().wall_micros());
+}
+
+TEST_F(ReplayerListTest, AnOverwriteWithoutItsElementsGoesOnlyToAShadow) {
+    constexpr auto kOverwrite = "UPDATE app.rows SET l = [5] WHERE k = 3";
+    auto primary = routing::Side::source;
+    options.scope_of = [&](routing::ScopeId) { return std::optional(ReplayScope{{}, "", 1, primary}); };
+    owe_text(kOverwrite, 1'234);
+    start();
+    loop.until([this] { return replayer->counts().settled == 1; });
+    EXPECT_EQ(target.sent_at.size(), 1U);
+    primary = routing::Side::target;
+    owe_text(kOverwrite, 1'235);
+    loop.until([this] { return replayer->counts().settled == 2; });
+    EXPECT_EQ(target.sent_at.size(), 1U) << "nothing would fill the list again";
+    stop();
 }
 
 }  // namespace

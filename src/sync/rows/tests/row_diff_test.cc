@@ -122,5 +122,20 @@ TEST(RowOrder, StaticsFirstThenClusteringInItsDirection) {
     EXPECT_TRUE(shape->compare(a, later) < 0);
 }
 
+TEST(RowDiff, AnEqualCellMayBeLaterOnTheShadowButNotInTheFuture) {
+    const auto later = [](const CellImage& primary, const CellImage& shadow) {
+        const RowImage one{{primary}, {}}, other{{shadow}, {}};
+        std::vector<Kind> out;
+        for (const auto& found : compare_rows(*test::wide_shape(), &one, &other, {1'000, 5, 20}))
+            out.push_back(found.kind);
+        return out;
+    };
+    EXPECT_TRUE(later(cell(1, 10), cell(1, 20)).empty());
+    EXPECT_THAT(later(cell(1, 10), cell(1, 21)), ElementsAre(Kind::write_time));
+    EXPECT_THAT(later(cell(1, 11), cell(1, 10)), ElementsAre(Kind::write_time));
+    EXPECT_THAT(later(cell(1, 10), cell(1, 11, 9'000)), ElementsAre(Kind::expiry));
+    EXPECT_THAT(later(cell(1, 10), cell(2, 11)), ElementsAre(Kind::value));
+}
+
 }  // namespace
 }  // namespace penumbra::sync

@@ -115,11 +115,11 @@ TEST(SchemaCheck, ACompactTableIsRefusedWhereTheOtherIsNotOrCqlCannotWriteIt) {
 }
 
 /// Two schemas of one table `app.users (id int PRIMARY KEY, mail text)`, to be changed by the test.
-struct Pair {
+struct TwoSchemas {
     cql::Table users;
     cql::Table twin;
     cql::Schema from, to;
-    Pair() {
+    TwoSchemas() {
         users.keyspace = "app";
         users.name = "users";
         users.columns = {{"id", cql::scalar(cql::TypeKind::int_), cql::ColumnKind::partition_key, 0},
@@ -136,7 +136,7 @@ struct Pair {
 using Texts = std::vector<std::string>;
 
 TEST(SchemaCheck, WhatChangesAnAnswerIsADifference) {
-    Pair pair;
+    TwoSchemas pair;
     pair.users.default_ttl = 20;
     pair.users.indexes = {{"by_mail", "mail", "", {}}};
     cql::Table view = pair.users;
@@ -152,7 +152,7 @@ TEST(SchemaCheck, WhatChangesAnAnswerIsADifference) {
 }
 
 TEST(SchemaCheck, AnIndexIsTheSameUnderAnotherNameAndAViewInOtherSpacing) {
-    Pair pair;
+    TwoSchemas pair;
     pair.users.indexes = {{"by_mail", "mail", "", {}}};
     pair.twin.indexes = {{"users_mail_idx", "mail", "", {}}};
     cql::Table view = pair.users;
@@ -170,7 +170,7 @@ TEST(SchemaCheck, AnIndexIsTheSameUnderAnotherNameAndAViewInOtherSpacing) {
 }
 
 TEST(SchemaCheck, WhatAScyllaKeepsForItselfIsNotMissingElsewhere) {
-    Pair pair;
+    TwoSchemas pair;
     const auto add = [&](const char* keyspace, const char* name, const char* base = "") {
         cql::Table table = pair.users;
         table.keyspace = keyspace;
@@ -196,7 +196,7 @@ TEST(SchemaCheck, WhatAScyllaKeepsForItselfIsNotMissingElsewhere) {
 }
 
 TEST(SchemaCheck, ACopyNeedsNoIndex) {
-    Pair pair;
+    TwoSchemas pair;
     pair.users.indexes.push_back({"by_mail", "mail", "", {}});
     EXPECT_EQ(pair.check().size(), 1U);
     EXPECT_EQ(check_schema(pair.from, pair.to, {}, "", Derived::ignored), Texts{});

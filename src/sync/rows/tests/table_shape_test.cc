@@ -4,6 +4,8 @@
 
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "sync/rows/schema_check.h"
+#include "sync/scan/table_scan.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -56,6 +58,21 @@ TEST(TableShapeDecoder, DoesNotBelieveANodeThatAnswersSomethingElse) {
     const auto keyless = decode(answer({"k", "v", "writetime(v)", "ttl(v)"}, std::nullopt));
     ASSERT_FALSE(keyless);
     EXPECT_EQ(keyless.error().what, "ks.t: the node returned a row without a key");
+}
+
+TEST(TableShape, SkipsATenantThatIsNoValueOfTheColumn) {
+    const auto table = test::wide_table();
+    routing::Scope scope;
+    scope.tenants = {"acme", "7"};
+    scope.except.emplace_back().allow = {routing::TablePattern::parse("ks.other").value()};
+    const auto shape = TableShape::make(table, table, scope, "k").value();
+    EXPECT_TRUE(shape->selects_tenant(cql::encode_int(7)));
+    EXPECT_FALSE(shape->selects_tenant(cql::encode_int(8)));
+    EXPECT_EQ(TableScan::make(shape, scope.tenants, TokenSet(TokenRange{}), {}).value().progress(0).total, 1U);
+    cql::Schema schema;
+    schema.add_keyspace("ks", "");
+    schema.add_table(table);
+    EXPECT_TRUE(check_schema(schema, schema, scope, "k").empty());
 }
 
 }  // namespace

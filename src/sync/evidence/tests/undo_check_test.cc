@@ -1,0 +1,79 @@
+#include "sync/evidence/undo_check.h"
+
+#include <gtest/gtest.h>
+
+#include "cql/types/scalars.h"
+#include "cql/types/value.h"
+#include "sync/evidence/shadow_values.h"
+#include "sync/tests/fake_session.h"
+#include "sync/tests/shapes.h"
+
+namespace penumbra::sync {
+namespace {
+
+const RowKey kSavedRow{cql::Token(1), cql::encode_int(1), false, {cql::encode_text("it's WHERE")}};
+
+UndoCheck check_of(const RowImage& removed) {
+    const auto entries = undo_entries(*test::wide_shape(), kSavedRow, removed, {{DifferenceKind::extra}}, {}).value();
+    return UndoCheck::make(entries.at(0), test::wide_table()).value();
+}
+
+Bytes value_in(std::size_t column, std::string_view literal) {
+    return cql::from_literal(*test::wide_shape()->column(column).type, literal).value();
+}
+
+bool shows(const UndoCheck& check, std::size_t column, std::string_view literal) {
+    cql::RowsBuilder rows("ks", "t");
+    rows.add_column("x", test::wide_shape()->column(column).type);
+    rows.add(value_in(column, literal));
+    return check.is_shown(testing::answered(rows)).value();
+}
+
+TEST(UndoCheck, ReadsTheColumnOfTheRow) {
+    const auto cell = check_of({{{test::v, false, {}, cql::encode_int(-5)}}, {}});
+    EXPECT_EQ(cell.select(), "SELECT v FROM ks.t WHERE k = 1 AND c = 'it''s WHERE' LIMIT 1");
+    EXPECT_TRUE(shows(cell, test::v, "-5"));
+    EXPECT_FALSE(shows(cell, test::v, "6"));
+    EXPECT_FALSE(cell.is_shown(cql::Rows()).value());
+    EXPECT_EQ(check_of({}).select(), "SELECT k FROM ks.t WHERE k = 1 AND c = 'it''s WHERE' LIMIT 1");
+}
+
+TEST(UndoCheck, FindsAnElementAmongOthers) {
+    const auto member = check_of({{{test::s, true, cql::encode_int(2), {}}}, {}});
+    EXPECT_TRUE(shows(member, test::s, "{1, 2, 3}"));
+    EXPECT_FALSE(shows(member, test::s, "{1, 3}"));
+    const auto entry = check_of({{{test::m, true, cql::encode_text("a"), cql::encode_int(2)}}, {}});
+    EXPECT_TRUE(shows(entry, test::m, "{'a': 2, 'b': 3}"));
+    EXPECT_FALSE(shows(entry, test::m, "{'a': 3}"));
+    EXPECT_FALSE(shows(entry, test::m, "{'b': 2}"));
+    const auto field = check_of({{{test::u, true, cql::encode_smallint(1), cql::encode_int(2)}}, {}});
+    EXPECT_TRUE(shows(field, test::u, R"({x: 1, "Y": 2})"));
+    EXPECT_FALSE(shows(field, test::u, "{x: 2}"));
+    const auto list = check_of({{}, {{test::l, value_in(test::l, "[1, 2]"), {}}}});
+    EXPECT_EQ(list.kind(), UndoCheck::Kind::list);
+    EXPECT_TRUE(shows(list, test::l, "[1, 2, 3]"));
+    EXPECT_FALSE(shows(list, test::l, "[2, 1]"));
+}
+
+TEST(UndoCheck, KnowsTheSignOfACounterChange) {
+    auto table = test::wide_table();
+    table.columns.push_back(test::column("n", cql::scalar(cql::TypeKind::counter), cql::ColumnKind::regular));
+    for (const int delta : {7, -7}) {
+        UndoEntry entry;
+        entry.before_using = "UPDATE ks.t";
+        entry.after_using = " SET n = n + " + std::to_string(delta) + " WHERE k = 1";
+        EXPECT_EQ(UndoCheck::make(entry, table).value().delta(), delta);
+        EXPECT_FALSE(UndoCheck::make(entry, test::wide_table())) << "the column is gone";
+    }
+}
+
+TEST(UndoCheck, AValueIsRestoredJustAboveItsOwnTime) {
+    UndoEntry entry;
+    entry.saved_at = 9'000;
+    EXPECT_EQ(restore_timestamp(entry, 50), 52);
+    entry.timestamp = 100;
+    EXPECT_EQ(restore_timestamp(entry, 50), 102);
+}
+
+}  // namespace
+}  // namespace penumbra::sync

@@ -1,0 +1,46 @@
+#include "sync/guard/guarded_session.h"
+
+#include "cql/protocol/requests.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+bool is_select(std::string_view text) {
+    return text.starts_with("SELECT");
+}
+
+bool is_select_frame(BytesView bytes) {
+    const auto frame = cql::view_frame(bytes, cql::Direction::request);
+    if (!frame || frame.value().header.opcode != cql::Opcode::query) return false;
+    const auto query = cql::decode_query(frame.value());
+    return query && is_select(query.value().query);
+}
+
+Task<Result<cql::Rows>> refuse_read() {
+    co_return fail(Errc::internal, "a background read must be a SELECT");
+}
+
+Task<Result<cql::Rows>> ask_node(cluster::Session* session, std::optional<Endpoint> node, Bytes frame, Deadline by) {
+    auto asking = session->send_to(&node, std::move(frame), {}, by);
+    auto sent = co_await std::move(asking);
+    CO_TRY(const auto reply, std::move(sent));
+    auto viewed = cql::view_frame(reply, cql::Direction::response);
+    CO_TRY(const auto answer, std::move(viewed));
+    co_return cql::Rows::from(answer);
+}
+
+}  // namespace
+
+Task<Result<cql::Rows>> GuardedSession::select(std::string text, std::vector<cql::Cell> values,
+                                               cluster::QueryOptions options) const {
+    if (!is_select(text)) return refuse_read();
+    return session_->execute(std::move(text), std::move(values), std::move(options));
+}
+
+Task<Result<cql::Rows>> GuardedSession::select_frame(std::optional<Endpoint> node, Bytes frame, Deadline by) const {
+    if (!is_select_frame(frame)) return refuse_read();
+    return ask_node(session_, node, std::move(frame), by);
+}
+
+}  // namespace penumbra::sync
