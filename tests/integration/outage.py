@@ -105,7 +105,7 @@ class Site:
         assert self.migration(name)["phase"] == PHASE_ON[self.lost]
 
     def assert_equal(self, ledger: Ledger) -> None:
-        """Compares the clusters without the proxy. Write times must be equal too."""
+        """Compares the clusters without the proxy. Only a repair of the lost cluster may leave a later write time."""
         self.process.settled()
         found = comparer.compare(
             *(self.clusters[side].inside for side in OTHER),
@@ -113,6 +113,7 @@ class Site:
             tenants=[ledger.tenant],
             tenant_column="tenant",
             ranges=1,
+            later_on=(self.lost,),
         )
         assert found["rows_compared"] > 0 and found["differences"] == 0, found["shown"]
 

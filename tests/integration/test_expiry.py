@@ -18,21 +18,23 @@ def hours_left(session, column: str) -> list[int | None]:
     return [ttl and round(ttl / 3600) for ttl in ttls]
 
 
-def test_each_element_keeps_its_own_ttl(penumbra, both, keyspace) -> None:
+def test_a_copy_does_not_guess_the_ttl_of_an_element(penumbra, both, keyspace) -> None:
     create_tables(both, SESSIONS)
     for n, hours in enumerate((1, 0, 500)):
         both[0].execute(
             f"UPDATE sessions USING TTL {hours * 3600} SET v = 1, s = s + {{{n}}}, m[{n}] = 1, l = l + [{n}]"
             " WHERE tenant = 'acme'"
         )
-    move(penumbra(*FLAGS), keyspace, "acme", "target_primary")
-    assert [hours_left(both[1], column) for column in "sml"] == [[1, None, 500]] * 3
+    process = penumbra(*FLAGS)
+    move(process, keyspace, "acme", "shadow_sync")
+    assert [hours_left(both[1], column) for column in "sml"] == [[None] * 3] * 3
+    assert f"{keyspace}.sessions" in closed_gates(process, "switch", "acme", "--to", "target_primary")["ttls_known"]
 
 
 def test_a_hidden_ttl_requires_a_rule(penumbra, both, keyspace) -> None:
     create_tables(both, SESSIONS)
     both[0].execute("INSERT INTO sessions (tenant, v, s, l) VALUES ('acme', 1, {1}, [1]) USING TTL 7200")
-    process = penumbra(*FLAGS, "--probe-ttls=false")
+    process = penumbra(*FLAGS)
     move(process, keyspace, "acme", "shadow_sync")
     assert hours_left(both[1], "s") == [None]
     switch = ("switch", "acme", "--to", "target_primary")

@@ -33,9 +33,9 @@ def live(case: str, source: str, target: str, **settings: str) -> tuple[dict[str
     return {name: int(n) for name, n in re.findall(r"(\w+)=(\d+)", reports[-1])} if reports else {}, output
 
 
-def compared(source, target, keyspace: str, tenants: list[uuid.UUID] | None) -> dict:
+def compared(source, target, keyspace: str, tenants: list[uuid.UUID] | None, **options) -> dict:
     return comparer.compare(source.inside, target.inside, [keyspace], tenants=tenants,
-                            tenant_column=schemas.TENANT, ttl_tolerance=5.0)
+                            tenant_column=schemas.TENANT, ttl_tolerance=5.0, **options)
 
 
 @pytest.mark.timeout(600)
@@ -75,7 +75,7 @@ def test_one_tenant_of_every_type_and_shape(source, target, both, keyspace) -> N
     assert repaired["repaired"] == repaired["differences"] == seen["differences"], output
     after, output = live("Verify", **where)
     assert after["differences"] == 0, output
-    found = compared(source, target, keyspace, [TENANT])
+    found = compared(source, target, keyspace, [TENANT], later_on=("target",))
     assert found["differences"] == 0, found["shown"]
 
 

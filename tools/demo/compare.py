@@ -246,6 +246,7 @@ class Options:
     max_shown: int
     ranges: int
     page: int
+    later_on: tuple[str, ...] = ()
 
 
 class Comparison:
@@ -407,10 +408,18 @@ class Comparison:
                          column.name, f"source {self._show(scans[0], plan, column, one)} | "
                                       f"target {self._show(scans[1], plan, column, other)}")
 
+    def _times_agree(self, ours: list[int | None], theirs: list[int | None]) -> bool:
+        def agree(mine: int | None, their: int | None) -> bool:
+            if mine == their or mine is None or their is None:
+                return mine == their
+            return ("source" if mine > their else "target") in self._options.later_on
+
+        return len(ours) == len(theirs) and all(map(agree, ours, theirs))
+
     def _compare(self, one: Cell, other: Cell) -> str | None:
         if one.raw != other.raw:
             return "value"
-        if one.write_times() != other.write_times():
+        if not self._times_agree(one.write_times(), other.write_times()):
             return "writetime"
         ours, theirs = one.expiries(), other.expiries()
         if len(ours) != len(theirs):
@@ -550,8 +559,11 @@ def _connect(name: str, address: str, login: str | None, consistency: int, keep:
 def compare(source: str, target: str, keyspaces: list[str], *, tenants: list[uuid.UUID | str] | None = None,
             tenant_column: str | None = None, ttl_tolerance: float = 3.0, max_shown: int = 50, ranges: int = 16,
             page: int = 1000, consistency: str = "ALL", source_auth: str | None = None,
-            target_auth: str | None = None) -> dict:
-    """Compares, prints each difference, and returns the summary."""
+            target_auth: str | None = None, later_on: tuple[str, ...] = ()) -> dict:
+    """Compares, prints each difference, and returns the summary.
+
+    `later_on` names the clusters where an equal cell may have a later write time, as a repair leaves it on the shadow.
+    """
     begin = time.monotonic()
     level = ConsistencyLevel.name_to_value[consistency]
     clusters: list[Cluster] = []
@@ -559,7 +571,8 @@ def compare(source: str, target: str, keyspaces: list[str], *, tenants: list[uui
         sides = (_connect("source", source, source_auth, level, clusters),
                  _connect("target", target, target_auth, level, clusters))
         encoded = frozenset(tenant.encode() if isinstance(tenant, str) else tenant.bytes for tenant in tenants or ())
-        comparison = Comparison(*sides, Options(encoded, tenant_column, ttl_tolerance, max_shown, ranges, page))
+        options = Options(encoded, tenant_column, ttl_tolerance, max_shown, ranges, page, later_on)
+        comparison = Comparison(*sides, options)
         comparison.run(keyspaces)
         return {
             "source": f"{source} ({sides[0].release})", "target": f"{target} ({sides[1].release})",

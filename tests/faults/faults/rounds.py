@@ -185,7 +185,8 @@ class Round:
         self._forgets_ends = fills_up and replaced
         flags = ("--request-timeout", "3s", "--shadow-timeout", rng.choice(("100ms", "300ms", "1s", "2s")),
                  "--shards", rng.choice(("1", "2", "3")), "--connections", rng.choice(("1", "1", "2")),
-                 "--start-timeout", "20s", "--journal.quota", "1MiB" if small else "16MiB" if self._disk else "1GiB")
+                 "--start-timeout", "20s", "--journal.quota", "1MiB" if small else "16MiB" if self._disk else "1GiB",
+                 "--collection-ttl", "*.*=none")  # See _mortal_elements().
         if self._intent:
             flags += ("--durability", "intent")
             # Past the quota there are no intents.
@@ -517,7 +518,7 @@ class Round:
             # expiries equal (src/sync/jobs/verify.h), and a resync leaves them.
             return comparer.compare(self._stage.sides["source"].contact_point, self._stage.sides["target"].contact_point,
                                     [self._keyspace], tenants=[self._tenant], tenant_column=TENANT, ttl_tolerance=5.0,
-                                    ranges=1, max_shown=1000)
+                                    ranges=1, max_shown=1000, later_on=SIDES)  # Each may have been the shadow.
 
     def _mortal_elements(self, table: str, key: str, column: str | None) -> bool:
         """Whether elements of this collection were given a TTL. A Cassandra before 5.0 shows none of elements, so that what

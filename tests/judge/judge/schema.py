@@ -124,7 +124,9 @@ def draw_tables(rng: random.Random, keyspace: str) -> list[Table]:
 
 def _add_values(rng: random.Random, table: Table, ttls: bool) -> None:
     table.types |= {"v": "int", "serial": "int"}
-    table.types |= {name: kind for name, kind in COLLECTIONS.items() if rng.random() < 0.4}
+    collections = {name: kind for name, kind in COLLECTIONS.items() if rng.random() < 0.4}
+    if not ttls:  # Cassandra 4.1 hides the TTLs of elements, and no rule in collection-ttl fits random ones.
+        table.types |= collections
     table.index, table.view = rng.random() < 0.4, rng.random() < 0.3
     if table.clustering_key and not table.view and rng.random() < 0.4:
         table.types[STATIC] = "int"
