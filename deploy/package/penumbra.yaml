@@ -288,7 +288,7 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #collection-ttl: []
 
-# Find the exact TTL of collection elements by additional reads, on Cassandra 4.x and on ScyllaDB from 5.4.
+# Find the exact TTL of collection elements on ScyllaDB from 5.4, by additional reads of MUTATION_FRAGMENTS.
 # Without it, collection-ttl applies.
 #probe-ttls: on
 
