@@ -10,6 +10,7 @@ option(PENUMBRA_STATIC "With PENUMBRA_SHIP: link every library but libc statical
 option(PENUMBRA_OPTIMIZE "Optimize as the build type says; OFF compiles quicker" ON)
 option(PENUMBRA_UNITE "Compile several sources at a time: quicker from nothing, slower after a change" OFF)
 option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries" OFF)
+option(PENUMBRA_FAULTS "Compile the named faults in, as the sanitized builds do" OFF)
 set(PENUMBRA_PROFILE "" CACHE STRING "Stage of the profile-guided build: generate, use, or empty for none")
 set(PENUMBRA_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, empty for none")
 
@@ -41,6 +42,8 @@ endif()
 if(PENUMBRA_SANITIZE)
   target_compile_options(penumbra_options INTERFACE -fsanitize=${PENUMBRA_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(penumbra_options INTERFACE -fsanitize=${PENUMBRA_SANITIZE})
+endif()
+if(PENUMBRA_SANITIZE OR PENUMBRA_FAULTS)
   # Named faults (base/inject.h) exist where tests run, not in what ships.
   target_compile_definitions(penumbra_options INTERFACE PENUMBRA_FAULTS)
 endif()

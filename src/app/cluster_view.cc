@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cql/protocol/requests.h"
+#include "cql/types/scalars.h"
 
 namespace penumbra::app {
 
@@ -19,7 +20,42 @@ Task<std::string> scylla_version_of(cluster::Session* session, Endpoint node, De
     co_return version ? std::move(version).value() : std::string();
 }
 
+/// Cassandra and ScyllaDB raise the gossip generation at each start.
+Task<std::optional<std::int64_t>> generation_of(cluster::Session* session, Endpoint node, Deadline by) {
+    const auto rows = co_await cluster::read_on_node(
+        session, node, "SELECT gossip_generation FROM system.local WHERE key='local'", by);
+    if (!rows || rows.value().empty()) co_return std::nullopt;
+    const auto generation = cql::decode_int(rows.value()[0]["gossip_generation"].bytes());
+    co_return generation ? generation.value() : 0;
+}
+
 }  // namespace
+
+Task<control::NodeStarts> LiveClusterView::node_starts(Deadline by) {
+    control::NodeStarts starts;
+    const auto topology = cluster_.topology();
+    const auto schema = cluster_.schema();
+    if (!topology || !schema) co_return starts;
+    const auto down = cluster_.pool().nodes_down();
+    std::vector<std::string> asked;
+    std::vector<Task<std::optional<std::int64_t>>> reads;
+    for (const auto& node : topology->nodes) {
+        if (node.datacenter != topology->local_datacenter) continue;
+        starts.nodes[to_string(node.host_id)].reset();
+        if (std::ranges::count(down, node.endpoint, &cluster::Pool::DownNode::node) > 0) continue;
+        asked.push_back(to_string(node.host_id));
+        reads.push_back(generation_of(session_.get(), node.endpoint, by));
+    }
+    const auto answers = co_await when_all(std::move(reads));
+    for (std::size_t i = 0; i < asked.size(); ++i) starts.nodes[asked[i]] = answers[i];
+
+    starts.quorum = starts.nodes.size() / 2 + 1;
+    for (const auto& [keyspace, replication] : schema->keyspaces()) {
+        if (routing::is_system_keyspace(keyspace)) continue;
+        starts.quorum = std::min(starts.quorum, std::max<std::size_t>(session_->local_replicas(keyspace, {}).quorum, 1));
+    }
+    co_return starts;
+}
 
 Task<Result<control::WallMicros>> LiveClusterView::clock(Deadline by) {
     // toUnixTimestamp is known to every server we meet; milliseconds are what it has.

@@ -30,6 +30,7 @@ class LiveClusterView final : public control::ClusterView {
                                                  Deadline by) override {
         return control::measure_partition(session_.get(), std::move(keyspace), std::move(table), std::move(key), by);
     }
+    Task<control::NodeStarts> node_starts(Deadline by) override;
     control::ClusterStatus status() const override;
     bool is_up() const override { return !cluster_.is_down() && cluster_.schema(); }
     Task<void> check(Nanos patience) override { return cluster_.check(patience); }

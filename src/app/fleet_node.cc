@@ -185,6 +185,18 @@ Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
     co_return paused;
 }
 
+routing::Closures FleetNode::closures() const {
+    std::vector<const control::Migration*> stored;
+    stored.reserve(state().migrations.size());
+    for (const auto& migration : state().migrations) stored.push_back(&migration);
+    const auto& clusters = with_->context;
+    const control::Schemas schemas{clusters.cluster(routing::Side::source).schema(),
+                                   clusters.cluster(routing::Side::target).schema()};
+    const auto columns = tenant_columns_.value_or(with_->tenant_columns());
+    return control::closures_of(state().service, control::disputed_tables(state().tables, schemas, columns, stored),
+                                stored);
+}
+
 Task<void> FleetNode::publish() {
     if (workflow_routes_) {
         // A workflow that starts or stops is followed by another publication.
@@ -198,6 +210,8 @@ Task<void> FleetNode::publish() {
         input.migrations.push_back(&migration);
     }
     std::ranges::sort(input.migrations, {}, &control::Migration::id);
+    input.closures = closures();
+    closures_version_ = state().version;
     input.availability = [this](const auto& phases) { return with_->roles.choose(phases); };
     input.schema = [this](routing::Side side) { return with_->context.cluster(side).schema(); };
     auto router = routers_.build(input);
@@ -220,6 +234,10 @@ Task<void> FleetNode::watch_leader() {
     const auto leader = admin_view().leader;
     for (std::string known; !watching_.is_closed();) {
         if (const auto now = leader(); std::exchange(known, now) != now) admin_->leader_changed();
+        // The leader closes and opens tables without a change of the fleet's record.
+        if (!workflow_routes_ && std::exchange(closures_version_, state().version) != state().version &&
+            closures() != with_->proxy.router()->closures())
+            co_await publish();
         co_await membership_->changed().wait(fleet::kBeat);
     }
 }

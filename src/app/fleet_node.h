@@ -41,6 +41,7 @@ class FleetNode {
     Result<member::MembershipOptions> options(std::string version) const;
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
     Task<Status> receive(fleet::MemberId from, Bytes part);
+    routing::Closures closures() const;
     fleet::Scopes pending() const;
     std::vector<routing::Side> clusters_down() const;
 
@@ -73,6 +74,7 @@ class FleetNode {
 
     std::shared_ptr<const fleet::Record> followed_;
     control::RouterBuilder routers_;
+    std::uint64_t closures_version_ = 0;  ///< of the state from which the router has its closures
     /// Those of the leader, whatever this proxy's settings say. Empty until a leader has stored its own.
     std::optional<routing::TenantColumns> tenant_columns_;
     std::vector<control::Migration> migrations_;        ///< with the phases of `followed_`

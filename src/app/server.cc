@@ -168,13 +168,24 @@ Status Server::load_certificates() {
     return ok();
 }
 
+Status Server::choose_default_phase() {
+    std::optional<routing::Phase> stored = fleet_ ? fleet_->state().default_phase : std::nullopt;
+    if (store_) {
+        TRY(const auto rest, store_->rest());
+        stored = rest.phase;
+    }
+    const bool is_given = !settings_.phase.origin().empty();
+    default_phase_ = stored && !is_given ? *stored : routing::parse_phase(settings_.phase()).value();
+    return ok();
+}
+
 Result<bool> Server::can_start_with_either() {
     const auto* stored = fleet_ ? &fleet_->state() : nullptr;
     TRY(cluster_records_, store_ ? store_->clusters() : stored->clusters);
     for (const auto side : routing::kSides)
         known_clusters_->allow(side, cluster_records_[static_cast<std::size_t>(side)].adopted_hosts);
     TRY(const auto migrations, store_ ? store_->migrations() : stored->migrations);
-    const auto alone = routing::only(routing::primary_of(routing::parse_phase(settings_.phase()).value()));
+    const auto alone = routing::only(routing::primary_of(default_phase_));
     return std::ranges::any_of(migrations, [alone](const auto& one) { return one.phase != alone; });
 }
 
@@ -183,6 +194,7 @@ Task<Status> Server::start_clusters() {
         auto read = co_await fleet_->read_state();
         CO_TRY(std::move(read));
     }
+    CO_TRY(choose_default_phase());
     auto asked = can_start_with_either();
     CO_TRY(const bool either_will_do, std::move(asked));
     auto source_contacts = contact_points(settings_.source(), "source");
@@ -214,7 +226,7 @@ Task<Status> Server::start_clusters() {
     // later: it has the time of one attempt, and of a second one.
     const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
     // After the last tenant the source may be switched off, and nothing is asked of it any more.
-    const bool needed_once = settings_.phase() == routing::to_string(routing::Phase::target_only) && !either_will_do;
+    const bool needed_once = default_phase_ == routing::Phase::target_only && !either_will_do;
     const auto patience = needed_once ? Nanos(0) : settings_.connect_timeout() + 1s;
     const auto soon = by.or_sooner(Deadline::in(control_.clock(), patience));
     std::vector<Task<Status>> starting;
@@ -249,9 +261,7 @@ Task<Status> Server::start_clusters() {
 }
 
 cluster::Cluster& Server::primary() const {
-    const auto phase = routing::parse_phase(settings_.phase());
-    const bool is_source = !phase || routing::primary_of(phase.value()) == routing::Side::source;
-    return is_source ? *source_ : *target_;
+    return routing::primary_of(default_phase_) == routing::Side::source ? *source_ : *target_;
 }
 
 void Server::choose_names(proxy::ProxyOptions& options) const {
@@ -265,9 +275,21 @@ Task<void> Server::schema_loaded() {
     return fleet_ ? fleet_->publish() : workflow_->on_schema();
 }
 
+Task<Unit> Server::close_tables_without_ddl() {
+    // Only the process with the workflow runs schema changes.
+    auto* workflow = fleet_ ? fleet_->workflow() : workflow_.get();
+    if (workflow && workflow->is_running()) co_await workflow->coordinator().on_pending_schema();
+    co_return Unit{};
+}
+
+Task<void> Server::on_pending_schema() {
+    auto closing = run_on<Unit>(control_, [this] { return close_tables_without_ddl(); });
+    co_await std::move(closing);
+}
+
 Task<Status> Server::start_routing() {
     Services services{settings_, {},       *context_, *proxy_, *owed_, {source_view_.get(), target_view_.get()},
-                      *roles_,   evidence_, *failover_records_};
+                      *roles_,   evidence_, *failover_records_, default_phase_};
     for (const auto& shard : background_) services.background.push_back(shard.get());
     if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_.version);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);
@@ -322,6 +344,7 @@ Task<Status> Server::start_workers() {
     context_->clusters[0] = source_.get();
     context_->clusters[1] = target_.get();
     context_->owed_schema = std::make_shared<schema::OwedSchema>(schema_ledger_.get());
+    context_->on_pending_schema = [this] { return on_pending_schema(); };
     context_->journal = journal_.get();
     context_->open_writes = open_writes_.get();
     context_->range_orders = range_orders_.get();
@@ -393,7 +416,7 @@ void Server::make_roles() {
                                    .known = *known_clusters_,
                                    .pending_schema = *context_->owed_schema,
                                    .directory = directory_,
-                                   .default_phase = routing::parse_phase(settings_.phase()).value(),
+                                   .default_phase = default_phase_,
                                    .records =
                                        [this] {
                                            if (auto* own = workflow(); own && own->is_running())

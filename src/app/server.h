@@ -64,6 +64,8 @@ class Server {
     void share_open_writes();
     void end_without_state(const Error& why);
     Task<Status> start_clusters();
+    /// The setting `phase` if it is given, and otherwise the stored one.
+    Status choose_default_phase();
     /// Whether stored migrations make the other cluster worth starting with. Also loads `cluster_records_`.
     Result<bool> can_start_with_either();
     void make_roles();
@@ -87,6 +89,9 @@ class Server {
     Status apply_choices();
 
     Task<void> schema_loaded();
+    /// See proxy::ProxyContext. Any shard.
+    Task<void> on_pending_schema();
+    Task<Unit> close_tables_without_ddl();
     Status load_certificates();
 
     void collect_clients(metrics::MetricWriter& out) const;
@@ -121,6 +126,7 @@ class Server {
     std::unique_ptr<sync::Coverage> coverage_;
     std::unique_ptr<sync::AtRiskLog> at_risk_;
     std::unique_ptr<proxy::LoginVerifiers> login_verifiers_;
+    routing::Phase default_phase_ = routing::Phase::source_only;
     control::ClusterRecords cluster_records_;  ///< as of the start
     std::unique_ptr<ClusterRoles> roles_;
     std::unique_ptr<sync::RangeOrders> range_orders_;  ///< goes when the shards have: they are told what it wrote

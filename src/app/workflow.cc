@@ -11,6 +11,9 @@ Workflow::Workflow(Services services, control::StateStore store, member::Members
     : with_(std::move(services)), fleet_(fleet), store_(std::move(store)), sessions_(with_.background.size()) {
     sync::WriteGuard::Options guard;
     guard.is_up = [this](routing::Side side) { return context_.cluster(side).is_connected(); };
+    guard.confirm_proof = [this](routing::ScopeId scope, control::WallMicros read_at) {
+        return run_on<bool>(control_, [this, scope, read_at] { return coordinator_->confirm_proof(scope, read_at); });
+    };
     evidence_.guard = std::make_shared<sync::WriteGuard>(std::move(guard));
 }
 
@@ -167,6 +170,11 @@ Task<Status> Workflow::start() {
         *context_.usage, control::probe_of(context_.cluster(routing::Side::source)),
         control::probe_of(context_.cluster(routing::Side::target)), context_.options.logins);
     surroundings.budget = budget_;
+    surroundings.whole_shadows = context_.whole_shadows;
+    surroundings.is_changing = [owed = context_.owed_schema](const control::TableName& table) {
+        return owed->is_changing(table.first, table.second);
+    };
+    surroundings.tables_without_ddl = [owed = context_.owed_schema] { return owed->closed_tables(); };
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();
@@ -230,6 +238,10 @@ void Workflow::start_replay() {
                                                        const std::string& table) {
         return owed->concerns(to, keyspace, table);
     };
+    replay.was_emptied_since = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table,
+                                                             control::WallMicros since) {
+        return owed->was_emptied_since(keyspace, table, since);
+    };
     replay.stream = control::stream_of(routing::Side::target);
     work_->to_target = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].target, *sessions_[0].source,
                                                         with_.proxy, work_->range_lock, replay);
@@ -274,9 +286,8 @@ void Workflow::start_watch() {
 
 void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     api.schema_changes = context_.schema_changes.get();
-    schema_copy_ =
-        std::make_unique<schema::SchemaCopy>(context_.schema_context(), routing::primary_of(with_.default_phase()),
-                                             [this] { return with_.proxy.router(); });
+    schema_copy_ = std::make_unique<schema::SchemaCopy>(
+        context_.schema_context(), routing::primary_of(with_.default_phase()), [this] { return with_.proxy.router(); });
     schema_copy_->accept(coordinator_->schema_adjuster().accepted());
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);

@@ -34,12 +34,13 @@ struct Services {
     ClusterRoles& roles;
     sync::Evidence evidence;
     journal::Journal& records;  ///< see sync::ReplayOptions
+    routing::Phase phase;       ///< of everything outside migrations
 
     /// The server has checked the settings.
     routing::TenantColumns tenant_columns() const {
         return routing::TenantColumns::make(settings.tenant_column(), settings.tenant_rules()).value();
     }
-    routing::Phase default_phase() const { return routing::parse_phase(settings.phase()).value(); }
+    routing::Phase default_phase() const { return phase; }
 };
 
 /// What only a single process or the leader of a fleet runs: the state store, the coordinator with its jobs, the replay

@@ -106,26 +106,13 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
 Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts) {
     const auto turn = co_await changes_.take(SIZE_MAX);
     const auto& with = coordinator_.surroundings();
-    for (auto& [id, migration] : book_.all()) {
-        if (!routing::is_shadowed(migration.phase)) continue;
-        auto stopped =
+    const Event rebuilt = event::ClusterRebuilt{side};
+    for (const auto& [id, migration] : book_.all()) {
+        auto done =
             co_await jobs_.stop(id, Deadline::in(Shard::here().clock(), coordinator_.options().job_stop_timeout));
-        CO_TRY(std::move(stopped));
-        const auto now = Shard::here().clock().wall_micros();
-        auto after = migration;
-        after.shadow_since = now;
-        after.copy = {};
-        after.verify = {};
-        after.sync = {true, fmt::format("the {} was rebuilt", routing::to_string(side)), now,
-                      migration.sync.failed_over_at};
-        after.sync.cleaned_at = migration.sync.cleaned_at;
-        auto storing =
-            book_.on_store([after](StateStore& store) { return store.advance(after, StateStore::Work::forget_all); });
-        auto stored = co_await std::move(storing);
-        CO_TRY(after.epoch, std::move(stored));
-        book_.epoch = after.epoch;
-        migration = std::move(after);
-        with.owed.forget(side, id);
+        if (done) done = co_await book_.apply(id, rebuilt);
+        CO_TRY(std::move(done));
+        if (routing::is_shadowed(migration.phase)) with.owed.forget(side, id);
     }
     co_await coordinator_.on_schema();
     co_await with.forget_schema(side);
@@ -193,70 +180,6 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     co_return report;
 }
 
-Task<Status> ClusterLifecycle::doubt(std::set<routing::ScopeId> scopes, SyncRecord::Cause cause) {
-    using enum SyncRecord::Cause;
-    std::vector<std::pair<routing::ScopeId, SyncRecord>> records;
-    for (const auto id : scopes) {
-        auto* migration = book_.find(id);
-        if (!migration || !routing::is_shadowed(migration->phase)) continue;
-        auto& sync = migration->sync;
-        const bool had_doubt = is_in_doubt(*migration);
-        // Differences of another origin stay the operator's decision.
-        const bool has_other_origin =
-            had_doubt ? !leader_explains_doubt(*migration) : migration->verify.state == VerifyState::differences;
-        if (!had_doubt || cause < sync.cause) {
-            sync.cause = cause;
-            sync.doubt = cause == lost_journal ? "the journal of a former leader is lost"
-                                               : "a leader was lost while it was writing";
-        }
-        if (has_other_origin || (cause == lost_journal && sync.is_promoting)) sync.cause = other;
-        if (!had_doubt || !primary_changed_in_doubt(*migration)) sync.doubt_since = Shard::here().clock().wall_micros();
-        if (migration->verify.state == VerifyState::clean) migration->verify.outdated = sync.doubt;
-        records.emplace_back(id, sync);
-    }
-    if (records.empty()) co_return ok();
-    auto storing = book_.on_store([records](StateStore& store) { return store.set_sync(records); });
-    auto stored = co_await std::move(storing);
-    co_return stored;
-}
-
-Task<void> ClusterLifecycle::clear_finished(routing::ScopeId scope) {
-    auto* migration = book_.find(scope);
-    if (!migration || book_.changing == scope) co_return;
-    const auto before = migration->sync;
-    if (migration->copy.state == CopyState::done) migration->sync.is_partial = false;
-    if (!is_in_doubt(*migration))
-        migration->sync = {.is_partial = migration->sync.is_partial,
-                           .failed_over_at = before.failed_over_at,
-                           .is_promoting = before.is_promoting,
-                           .cleaned_at = before.cleaned_at};
-    if (migration->sync == before) co_return;
-    const auto stored = co_await book_.store_sync(scope);
-    if (!stored) log_.error("cannot store the sync state of a migration", {kv("error", stored.error())});
-}
-
-std::optional<JobKind> ClusterLifecycle::job_due(const Migration& migration) const {
-    constexpr WallMicros kRetryAfter = Micros(Seconds(30)).count();
-    if (!is_in_doubt(migration)) return std::nullopt;
-    const auto may_retry = [](const auto& record) {
-        return record.error != "stopped" &&
-               record.finished_at.value_or(0) + kRetryAfter < Shard::here().clock().wall_micros();
-    };
-    if (migration.sync.is_partial) return may_retry(migration.copy) ? std::optional(JobKind::copy) : std::nullopt;
-    const auto health = coordinator_.health().of(migration);
-    if (health.sync == SyncState::not_copied || !health.is_served ||
-        health.pending > coordinator_.options().owed_allowed)
-        return std::nullopt;
-    const auto& verify = migration.verify;
-    // An operator's verify may have taken the place of ours, without repairing.
-    const bool is_ours = started_.contains(migration.id) && started_.at(migration.id).started_at == verify.started_at;
-    if (verify.state == VerifyState::differences && leader_explains_doubt(migration) && !is_ours)
-        return JobKind::verify;
-    const bool is_due =
-        verify.started_at < migration.sync.doubt_since || (verify.state == VerifyState::failed && may_retry(verify));
-    return is_due ? std::optional(JobKind::verify) : std::nullopt;
-}
-
 Task<void> ClusterLifecycle::poll() {
     constexpr std::size_t kJobsAtOnce = 4;
     const auto turn = co_await commands_.take(0);
@@ -264,23 +187,22 @@ Task<void> ClusterLifecycle::poll() {
     std::vector<routing::ScopeId> open;
     std::size_t running = 0;
     for (const auto& [id, migration] : book_.all()) {
-        if (!migration.sync.is_partial && migration.sync.doubt.empty()) continue;
+        if (migration.sync.doubt.empty()) continue;
         open.push_back(id);
         running += jobs_.running(id) ? 1 : 0;
     }
     const auto& with = coordinator_.surroundings();
     for (const auto id : open) {
-        co_await clear_finished(id);
         const auto* migration = book_.find(id);
-        if (!migration || running >= kJobsAtOnce || jobs_.running(id) || !with.source.is_up() || !with.target.is_up())
-            continue;
-        if (with.others && !with.others->may_resync(id)) continue;
-        const auto kind = job_due(*migration);
-        if (!kind) continue;
+        if (!migration || running >= kJobsAtOnce || (with.others && !with.others->may_resync(id))) continue;
+        const auto health = coordinator_.health().of(*migration);
+        const bool is_copy = health.next_job == NextJob::copy;
+        if (!health.starts_next_job || (!is_copy && health.pending > coordinator_.options().owed_allowed)) continue;
         ++running;
         const PaceChange pace;
         const std::string by = "penumbra";
-        const auto started = co_await coordinator_.start_job(migration->name, *kind, kind == JobKind::verify, pace, by);
+        const auto started = co_await coordinator_.start_job(migration->name, is_copy ? JobKind::copy : JobKind::verify,
+                                                             health.next_job == NextJob::repair, pace, by);
         if (started) started_[id] = started.value().record;
         if (!started)
             log_.warn("cannot start the job that brings a shadow back in sync", {kv("error", started.error())});

@@ -30,9 +30,7 @@ class ClusterLifecycle {
     /// Can be repeated after an error or a restart.
     Task<Result<ClusterReport>> adopt(ClusterOrder order);
     Task<Result<ClusterReport>> retire(ClusterOrder order);
-    /// A lost leader may have left writes of these scopes on one cluster. Skips those that are not shadowed.
-    Task<Status> doubt(std::set<routing::ScopeId> scopes, SyncRecord::Cause cause);
-    /// Starts the copies that refill an adopted cluster, and the verifies that clear a doubt.
+    /// Starts the jobs by which Penumbra regains proof: see Health::starts_next_job.
     Task<void> poll();
     /// Such a job gives way to an operator's.
     bool has_started(const JobRecord& job) const {
@@ -45,8 +43,6 @@ class ClusterLifecycle {
     std::vector<std::string> with_shadow(routing::Side side) const;
     Task<Status> audit(const ClusterOrder* order, std::string command);
     Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
-    Task<void> clear_finished(routing::ScopeId scope);
-    std::optional<JobKind> job_due(const Migration& migration) const;
 
     Coordinator& coordinator_;
     Book& book_;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "control/model/refusals.h"
-#include "control/model/rest_scope.h"
+#include "control/model/overlaps.h"
 #include "control/state_metrics.h"
 
 namespace penumbra::control {
@@ -30,7 +30,11 @@ Task<Status> Coordinator::start() {
         // A cancel that was cut off between its phase and its journal; forgetting twice does no harm.
         if (!routing::is_shadowed(migration.phase)) surroundings_.owed.forget(id);
     }
+    closer_.load();
+    closer_.see_pending_changes();
+    co_await restore_check_.poll();
     co_await routes_.publish();
+    book_.on_proof_change([this](routing::ScopeId scope) { follow_proof(scope); });
     auto continuing = failover_.start(options_.default_phase, {});
     auto continued = co_await std::move(continuing);
     CO_TRY(std::move(continued));
@@ -50,6 +54,7 @@ Task<Status> Coordinator::start() {
              kv("quota_bytes", options_.journal_quota)});
     }
     queue_.gate.spawn(watch(this));
+    queue_.gate.spawn(watch_clusters(this));
     queue_.gate.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
     log_.info("state loaded", {kv("migrations", book_.all().size()), kv("epoch", book_.epoch),
                                kv("default_phase", options_.default_phase)});
@@ -67,9 +72,8 @@ Task<Status> Coordinator::load() {
     });
     auto before = co_await std::move(before_task);
     CO_TRY(auto known, std::move(before));
-    auto clusters_task = book_.on_store([](StateStore& store) { return store.clusters(); });
-    auto clusters = co_await std::move(clusters_task);
-    CO_TRY(book_.clusters, std::move(clusters));
+    auto recorded = co_await book_.load_records();
+    CO_TRY(std::move(recorded));
     auto checked = co_await check_tenant_rules(known.first.tenant_column, &known.second);
     if (checked) checked = co_await source_check_.check_default_phase(known.first.phase, std::move(known.second));
     CO_TRY(std::move(checked));
@@ -86,16 +90,35 @@ Task<Status> Coordinator::load() {
     auto read_task = book_.on_store([](StateStore& store) { return store.migrations(); });
     auto read = co_await std::move(read_task);
     CO_TRY(auto all, std::move(read));
-    for (auto& migration : all) book_.put(std::move(migration));
-    resolve_rests(book_.all());
+    book_.load(std::move(all));
+
     auto observed_task = book_.on_store([](StateStore& store) { return store.observations(); });
     auto observed = co_await std::move(observed_task);
     CO_TRY(const auto seen, std::move(observed));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
-    auto followed = co_await failover_.load();
-    if (followed) followed = co_await follow_fleet();
+    auto followed = co_await keep_shared_tables();
+    if (followed) followed = co_await failover_.load();
     if (followed) followed = co_await cleanups_.load();
+    if (followed) followed = co_await follow_fleet();
     co_return followed;
+}
+
+Task<Status> Coordinator::keep_shared_tables() {
+    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    if (!schema || !book_.tables().empty()) co_return ok();
+    for (const auto& [id, migration] : book_.all()) {
+        if (!shares_tables_with_tenants(*schema, migration, book_.all(), options_.tenant_column)) continue;
+        auto rest = migration;
+        rest.scope.is_rest = true;
+        auto storing = book_.on_store([rest](StateStore& store) { return store.set_scope(rest); });
+        auto stored = co_await std::move(storing);
+        CO_TRY(book_.epoch, std::move(stored));
+        rest.epoch = book_.epoch;
+        book_.put(rest);
+        // Its jobs took the tenants' rows for their own.
+        book_.note(id, event::TableChanged{"a table of it also has rows of other migrations"});
+    }
+    co_return ok();
 }
 
 Task<Status> Coordinator::check_tenant_rules(std::string stored, const Migrations* migrations) {
@@ -116,31 +139,16 @@ Task<Status> Coordinator::check_tenant_rules(std::string stored, const Migration
 
 Task<Status> Coordinator::follow_fleet() {
     if (!surroundings_.others) co_return ok();
-    for (auto& [id, migration] : book_.all()) {
+    for (const auto& [id, migration] : book_.all()) {
         const auto known = surroundings_.others->phase_of(id);
         if (!known || *known == migration.phase) continue;
         log_.warn("storing a phase change that a lost leader had started",
                   {kv("migration", migration.name), kv("from", migration.phase), kv("to", *known)});
-        auto after = migration;
-        after.phase = *known;
         const auto now = Shard::here().clock().wall_micros();
-        if (!routing::is_shadowed(*known)) {
-            after.shadow_since.reset();
-        } else if (!after.shadow_since) {
-            after.shadow_since = now;
-        }
-        after.last_switch = LastSwitch{migration.phase, *known, Nanos(0), 0, now};
-        const bool both_ways = routing::is_shadowed(migration.phase) && routing::is_shadowed(*known);
-        const auto work = both_ways ? StateStore::Work::forget_portions : StateStore::Work::forget_all;
-        auto stored_task = book_.on_store([after, work](StateStore& store) { return store.advance(after, work); });
-        auto stored = co_await std::move(stored_task);
-        CO_TRY(const auto epoch, std::move(stored));
-        after.epoch = book_.epoch = epoch;
-        if (work == StateStore::Work::forget_all) {
-            after.copy = {};
-            after.verify = {};
-        }
-        migration = std::move(after);
+        const Event change = event::PhaseChanged{*known, false, cleanups_.last_of(migration, now)};
+        auto stored = co_await book_.apply(id, change);
+        CO_TRY(std::move(stored));
+        book_.set_cleaned(id, cleanups_.cleaned_of(migration));
     }
     co_return ok();
 }
@@ -151,14 +159,63 @@ Task<void> Coordinator::stop() {
     co_await failover_.stop();
     co_await jobs_.stop_all();
     co_await queue_.gate.drained();
+    book_.on_proof_change({});
+    surroundings_.whole_shadows->set({});
     // What may still come is known in memory only. The next process would not look for it. A fleet hands it over.
-    if (surroundings_.others) co_return;
-    for (const auto& migration : list()) {
-        if (!surroundings_.owed.uncertain_for(migration.id)) continue;
-        auto stored = co_await invalidator_.outdate_one(
-            migration.id, JobKind::verify, "penumbra stopped while an unacknowledged write could still be applied");
-        if (!stored) log_.error("cannot mark a verify as outdated", {kv("error", stored.error())});
+    for (const auto& [id, migration] : book_.all()) {
+        if (!surroundings_.others && surroundings_.owed.uncertain_for(id))
+            book_.note(id, event::WriterDied{"penumbra stopped while an unacknowledged write could still be applied"});
     }
+    co_await flush();
+}
+
+Task<void> Coordinator::flush() {
+    const auto stored = co_await book_.flush();
+    std::uint64_t dropped = 0;
+    if (!stored && flush_log_.pass(Shard::here().now(), dropped))
+        log_.error("cannot store what has happened to the migrations; retrying", {kv("error", stored.error())});
+}
+
+void Coordinator::follow_proof(routing::ScopeId scope) {
+    const auto& migration = *book_.find(scope);
+    state_watch_.see_proof(migration);
+    // A change of phase publishes itself, in its own order.
+    const auto& router = *routes_.router();
+    if (router.of_scope(scope).route.phase != migration.phase) return;
+    replay_scopes_.update(migration, options_.tenant_column);
+    if (router.closures().unconfirmed.contains(scope) && !migration.sync.is_unconfirmed && !queue_.gate.is_closed())
+        queue_.gate.spawn(routes_.publish(scope));
+}
+
+void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count) {
+    const auto* migration = book_.find(scope);
+    if (!migration) return;
+    log_.warn("the continuous verify found differences; `penumbra verify` lists them",
+              {kv("migration", migration->name), kv("table", table), kv("differences", count)});
+    book_.note(scope, event::DifferencesSeen{"the continuous verify found differences in " + table});
+}
+
+Task<bool> Coordinator::confirm_proof(routing::ScopeId scope, WallMicros read_at) {
+    const auto hold = queue_.gate.try_hold();
+    if (!hold) co_return false;
+    co_await restarts_.check(Side::source, options_.probe_timeout);
+    const auto seen = co_await surroundings_.source.see_schema(Deadline::in(Shard::here().clock(), options_.probe_timeout));
+    const auto* migration = book_.find(scope);
+    if (!seen || !migration || !restarts_.is_checked(Side::source) || book_.changing == scope) co_return false;
+    co_return source_known_until(*migration) && migration->sync.proven_at <= read_at &&
+        health_.of(*migration).sync == SyncState::in_step;
+}
+
+Task<void> Coordinator::close_unbuilt(Side to, std::vector<routing::ScopeId> arriving) {
+    co_await closer_.see_builds(to, std::move(arriving), options_.probe_timeout / 2);
+}
+
+Task<void> Coordinator::on_pending_schema() {
+    const auto hold = queue_.gate.try_hold();
+    if (!hold || !closer_.see_pending_changes()) co_return;
+    co_await routes_.publish();
+    // The other proxies of a fleet read it from the store.
+    if (surroundings_.others) co_await flush();
 }
 
 std::vector<Migration> Coordinator::list() const {
@@ -194,7 +251,23 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->lifecycle_.poll();
         self->state_watch_.see_pending();
         self->state_watch_.see_copied();
+        self->state_watch_.see_proofs();
+        if (self->closer_.see_pending_changes()) co_await self->routes_.publish();
         co_await self->state_watch_.store_observations(self->stop_watching_.requested());
+    }
+}
+
+Task<void> Coordinator::watch_clusters(Coordinator* self) {
+    while (!self->stop_watching_.requested()) {
+        co_await self->restarts_.poll();
+        co_await self->flush();
+        bool has_changed = co_await self->restore_check_.poll();
+        for (const auto side : routing::kSides) {
+            const bool builds_changed = co_await self->closer_.see_builds(side, {}, self->options_.probe_timeout / 4);
+            has_changed |= builds_changed;
+        }
+        if (has_changed) co_await self->routes_.publish();
+        co_await sleep(self->options_.watch_interval, &self->stop_watching_);
     }
 }
 

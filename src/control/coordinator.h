@@ -9,13 +9,14 @@
 
 #include "base/log.h"
 #include "control/checks/preflight.h"
+#include "control/checks/restore_check.h"
 #include "control/checks/source_check.h"
 #include "control/cluster_lifecycle.h"
 #include "control/commands/cleanup_command.h"
 #include "control/commands/phase_changer.h"
 #include "control/commands/scope_service.h"
 #include "control/coordinator_options.h"
-#include "control/invalidator.h"
+#include "control/table_closer.h"
 #include "control/state_watch.h"
 #include "control/tenants/tenant_discovery.h"
 #include "control/tenants/tenant_finder.h"
@@ -69,14 +70,10 @@ class Coordinator {
     Task<Result<std::vector<JobView>>> jobs(std::size_t limit) { return jobs_.latest(limit); }
     std::optional<JobView> job_of(const Migration& migration) const { return jobs_.at_work(migration.id); }
 
-    // See Invalidator.
-    Task<Status> outdate(Outdated what) { return invalidator_.outdate(std::move(what)); }
-    Task<void> void_table(std::string keyspace, std::string table, std::string why) {
-        return invalidator_.void_table(std::move(keyspace), std::move(table), std::move(why));
-    }
-    void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count) {
-        invalidator_.note_differences(scope, table, count);
-    }
+    /// The continuous verify has found differences.
+    void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count);
+    /// Whether the source of a migration in target_primary has been whole since before `read_at`. Asks its nodes.
+    Task<bool> confirm_proof(routing::ScopeId scope, WallMicros read_at);
 
     // See SourceCheck, Preflight and GateFacts.
     Task<FinishReport> finish() { return source_check_.finish(routes_.router()); }
@@ -120,6 +117,8 @@ class Coordinator {
 
     /// A cluster's schema has changed. Publishes new routes under the same epoch.
     Task<void> on_schema();
+    /// A schema change has become pending. Closes its table on the cluster that lacks it.
+    Task<void> on_pending_schema();
     /// For replayers; any thread.
     std::optional<sync::ReplayScope> replay_scope(routing::ScopeId scope) const { return replay_scopes_.find(scope); }
     std::map<routing::ScopeId, sync::ReplayScope> replay_scopes() const { return replay_scopes_.all(); }
@@ -133,7 +132,15 @@ class Coordinator {
     Task<Status> check_tenant_rules(std::string stored, const Migrations* migrations);
     /// The leader before may have died between the fleet's record of a change and ours.
     Task<Status> follow_fleet();
+    /// Older releases gave named tenants their rows in a table that a migration of whole tables covers, too.
+    Task<Status> keep_shared_tables();
+    void follow_proof(routing::ScopeId scope);
+    Task<void> close_unbuilt(routing::Side to, std::vector<routing::ScopeId> arriving);
+    /// Stores what the Book has noted. The next call tries again after a failure.
+    Task<void> flush();
     static Task<void> watch(Coordinator* self);
+    /// The part of the watch that asks the clusters, which may be slow.
+    static Task<void> watch_clusters(Coordinator* self);
 
     CoordinatorOptions options_;
     Surroundings surroundings_;
@@ -146,14 +153,20 @@ class Coordinator {
     StopSignal stop_watching_;
     AuditLog audit_{book_};
     CleanupLog cleanups_{book_};
-    RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_};
-    StateWatch state_watch_{options_, surroundings_, book_};
-    Invalidator invalidator_{options_, surroundings_, book_, queue_.gate};
-    HealthMonitor health_{book_, jobs_, replay_scopes_, surroundings_, options_.default_phase};
-    Failover failover_{book_, jobs_, replay_scopes_, health_, surroundings_, [this] { return routes_.publish(); }};
+    LogLimit flush_log_{Seconds(60)};
+    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing};
+    RestartWatch restarts_{book_, surroundings_.source, surroundings_.target};
+    RestoreCheck restore_check_{options_, surroundings_, book_};
+    RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};
+    StateWatch state_watch_{options_, surroundings_, book_, restarts_};
+    HealthMonitor health_{book_, jobs_, replay_scopes_, tables_, surroundings_, options_.default_phase};
+    Failover failover_{book_, jobs_, replay_scopes_, health_, restarts_, surroundings_,
+                       {[this](routing::Side to, auto scopes) { return close_unbuilt(to, std::move(scopes)); },
+                        [this] { return routes_.publish(); }}};
     SchemaAdjuster adjuster_{book_, surroundings_, options_.default_phase, options_.tenant_column};
+    TableCloser closer_{options_, surroundings_, book_, adjuster_};
     ClusterLifecycle lifecycle_{*this, book_, jobs_, queue_.turns};
-    GateFacts facts_{options_, surroundings_, book_, jobs_, health_, adjuster_, ended_rows_};
+    GateFacts facts_{options_, surroundings_, book_, jobs_, health_, adjuster_, ended_rows_, {restarts_, tables_, lifecycle_}};
     Preflight preflight_{options_, surroundings_, book_, adjuster_, facts_, state_watch_};
     SourceCheck source_check_{options_, surroundings_, book_, adjuster_, audit_};
     ScopeService scopes_{options_, surroundings_, book_, queue_, audit_, routes_, jobs_, cleanups_};

@@ -16,6 +16,9 @@ Task<void> RoutePublisher::publish(std::optional<routing::ScopeId> changed) {
 /// The replayers learn of a change first, because the first shadowed request can leave a pending write.
 routing::RouterPtr RoutePublisher::next_router(std::optional<routing::ScopeId> changed) {
     RouterBuilder::Input input{book_.epoch, options_.default_phase, options_.tenant_column};
+    tables_.observe(surroundings_.schemas());
+    input.migrations = book_.pointers();
+    input.closures = closures_of(book_.service, tables_.disputed(), input.migrations);
     input.availability = surroundings_.availability;
     input.schema = [this](Side side) { return surroundings_.cluster(side).schema(); };
     if (const auto one = changed ? book_.all().find(*changed) : book_.all().end(); one != book_.all().end()) {
@@ -23,8 +26,6 @@ routing::RouterPtr RoutePublisher::next_router(std::optional<routing::ScopeId> c
         if (auto router = routers_.amend(input, one->second)) return router;
     }
     replay_scopes_.update(book_.all(), options_.default_phase, default_shadow_since_, options_.tenant_column);
-    input.migrations.reserve(book_.all().size());
-    for (const auto& [id, migration] : book_.all()) input.migrations.push_back(&migration);
     return routers_.build(input);
 }
 

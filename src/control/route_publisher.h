@@ -5,6 +5,7 @@
 #include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
 #include "control/model/router_builder.h"
+#include "control/monitors/table_watch.h"
 #include "control/store/book.h"
 #include "runtime/turnstile.h"
 
@@ -14,8 +15,8 @@ namespace penumbra::control {
 class RoutePublisher {
   public:
     RoutePublisher(const CoordinatorOptions& options, const Surroundings& surroundings, const Book& book,
-                   ReplayScopes& replay_scopes)
-        : options_(options), surroundings_(surroundings), book_(book), replay_scopes_(replay_scopes) {}
+                   ReplayScopes& replay_scopes, TableWatch& tables)
+        : options_(options), surroundings_(surroundings), book_(book), replay_scopes_(replay_scopes), tables_(tables) {}
 
     /// When the default scope entered its phase.
     void set_default_since(WallMicros since) { default_shadow_since_ = since; }
@@ -32,6 +33,7 @@ class RoutePublisher {
     const Surroundings& surroundings_;
     const Book& book_;
     ReplayScopes& replay_scopes_;
+    TableWatch& tables_;
     RouterBuilder routers_;
     routing::RouterPtr router_;
     std::optional<WallMicros> default_shadow_since_;

@@ -105,6 +105,15 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
         auto done = co_await resync_instead(std::move(entry));
         co_return done;
     }
+    if (action == Action::drop) {
+        const routing::ScopeId scope(entry.entry.scope);
+        auto& book = coordinator_.book();
+        const auto* migration = book.find(scope);
+        const bool of_primary = migration && stream_of(routing::primary_of(migration->phase)) == entry.entry.stream;
+        book.note(scope, event::WritesLost{"a rejected write was dropped", of_primary});
+        auto stored = co_await book.flush();
+        CO_TRY(std::move(stored));
+    }
     const bool there = action == Action::retry ? journal_.retry_set_aside(id) : journal_.drop_set_aside(id);
     if (!there) co_return fail(Errc::not_found, "it is no longer among the rejected writes");
     co_return ok();

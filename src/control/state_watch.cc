@@ -25,12 +25,29 @@ Task<void> StateWatch::store_observations(bool is_last) {
 void StateWatch::see_copied() {
     std::set<ScopeId> now;
     for (const auto& [id, migration] : book_.all()) {
-        const bool copied = migration.copy.state == CopyState::done && migration.copy.outdated.empty();
+        const bool copied = !migration.sync.is_partial && migration.copy.outdated.empty();
         if (copied && routing::is_shadowed(migration.phase)) now.insert(id);
     }
     if (now == copied_) return;
     copied_ = now;
     if (options_.copied) options_.copied(std::move(now));
+}
+
+bool StateWatch::may_answer_reads(const Migration& migration) const {
+    return migration.sync.proven_at && restarts_.is_checked(routing::other(routing::primary_of(migration.phase))) &&
+           !(surroundings_.others && surroundings_.others->awaits_journal(migration.id));
+}
+
+void StateWatch::see_proof(const Migration& migration) {
+    surroundings_.whole_shadows->set(migration.id, may_answer_reads(migration));
+}
+
+void StateWatch::see_proofs() {
+    std::set<ScopeId> whole;
+    for (const auto& [id, migration] : book_.all()) {
+        if (may_answer_reads(migration)) whole.insert(whole.end(), id);
+    }
+    surroundings_.whole_shadows->set(std::move(whole));
 }
 
 Task<void> StateWatch::see_disk() {

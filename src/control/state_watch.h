@@ -7,6 +7,7 @@
 #include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
 #include "control/monitors/pending_watch.h"
+#include "control/monitors/restart_watch.h"
 #include "control/store/book.h"
 
 namespace penumbra::control {
@@ -15,20 +16,26 @@ namespace penumbra::control {
 /// control shard.
 class StateWatch {
   public:
-    StateWatch(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book)
-        : options_(options), surroundings_(surroundings), book_(book) {}
+    StateWatch(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book,
+               const RestartWatch& restarts)
+        : options_(options), surroundings_(surroundings), book_(book), restarts_(restarts) {}
 
     Task<void> see_disk();
     void see_pending();
     void see_copied();
+    /// Tells the proxy which shadows may answer reads.
+    void see_proofs();
+    void see_proof(const Migration& migration);
     /// After a failure it waits before it tries again, unless `is_last`.
     Task<void> store_observations(bool is_last);
     const storage::DiskRoom::Look& disk() const { return disk_; }
 
   private:
+    bool may_answer_reads(const Migration& migration) const;
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;
+    const RestartWatch& restarts_;
     Log log_{"control"};
     storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;

@@ -42,9 +42,9 @@ Task<Status> JournalReceiver::start() {
     std::map<FormerJournal::State, fleet::Scopes> scopes;
     for (const auto& [term, journal] : membership_.member().record().journals)
         scopes[journal.state].insert(journal.scopes.begin(), journal.scopes.end());
-    auto done = co_await coordinator_.lifecycle().doubt(scopes[FormerJournal::State::interrupted],
-                                                        control::SyncRecord::Cause::in_flight);
-    if (done) done = co_await doubt_lost(scopes[FormerJournal::State::lost]);
+    for (const auto scope : scopes[FormerJournal::State::interrupted])
+        coordinator_.book().note(scope, control::event::WriterDied{"a leader was lost while it was writing"});
+    auto done = co_await doubt_lost(scopes[FormerJournal::State::lost]);
     if (done) gate_.spawn(run());
     co_return done;
 }
@@ -157,7 +157,8 @@ Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes) {
         if (added) added = co_await membership_.announce_pending();
         CO_TRY(std::move(added));
     }
-    auto stored = co_await coordinator_.lifecycle().doubt(std::move(scopes), control::SyncRecord::Cause::lost_journal);
+    for (const auto scope : scopes) coordinator_.book().note(scope, control::event::JournalLost{});
+    auto stored = co_await coordinator_.book().flush();
     co_return stored;
 }
 
@@ -198,7 +199,7 @@ Task<Status> JournalReceiver::poll() {
     }
     if (verified.empty() || !membership_.store_is_ok()) co_return ok();
     for (const auto& migration : coordinator_.list()) {
-        if (control::is_in_doubt(migration)) verified.erase(migration.id);
+        if (!migration.sync.doubt.empty()) verified.erase(migration.id);
     }
     if (!verified.empty())
         membership_.input([&](fleet::Member& member, SteadyTime now) { member.verified(verified, now); });

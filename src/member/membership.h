@@ -90,6 +90,7 @@ class Membership final : public control::Others {
     void withdraw(routing::ScopeId scope) override;
     void give_up(const Error& why) override;
     bool awaits_journal(routing::ScopeId scope) const override { return member_.record().awaits(scope); }
+    bool leads() const override { return standing_->leads(); }
     bool may_resync(routing::ScopeId scope) const override;
     std::optional<routing::Phase> phase_of(routing::ScopeId scope) const override;
 

@@ -16,6 +16,15 @@ class WholeShadows {
         scopes_ = std::move(scopes);
     }
 
+    void set(routing::ScopeId scope, bool is_whole) {
+        const std::lock_guard lock(mutex_);
+        if (is_whole) {
+            scopes_.insert(scope);
+        } else {
+            scopes_.erase(scope);
+        }
+    }
+
     bool contains(routing::ScopeId scope) const {
         const std::lock_guard lock(mutex_);
         return scopes_.contains(scope);

@@ -44,11 +44,16 @@ boost::json::object cleanup_json(const control::CleanupPlan& plan) {
             kept.push_back(boost::json::object{{"table", name}, {"why", table.why_kept}});
         }
     }
+    boost::json::array views;
+    for (const auto& view : plan.views)
+        views.push_back(boost::json::object{{"view", view.name}, {"shared", view.is_shared}});
     return {{"dry_run", true},
             {"migration", plan.migration},
             {"cluster", as_json(routing::to_string(plan.cluster))},
             {"tables", std::move(tables)},
-            {"kept", std::move(kept)}};
+            {"kept", std::move(kept)},
+            {"views", std::move(views)},
+            {"obstacles", boost::json::array(plan.obstacles.begin(), plan.obstacles.end())}};
 }
 
 }  // namespace
@@ -89,6 +94,9 @@ Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, st
     if (deletes_counters) order.counters = control::Counters::everywhere;
     CO_TRY(const auto confirm, members.text("confirm"));
     order.confirm = confirm.value_or("");
+    CO_TRY(order.force, members.boolean("force"));
+    CO_TRY(const auto reason, members.text("reason"));
+    order.reason = reason.value_or("");
     CO_TRY(order.pace, pace_of(members));
     CO_TRY(members.finish());
     if (dry_run) {

@@ -345,7 +345,7 @@ struct Settings {
     config::Setting<std::string> phase{
         registry,
         "phase",
-        "Phase of all tenants and tables outside migrations.",
+        "Phase of all tenants and tables outside migrations. It is stored, and stays if a restart does not set it.",
         "source_only",
         {.choices = {"source_only", "shadow_async", "shadow_sync", "target_primary", "target_only"}}};
     config::Setting<Nanos> hold_timeout{registry,

@@ -443,6 +443,8 @@ class Parser {
                     ->option_text("NAME");
                 app.add_flag("--delete-counters", command_.delete_counters,
                              "Also delete counters that cannot be used again afterwards");
+                app.add_flag("--force", command_.force, "Delete in spite of what the dry run objects; requires --reason");
+                app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
                 app.add_flag("--detach", command_.detach, "Start the job and return at once");
                 add_pace(app);
                 return;

@@ -24,6 +24,12 @@ std::string render_cleanup_plan(const boost::json::value& plan) {
     if (!tables.empty()) out += tables.str("  ");
     for (const auto& one : list(plan, "kept"))
         out += fmt::format("{} is kept: {}\n", text(one, "table"), text(one, "why"));
+    for (const auto& one : list(plan, "views")) {
+        out += fmt::format("The view {} gets a tombstone for each row{}.\n", text(one, "view"),
+                           truth(one, "shared") ? ", in partitions that other tenants share" : "");
+    }
+    for (const auto& one : list(plan, "obstacles"))
+        out += fmt::format("It requires --force: {}.\n", text(boost::json::object{{"why", one}}, "why"));
     return out;
 }
 
@@ -35,6 +41,8 @@ Exit run_cleanup(Session& session) {
     const auto migration = fmt::format("/v1/migrations/{}", path_segment(command.name));
     Request request{Method::post, migration + "/cleanup", pace_of(command)};
     if (command.delete_counters) request.body["delete_counters"] = true;
+    if (command.force) request.body["force"] = true;
+    if (!command.reason.empty()) request.body["reason"] = command.reason;
     auto looking = request;
     looking.body["dry_run"] = true;
     const auto planned = session.ask(looking);

@@ -51,7 +51,7 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
         co_return Answer();
     }
     options.page_size = kPage;
-    for (;;) {
+    for (std::size_t keys = kPage;; keys += kPage) {
         std::vector<cql::Cell> none;
         auto read = co_await session->execute(select_of(*known, tenant), std::move(none), options);
         CO_TRY(const auto rows, std::move(read));
@@ -66,7 +66,7 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
         }
         if (!rows.paging_state()) co_return Answer();
         options.paging_state = *rows.paging_state();
-        if (by.passed(Shard::here().clock().now()))
+        if (by.passed(Shard::here().clock().now()) || (question.max_keys != 0 && keys >= question.max_keys))
             co_return fail(Errc::timeout, "the table is too large to scan within the time limit");
     }
 }

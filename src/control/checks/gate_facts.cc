@@ -35,6 +35,11 @@ Task<Answer> ask(ClusterView* cluster, Deadline by, Nanos allowed_skew) {
     co_return Answer{std::move(clock), std::move(schema)};
 }
 
+Task<Unit> check_restarts(RestartWatch* restarts, Side side, Nanos timeout) {
+    co_await restarts->check(side, timeout);
+    co_return Unit{};
+}
+
 }  // namespace
 
 Task<Facts> GateFacts::gather(Migration migration, Move move) {
@@ -59,6 +64,18 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     take("source", answers[0], facts.source_problem, facts.source_ahead, facts.source_uncertainty);
     take("target", answers[1], facts.target_problem, facts.target_ahead, facts.target_uncertainty);
     facts.allowed_skew = options_.allowed_skew;
+
+    std::vector<Task<Unit>> checks;
+    for (const auto side : routing::kSides) {
+        if (answers[static_cast<std::size_t>(side)].clock)
+            checks.push_back(check_restarts(&proof_.restarts, side, options_.probe_timeout / 2));
+    }
+    co_await when_all(std::move(checks));
+    proof_.tables.observe(surroundings_.schemas());
+    if (const auto* now = book_.find(migration.id)) migration = *now;
+    for (const auto& table : proof_.tables.disputed()) {
+        if (migration.scope.covers_table(table.keyspace, table.table)) facts.schema_differences.push_back(table.why);
+    }
 
     const bool forward = routing::primary_of(move.from) == Side::source;
     const auto from = forward ? surroundings_.source.schema() : surroundings_.target.schema();
@@ -95,20 +112,23 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
         const auto ready = co_await decide_readiness(routing::primary_of(move.to), std::move(tables), both_answer);
         facts.decided.insert(facts.decided.end(), ready.begin(), ready.end());
     }
-    facts.copy = migration.copy;
     if (migration.copy.state == CopyState::failed) {
         auto left = co_await jobs_.left_by_copy(migration.id);
         facts.left_by_copy = std::move(left);
     }
+    if (const auto* now = book_.find(migration.id)) migration = *now;
+    facts.copy = migration.copy;
     facts.verify = migration.verify;
     facts.health = health_.of(migration);
-    facts.is_in_doubt =
-        is_in_doubt(migration) || (surroundings_.others && surroundings_.others->awaits_journal(migration.id));
     facts.has_failed_over = migration.sync.failed_over_at.has_value();
     facts.uncertain_for = surroundings_.owed.uncertain_for(migration.id);
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = options_.owed_allowed;
-    if (const auto job = jobs_.running(migration.id)) facts.running = job->kind;
+    // Penumbra's own verify goes on across a change that keeps its direction.
+    const auto job = jobs_.running(migration.id);
+    const bool goes_on =
+        job && job->kind == JobKind::verify && proof_.lifecycle.has_started(*job) && !move.must_drain();
+    if (job && !goes_on) facts.running = job->kind;
     co_return facts;
 }
 

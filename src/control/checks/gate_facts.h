@@ -2,10 +2,12 @@
 
 #include <vector>
 
+#include "control/cluster_lifecycle.h"
 #include "control/coordinator_options.h"
 #include "control/failover/health_monitor.h"
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
+#include "control/monitors/restart_watch.h"
 #include "control/schema_adjuster.h"
 
 namespace penumbra::control {
@@ -13,16 +15,25 @@ namespace penumbra::control {
 /// Collects from the clusters, the journal and the jobs what the gates decide on. Lives on the control shard.
 class GateFacts {
   public:
+    /// What keeps the proof up to date.
+    struct Proof {
+        RestartWatch& restarts;
+        TableWatch& tables;
+        const ClusterLifecycle& lifecycle;
+    };
+
     GateFacts(const CoordinatorOptions& options, const Surroundings& surroundings, const Book& book, Jobs& jobs,
-              const HealthMonitor& health, const SchemaAdjuster& adjuster, const EndedRows& ended_rows)
+              const HealthMonitor& health, const SchemaAdjuster& adjuster, const EndedRows& ended_rows, Proof proof)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
           jobs_(jobs),
           health_(health),
           adjuster_(adjuster),
-          ended_rows_(ended_rows) {}
+          ended_rows_(ended_rows),
+          proof_(proof) {}
 
+    /// Asks the clusters first, so the facts include what their answers have changed in the Book.
     Task<Facts> gather(Migration migration, Move move);
     Task<std::vector<GateResult>> decide_readiness(routing::Side next_primary, Tables tables, bool both_answer);
     /// See ClusterView::other_clients().
@@ -38,6 +49,7 @@ class GateFacts {
     const HealthMonitor& health_;
     const SchemaAdjuster& adjuster_;
     const EndedRows& ended_rows_;
+    const Proof proof_;
 };
 
 }  // namespace penumbra::control

@@ -247,6 +247,17 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_disk(watch_.disk(), surroundings_.owed.bytes(), options_.journal_quota));
     findings.push_back(about_open_files(raise_open_files()));
+    if (const auto& open = book_.service.unconfirmed; !open.empty()) {
+        findings.push_back(
+            {"restore", Verdict::problem,
+             fmt::format(
+                 "the state was restored, and rows outside migrations in {} are not served: they may have moved "
+                 "to the target since the backup. Create a migration for each tenant that has, or one with "
+                 "--rest, and name its phase with `penumbra switch NAME --to PHASE --force --reason TEXT`",
+                 open.contains("") ? "all keyspaces" : some_of({open.begin(), open.end()}))});
+    }
+    for (const auto& closed : book_.service.unready) findings.push_back({"closed_table", Verdict::problem, closed.why});
+
     auto refused = surroundings_.data_plane.refused_texts(routing::kDefaultScope);
     for (const auto& [id, migration] : book_.all()) {
         auto its = surroundings_.data_plane.refused_texts(id);

@@ -5,33 +5,69 @@
 
 #include <fmt/format.h>
 
+#include "control/checks/scope_rows.h"
+#include "control/model/overlaps.h"
+
 namespace penumbra::control {
 
 using routing::Phase;
 using routing::Side;
 
-Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migrations migrations) {
-    // A step of the state machine leaves everything where it can be found. A directory that has served no client yet
-    // says nothing of what was before.
+Task<std::string> SourceCheck::lacking_on_new_primary(Phase before, Migrations migrations) {
     const auto now = options_.default_phase;
-    const bool jumps = before && routing::primary_of(*before) == Side::source &&
-                       routing::primary_of(now) == Side::target && !routing::can_follow(*before, now);
-    if (!jumps || book_.cluster(Side::source).is_retired) co_return ok();
+    const auto left_cluster = routing::primary_of(before);
+    if (left_cluster == routing::primary_of(now) || book_.cluster(left_cluster).is_retired) co_return std::string();
+    if (left_cluster == Side::target) {
+        const auto pending = surroundings_.owed.of(Side::source, routing::kDefaultScope).entries;
+        if (before == Phase::target_only) co_return "the source has had no writes since target_only";
+        co_return routing::is_shadowed(now) || pending == 0
+            ? std::string()
+            : fmt::format("{} writes for the source are pending", pending);
+    }
+    // The pending writes of a shadowed phase are applied before requests are served.
+    if (routing::is_shadowed(before) && routing::is_shadowed(now) && book_.service.default_is_whole)
+        co_return std::string();
     const auto left = co_await left_on_source(std::move(migrations));
-    if (left.empty()) co_return ok();
     std::string what;
     constexpr std::size_t kNamed = 5;
     for (std::size_t i = 0; i < std::min(left.size(), kNamed); ++i)
         what += fmt::format("{}{} {}", i == 0 ? "" : "; ", left[i].table.empty() ? left[i].migration : left[i].table,
                             left[i].why);
     if (left.size() > kNamed) what += fmt::format("; and {} more", left.size() - kNamed);
-    if (options_.force_reason.empty()) {
-        co_return fail(Errc::conflict,
-                       fmt::format("--phase {} would leave rows behind on the source: {}. Start with --phase {} and "
-                                   "move them first (`penumbra finish` lists them), or use --force with a --reason",
-                                   routing::to_string(now), what, routing::to_string(*before)));
+    co_return what;
+}
+
+Task<void> SourceCheck::note_default_shadowing(std::optional<Phase> before, const Migrations* migrations) {
+    const auto now = options_.default_phase;
+    if (before && routing::is_shadowed(*before) && routing::is_shadowed(now)) co_return;
+    routing::Scope rest{.is_rest = true};
+    rest.except = left_out_by(rest, std::nullopt, *migrations);
+    // Where the target is the primary, it has every row by definition.
+    bool is_whole = now == Phase::target_primary;
+    if (routing::is_shadowed(now) && !is_whole) {
+        const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+        is_whole = co_await is_seen_empty(&surroundings_.source, std::move(rest), options_.tenant_column, by);
     }
-    log_.warn("--force leaves rows behind on the source",
+    book_.service.default_is_whole = is_whole;
+}
+
+Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migrations migrations) {
+    const auto now = options_.default_phase;
+    // A directory that has served no client yet says nothing of what was before.
+    std::string what;
+    if (before) what = co_await lacking_on_new_primary(*before, migrations);
+    if (!what.empty() && options_.force_reason.empty()) {
+        co_return fail(Errc::conflict,
+                       fmt::format("--phase {} would leave rows behind on the {}: {}. Start with --phase {} and "
+                                   "move them first (`penumbra finish` lists them), or use --force with a --reason",
+                                   routing::to_string(now), routing::to_string(routing::primary_of(*before)), what,
+                                   routing::to_string(*before)));
+    }
+    co_await note_default_shadowing(before, &migrations);
+    // The operator has named the phase of the rows outside migrations.
+    if (now != Phase::source_only) book_.service.unconfirmed.clear();
+    if (what.empty()) co_return ok();
+    log_.warn("--force leaves rows behind on the former primary",
               {kv("phase", now), kv("left", what), kv("reason", options_.force_reason)});
     AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();

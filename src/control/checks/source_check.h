@@ -21,7 +21,7 @@ struct FinishReport {
 /// Finds what the source has and no migration has moved. Lives on the control shard.
 class SourceCheck {
   public:
-    SourceCheck(const CoordinatorOptions& options, const Surroundings& surroundings, const Book& book,
+    SourceCheck(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book,
                 const SchemaAdjuster& adjuster, AuditLog& audit)
         : options_(options), surroundings_(surroundings), book_(book), adjuster_(adjuster), audit_(audit) {}
 
@@ -30,11 +30,15 @@ class SourceCheck {
     Task<Status> check_default_phase(std::optional<routing::Phase> before, Migrations migrations);
 
   private:
+    /// What the primary of the new default phase lacks of the rows outside migrations, or an empty text.
+    Task<std::string> lacking_on_new_primary(routing::Phase before, Migrations migrations);
+    /// Sets ServiceRecord::default_is_whole.
+    Task<void> note_default_shadowing(std::optional<routing::Phase> before, const Migrations* migrations);
     Task<std::vector<Remaining>> left_on_source(Migrations migrations);
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
-    const Book& book_;
+    Book& book_;
     const SchemaAdjuster& adjuster_;
     AuditLog& audit_;
     Log log_{"control"};

@@ -13,6 +13,7 @@ namespace penumbra::control {
 Task<Result<CleanupPlan>> CleanupCommand::make_plan(const Migration* migration, Counters counters) {
     const auto left = cluster_left_by(*migration);
     CO_TRY(left);
+    CO_TRY(check_confirmed(*migration));
     const auto authority = routing::other(left.value());
     for (const auto side : routing::kSides) {
         auto& cluster = surroundings_.cluster(side);
@@ -33,6 +34,7 @@ Task<Result<CleanupPlan>> CleanupCommand::make_plan(const Migration* migration, 
     CleanupPlan planned{migration->name, left.value()};
     planned.tables = plan_cleanup(*migration, *routes_.router(), *surroundings_.cluster(left.value()).schema(),
                                   *surroundings_.cluster(authority).schema(), counters);
+    judge_cleanup(planned, *migration, *routes_.router(), *surroundings_.cluster(left.value()).schema());
     co_return planned;
 }
 
@@ -87,6 +89,12 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
             fmt::format("a cleanup permanently deletes rows from the {}; confirm it with the migration's name ({})",
                         routing::to_string(planned.cluster), migration.name));
     }
+    if (order.force && order.reason.empty())
+        co_return fail(Errc::invalid_argument, "--force requires a --reason for the audit log");
+    if (!planned.obstacles.empty() && !order.force) {
+        co_return fail(Errc::conflict, fmt::format("{}: {}. --force with a --reason deletes the rows anyway",
+                                                   migration.name, fmt::join(planned.obstacles, "; ")));
+    }
     if (const auto running = jobs_.running(migration.id)) {
         co_return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
                                                    migration.name, to_string(running->kind), running->id.value()));
@@ -110,6 +118,8 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     CO_TRY(auto view, std::move(started));
     entry.reason = fmt::format("job {}, on the {}{}", view.record.id.value(), routing::to_string(planned.cluster),
                                order.counters == Counters::everywhere ? ", with counters" : "");
+    entry.forced = order.force;
+    if (order.force) entry.reason += ": " + order.reason;
     co_await audit_.record(std::move(entry));
     co_return view;
 }

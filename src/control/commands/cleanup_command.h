@@ -18,6 +18,8 @@ struct CleanupOrder {
     Counters counters = Counters::where_safe;
     PaceChange pace = {};
     std::string by = {};
+    bool force = false;  ///< overrides CleanupPlan::obstacles
+    std::string reason = {};
 };
 
 /// `penumbra cleanup`. Lives on the control shard.

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "control/checks/scope_rows.h"
+
 namespace penumbra::control {
 
 using routing::Phase;
@@ -37,6 +39,22 @@ Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool fo
     co_return done;
 }
 
+Task<Status> FencedChange::confirm(ScopeId scope) {
+    const Event confirmed = event::PhaseConfirmed{};
+    auto stored = co_await book_.apply(scope, confirmed);
+    CO_TRY(std::move(stored));
+    // With the rest, the operator has named the phase of every row that had no migration.
+    const auto& rows = book_.find(scope)->scope;
+    const auto is_covered = [&rows](const std::string& keyspace) { return rows.covers_keyspace(keyspace); };
+    if (!rows.is_rest || std::erase_if(book_.service.unconfirmed, is_covered) == 0) {
+        co_await routes_.publish(scope);
+        co_return ok();
+    }
+    stored = co_await book_.flush();
+    co_await routes_.publish();
+    co_return stored;
+}
+
 Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, ChangeReport* report) {
     const auto& clock = Shard::here().clock();
     if (move.ends_shadowing() || (force && move.changes_primary())) {
@@ -45,7 +63,10 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
         auto stopped = co_await jobs_.stop(scope, by);
         CO_TRY(std::move(stopped));
     }
+    event::PhaseChanged change{move.to};
     if (move.begins_shadowing()) {
+        change.shadow_was_empty = co_await is_target_untouched(scope);
+        change.cleaned_at = cleanups_.last_of(*book_.find(scope), clock.wall_micros());
         // What was under way when the migration was made runs under the default scope, which the fence below does not
         // wait for; without this wait such a write could come after the copy had read its row.
         const auto by = Deadline::in(clock, options_.settle_timeout);
@@ -63,31 +84,39 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
     if (!held) co_return fail(std::move(held).error().in("requests in flight did not finish in time; nothing changed"));
     options_.step("held");
-    const auto done = co_await inside_fence(scope, move, by, report);
+    const auto done = co_await inside_fence(scope, move, change, by, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
     options_.step("released");
     const auto hold_report = co_await surroundings_.data_plane.last_hold(scope);
     if (is_stored_later(move)) {
-        auto moved = co_await move_on(scope, move);
+        auto moved = co_await move_on(scope, move, std::nullopt);
         CO_TRY(std::move(moved));
         report->epoch = book_.epoch;
     }
     report->wait = hold_report.waited;
     report->held_requests = hold_report.requests_held;
-    auto* migration = book_.find(scope);
-    migration->last_switch->wait = hold_report.waited;
-    migration->last_switch->held_requests = hold_report.requests_held;
-    auto stored_task = book_.on_store(
-        [scope, last = *migration->last_switch](StateStore& store) { return store.set_last_switch(scope, last); });
-    auto stored = co_await std::move(stored_task);
+    book_.note(scope, event::HoldMeasured{hold_report.waited, hold_report.requests_held});
+    const auto stored = co_await book_.flush();
     if (!stored)
         log_.error("cannot store the hold time of a phase change",
-                   {kv("migration", migration->name), kv("error", stored.error())});
+                   {kv("migration", report->migration), kv("error", stored.error())});
     co_return ok();
 }
 
-Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, Deadline by, ChangeReport* report) {
+/// No read shows the tombstones of an earlier attempt or of a forgotten cleanup, which would hide the copy.
+Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
+    constexpr std::size_t kMaxKeys = 2000;  // other commands wait meanwhile
+    const auto& migration = *book_.find(scope);
+    if (migration.last_switch || book_.service.was_restored) co_return false;
+    const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+    const bool is_empty =
+        co_await is_seen_empty(&surroundings_.target, migration.scope, options_.tenant_column, by, kMaxKeys);
+    co_return is_empty;
+}
+
+Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, event::PhaseChanged change, Deadline by,
+                                        ChangeReport* report) {
     if (move.must_drain()) {
         auto drained = co_await wait_until_drained(scope, move, by);
         if (!drained && surroundings_.others) surroundings_.others->withdraw(scope);
@@ -100,12 +129,12 @@ Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, Deadline by, C
         options_.step("decided");
     }
     if (is_stored_later(move)) {
-        book_.find(scope)->phase = move.to;
+        book_.note(scope, change);
         co_await routes_.publish(scope);
         options_.step("served");
         co_return ok();
     }
-    auto moved = co_await move_on(scope, move);
+    auto moved = co_await move_on(scope, move, change);
     CO_TRY(std::move(moved));
     report->epoch = book_.epoch;
     if (move.ends_shadowing()) {
@@ -154,33 +183,10 @@ Task<Status> FencedChange::wait_until_drained(ScopeId scope, Move move, Deadline
     }
 }
 
-Task<Status> FencedChange::move_on(ScopeId scope, Move move) {
-    auto* present = book_.find(scope);
-    ASSERT(present != nullptr);
-    const auto before = *present;
-    auto after = before;
-    const auto now = Shard::here().clock().wall_micros();
-    after.phase = move.to;
-    after.last_switch = LastSwitch{move.from, move.to, Nanos(0), 0, now};
-    after.sync.failed_over_at.reset();
-    after.sync.is_promoting = false;
-    if (move.from == Phase::shadow_async && after.copy.state != CopyState::done) after.sync.is_partial = true;
-    if (move.changes_primary()) after.sync.is_partial = false;
-    if (move.ends_shadowing()) after.sync = {.cleaned_at = move.to == Phase::target_only ? before.sync.cleaned_at : 0};
-    auto work = StateStore::Work::keep;
-    if (move.begins_shadowing()) {
-        after.shadow_since = now;
-        after.sync.cleaned_at = cleanups_.last_of(after);
-        work = StateStore::Work::forget_all;
-    } else if (move.to == Phase::source_only) {
-        after.shadow_since.reset();
-        work = StateStore::Work::forget_all;
-    } else if (move.changes_primary() || move.ends_shadowing()) {
-        work = StateStore::Work::forget_portions;
-    }
+Task<Status> FencedChange::move_on(ScopeId scope, Move move, std::optional<event::PhaseChanged> change) {
     options_.step("deciding");
-    auto stored_task = book_.on_store([after, work](StateStore& store) { return store.advance(after, work); });
-    auto stored = co_await std::move(stored_task);
+    auto storing = change ? book_.apply(scope, *change) : book_.store(scope);
+    auto stored = co_await std::move(storing);
     if (!stored && surroundings_.others) {
         // The fleet is past it. The next start of a workflow stores it.
         surroundings_.others->give_up(stored.error());
@@ -190,38 +196,18 @@ Task<Status> FencedChange::move_on(ScopeId scope, Move move) {
     if (!stored) {
         // A commit that failed may all the same be found by a restart; the phase that goes on being served is written
         // over it.
-        auto again_task =
-            book_.on_store([before](StateStore& store) { return store.advance(before, StateStore::Work::keep); });
-        auto again = co_await std::move(again_task);
+        const auto again = co_await book_.store(scope);
         if (again) {
-            book_.epoch = again.value();
-            if (auto* kept = book_.find(scope)) kept->epoch = again.value();
             co_await routes_.publish(scope);
         } else {
             log_.error("the state store does not accept writes; fix it before a restart",
-                       {kv("migration", before.name), kv("error", again.error())});
+                       {kv("migration", book_.find(scope)->name), kv("error", again.error())});
         }
         co_return fail(std::move(stored).error().in("the change cannot be stored; nothing changed"));
     }
     options_.step("persisted");
-    after.epoch = stored.value();
-    book_.epoch = stored.value();
-    if (work == StateStore::Work::forget_all) {
-        after.copy = {};
-        after.verify = {};
-    }
-    // Field by field: a job of the migration may have ended while the store was writing.
-    auto* kept = book_.find(scope);
-    kept->phase = after.phase;
-    kept->epoch = after.epoch;
-    kept->shadow_since = after.shadow_since;
-    kept->last_switch = after.last_switch;
-    kept->sync = after.sync;
-    if (move.begins_shadowing() || move.ends_shadowing()) cleanups_.apply(*kept);
-    if (work == StateStore::Work::forget_all) {
-        kept->copy = {};
-        kept->verify = {};
-    }
+    if (move.begins_shadowing() || move.ends_shadowing())
+        book_.set_cleaned(scope, cleanups_.cleaned_of(*book_.find(scope)));
     co_await routes_.publish(scope);
     options_.step("published");
     co_return ok();

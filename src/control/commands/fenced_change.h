@@ -30,11 +30,17 @@ class FencedChange {
     /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.
     Task<Status> change_or_fail_over(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
 
+    /// Serves a migration whose phase came from a backup.
+    Task<Status> confirm(routing::ScopeId scope);
+
   private:
     Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
-    Task<Status> inside_fence(routing::ScopeId scope, Move move, Deadline by, ChangeReport* report);
-    Task<Status> move_on(routing::ScopeId scope, Move move);
+    Task<bool> is_target_untouched(routing::ScopeId scope);
+    Task<Status> inside_fence(routing::ScopeId scope, Move move, event::PhaseChanged change, Deadline by,
+                              ChangeReport* report);
+    /// Without `change`, memory has the new phase already.
+    Task<Status> move_on(routing::ScopeId scope, Move move, std::optional<event::PhaseChanged> change);
     bool is_stored_later(Move move) const;
     Task<void> drain_beforehand(routing::ScopeId scope, Move move);
     Task<Status> wait_until_drained(routing::ScopeId scope, Move move, Deadline by);

@@ -41,6 +41,9 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     CO_TRY(const auto migration, std::move(found));
     auto allowed = may_run(kind, migration.phase);
     if (!allowed) co_return fail(std::move(allowed).error().in(migration.name));
+    if (kind == JobKind::copy || repair) {
+        CO_TRY(check_confirmed(migration));
+    }
     if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
         auto stopped =
             co_await jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout));

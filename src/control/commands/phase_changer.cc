@@ -23,6 +23,10 @@ std::string first_closed(const std::vector<GateResult>& gates) {
 
 Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const auto hold = queue_.gate.try_hold();
+    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && order.force) {
+        auto confirmed = co_await confirm(found.value(), std::move(order));
+        co_return confirmed;
+    }
     bool needs_verify = false;
     auto report = co_await try_change(order, &needs_verify);
     if (!needs_verify) co_return report;
@@ -38,6 +42,38 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     if (!ended)
         log_.info("the verify before `complete` continues in the background", {kv("migration", report.migration)});
     report = co_await try_change(std::move(order), nullptr);
+    co_return report;
+}
+
+Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order) {
+    const auto goal = order.command == Command::switch_ && !order.reason.empty() ? order.to : std::nullopt;
+    ChangeReport report;
+    if (!goal) report = co_await try_change(order, nullptr);
+    // Its requests are refused meanwhile, so none sees the phases in between.
+    for (auto phase = migration.phase; goal && phase != *goal && !order.dry_run && !report.refusal; phase = report.to) {
+        auto step = order;
+        step.to = routing::kPhases[static_cast<std::size_t>(phase) + (phase < *goal ? 1 : -1)];
+        report = co_await try_change(std::move(step), nullptr);
+    }
+    report.migration = migration.name;
+    report.from = migration.phase;
+    report.to = goal.value_or(report.to);
+    report.dry_run = order.dry_run;
+    if (report.refusal || order.dry_run) co_return report;
+
+    AuditEntry entry{.at = Shard::here().clock().wall_micros(),
+                     .migration = migration.name,
+                     .command = "confirm",
+                     .from = report.from,
+                     .to = report.to,
+                     .forced = true,
+                     .reason = order.reason,
+                     .outcome = "done",
+                     .by = order.by};
+    auto done = co_await audit_.append(std::move(entry));
+    if (done) done = co_await fence_.confirm(migration.id);
+    if (!done) report.refusal = done.error();
+    report.epoch = book_.epoch;
     co_return report;
 }
 
@@ -80,6 +116,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, bool* needs_verif
     std::optional<SchemaAdjuster::Intent> intent;
     const auto planned = plan(migration.phase, order.command, order.to);
     if (!planned) refusal = planned.error().in(migration.name);
+    if (const auto known = check_confirmed(migration); !known && !order.force) refusal = known.error();
     // No gate, so --force cannot pass it.
     if (const auto idle = jobs_.check_no_cleanup(migration); !idle && !refusal) refusal = idle.error();
     for (const auto side : routing::kSides) {

@@ -28,6 +28,8 @@ class PhaseChanger {
     void collect(metrics::MetricWriter& out) const;
 
   private:
+    /// A forced change of a migration whose phase comes from a backup. `switch` may then name any phase.
+    Task<ChangeReport> confirm(Migration migration, ChangeOrder order);
     /// With `needs_verify`, a change that lacks only a fresh verify sets it and is not made.
     Task<ChangeReport> try_change(ChangeOrder order, bool* needs_verify);
 

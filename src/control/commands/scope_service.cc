@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "control/model/overlaps.h"
 #include "control/model/refusals.h"
-#include "control/model/rest_scope.h"
 
 namespace penumbra::control {
 
@@ -41,7 +41,22 @@ std::string to_text(const routing::Scope& scope) {
     return text;
 }
 
+/// Whether the scope may take rows of a keyspace that is not confirmed since a restore.
+bool may_have_moved(const routing::Scope& scope, const ServiceRecord& service) {
+    return std::ranges::any_of(service.unconfirmed, [&](const std::string& keyspace) {
+        const auto all = routing::TablePattern::parse((keyspace.empty() ? "*" : keyspace) + ".*");
+        return !all || scope.overlaps({.allow = {all.value()}});
+    });
+}
+
 }  // namespace
+
+Status ScopeService::check_release(const Migration& migration) const {
+    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    TRY(jobs_.check_no_cleanup(migration));
+    if (!schema) return fail(Errc::unavailable, "the schema is not known yet; try again");
+    return control::check_release(*schema, migration, book_.all(), options_.tenant_column);
+}
 
 Status ScopeService::check_scope(routing::Scope& scope, std::optional<routing::ScopeId> id,
                                  const Migrations& others) const {
@@ -66,9 +81,9 @@ Status ScopeService::check_scope(routing::Scope& scope, std::optional<routing::S
         TRY(check_overlap(*schema, scope, other, columns));
     }
     scope.is_rest = is_rest;
-    scope.except = is_rest ? left_out_by(scope, id, others) : std::vector<routing::Scope>();
+    scope.except = left_out_by(scope, id, others);
     const auto moves = [&](const cql::Table* table) { return !table->is_view && scope.moves(*table, columns); };
-    if (!scope.except.empty() && std::ranges::none_of(schema->tables(), moves))
+    if (is_rest && !scope.except.empty() && std::ranges::none_of(schema->tables(), moves))
         return fail(Errc::conflict, "other migrations already move all of these tables, so nothing is left for --rest");
     return ok();
 }
@@ -119,6 +134,7 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     fresh.name = std::move(order.name);
     fresh.scope = std::move(order.scope);
     fresh.created_at = Shard::here().clock().wall_micros();
+    fresh.sync.is_unconfirmed = may_have_moved(fresh.scope, book_.service);
     co_return fresh;
 }
 
@@ -137,8 +153,8 @@ Task<Result<Migration>> ScopeService::create(NewMigration order) {
     CO_TRY(auto migration, std::move(created));
     options_.step("created");
     book_.epoch = migration.epoch;
-    book_.put(migration);
-    co_await routes_.publish(migration.id);
+    const bool affects_others = book_.put(migration);
+    co_await routes_.publish(affects_others ? std::nullopt : std::optional(migration.id));
     Status logged = ok();
     if (follows_cleanup) logged = co_await cleanups_.add(migration, fresh.created_at);
     AuditEntry entry;
@@ -187,7 +203,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
                                    migration.name, routing::to_string(migration.phase),
                                    routing::can_cancel(migration.phase) ? ", or cancel this one first" : ""));
     }
-    CO_TRY(jobs_.check_no_cleanup(migration));
+    CO_TRY(check_release(migration));
     if (const auto* rest = rest_after(migration, book_.all())) {
         co_return fail(
             Errc::conflict,
@@ -204,6 +220,10 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     NewMigration order{migration.name, std::move(scope).value()};
     auto prepared = co_await prepare(std::move(order), &others, migration.id);
     CO_TRY(const auto changed, std::move(prepared));
+    if (changed.sync.is_unconfirmed)
+        co_return fail(Errc::conflict,
+                       "the state was restored, and the rows outside migrations are not confirmed yet; "
+                       "create another migration, or see `penumbra check`");
     migration.scope = changed.scope;
     if (dry_run) co_return drafted(std::move(migration));
     // As in remove(): a row that it gives up may be another migration's next.
@@ -246,7 +266,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
                                                    migration.name, routing::to_string(migration.phase),
                                                    routing::can_cancel(migration.phase) ? ", so cancel it first" : ""));
     }
-    CO_TRY(jobs_.check_no_cleanup(migration));
+    CO_TRY(check_release(migration));
     if (const auto* rest = rest_after(migration, book_.all()); rest && rest->phase != Phase::source_only) {
         co_return fail(Errc::conflict, fmt::format("the --rest migration '{0}' has started without the rows of '{1}' "
                                                    "and cannot include them now; move them with `penumbra run {1}`",
@@ -261,7 +281,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     if (removed) {
         book_.epoch = removed.value();
         book_.erase(migration.id);
-        resolve_rests(book_.all());
+
         co_await routes_.publish();
     }
     co_await surroundings_.data_plane.release(migration.id);

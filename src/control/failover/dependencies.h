@@ -4,9 +4,11 @@
 #include <memory>
 
 #include "control/model/others.h"
+#include "control/model/ownership.h"
 #include "control/model/surroundings.h"
 #include "control/store/state_store.h"
 #include "proxy/data_plane.h"
+#include "proxy/whole_shadows.h"
 #include "sync/replay/promoter.h"
 
 namespace penumbra::control {
@@ -42,6 +44,12 @@ struct Surroundings {
     /// Of all background reads.
     std::shared_ptr<sync::ReadBudget> budget = std::make_shared<sync::ReadBudget>();
 
+    /// See schema::OwedSchema. Both may be empty.
+    std::function<bool(const TableName&)> is_changing = {};
+    std::function<std::vector<routing::ClosedTable>()> tables_without_ddl = {};
+    std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
+
+    Schemas schemas() const { return {source.schema(), target.schema()}; }
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
 };
 

@@ -17,6 +17,8 @@ namespace {
 
 /// A cluster that is silent for this long gets no shadow writes until it answers again.
 constexpr Nanos kProbePatience = Millis(150);
+/// For the question whether the survivor has restarted.
+constexpr Nanos kRestartPatience = Seconds(1);
 /// Requests to a primary that still answers, as in a drill, get this long to end.
 constexpr Nanos kDrainGrace = Millis(300);
 
@@ -133,6 +135,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     if (const auto state = health_.state_of(order.to); state != ClusterState::up && !order.dry_run)
         co_return fail(Errc::unavailable, fmt::format("the {} is {}, so it cannot become the primary; nothing changed",
                                                       routing::to_string(order.to), to_string(state)));
+    co_await restarts_.check(order.to, kRestartPatience);
     auto selected = select(order.names);
     CO_TRY(const auto chosen, std::move(selected));
     FailoverReport report;
@@ -192,6 +195,7 @@ Task<void> Failover::poll(Nanos after) {
         }
         if (!since) since = Shard::here().now();
         if (after == Nanos(0) || Shard::here().now() - *since < after) continue;
+        if (!restarts_.is_checked(to)) continue;
         Scopes scopes;
         for (const auto& [id, migration] : book_.all()) {
             if (!routing::waits_for_shadow(migration.phase) || migration.sync.failed_over_at) continue;
@@ -214,6 +218,7 @@ Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> au
     const auto turn = co_await turns_.take(SIZE_MAX);
     auto& lost = with_.cluster(routing::other(to));
     if (lost.is_up()) co_await lost.check(kProbePatience);
+    co_await routes_.prepare(to, scopes);
     while (!scopes.empty()) {
         FailoverRecord record{to, std::exchange(scopes, {}), Shard::here().clock().wall_micros()};
         // A migration in the middle of an ordinary change follows when that has ended.
@@ -230,7 +235,7 @@ Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> au
         auto decided = co_await decide(&record);
         CO_TRY(std::move(decided));
         const auto moved = apply(record);
-        co_await publish_();
+        co_await routes_.publish();
         log_.warn("failover", {kv("to", to), kv("migrations", moved.size()), kv("epoch", record.epoch)});
         for (const auto id : moved) gate_.spawn(promote(id, to));
         auto stored = co_await store(moved, audit);
@@ -254,7 +259,7 @@ Task<Status> Failover::decide(FailoverRecord* record) {
     auto done =
         co_await with_.data_plane.pause(record->scopes, lost, with_.cluster(lost).is_up() ? kDrainGrace : Nanos(0));
     // The record before this one may not be applied to its migrations yet.
-    if (done) done = co_await store(std::exchange(unstored_, {}), std::nullopt);
+    if (done) done = co_await book_.flush();
     if (done) {
         auto storing = book_.on_store([decision = *record](StateStore& store) { return store.set_failover(decision); });
         const auto epoch = co_await std::move(storing);
@@ -286,49 +291,35 @@ Task<Status> Failover::decide(FailoverRecord* record) {
 Failover::Scopes Failover::apply(const FailoverRecord& record) {
     Scopes changed;
     for (const auto id : record.scopes) {
-        auto* migration = book_.find(id);
+        const auto* migration = book_.find(id);
         if (!migration || migration->epoch >= record.epoch) continue;
-        const auto phase = phase_after_failover(record.to);
-        migration->last_switch = LastSwitch{migration->phase, phase, Nanos(0), 0, record.at};
-        migration->phase = phase;
-        migration->epoch = record.epoch;
-        migration->sync.failed_over_at = record.at;
-        migration->sync.is_partial = false;
-        migration->sync.is_promoting = with_.others != nullptr;
-        // The doubt has to be older than the failover, in case the journal is given up later.
-        if (with_.others && with_.others->awaits_journal(id) && !is_in_doubt(*migration)) {
-            migration->sync.doubt = "the primary changed while the journal of a former leader was missing";
-            migration->sync.doubt_since = record.at - 1;
-            migration->sync.cause = SyncRecord::Cause::in_flight;
-        }
+        const bool is_fleet = with_.others != nullptr;
+        book_.note(id,
+                   event::FailedOver{record.to, record.epoch, is_fleet, is_fleet && with_.others->awaits_journal(id)},
+                   record.at);
         changed.push_back(id);
     }
     return changed;
 }
 
 Task<Status> Failover::store(Scopes scopes, std::optional<AuditEntry> audit) {
-    for (; !scopes.empty(); scopes.pop_back()) {
-        while (book_.changing == scopes.back()) co_await sleep(Millis(10));
-        const auto* migration = book_.find(scopes.back());
-        // A later change of phase stores the migration itself.
-        if (!migration || !migration->sync.failed_over_at) continue;
-
-        auto storing = book_.on_store([after = *migration, audit](StateStore& store) mutable -> Result<routing::Epoch> {
-            if (audit && after.last_switch) {
-                audit->migration = after.name;
-                audit->from = after.last_switch->from;
-                audit->to = after.phase;
-                TRY(store.begin_audit(*audit));
-            }
-            return store.advance(after, StateStore::Work::forget_portions, after.epoch);
-        });
-        const auto epoch = co_await std::move(storing);
-        if (!epoch) {
-            unstored_ = std::move(scopes);
-            co_return fail(epoch.error());
-        }
+    std::vector<AuditEntry> entries;
+    for (const auto id : audit ? scopes : Scopes()) {
+        const auto* migration = book_.find(id);
+        auto& entry = entries.emplace_back(*audit);
+        entry.migration = migration->name;
+        entry.from = migration->last_switch->from;
+        entry.to = migration->phase;
     }
-    co_return ok();
+    auto auditing = book_.on_store([entries](StateStore& store) -> Status {
+        for (const auto& entry : entries) {
+            TRY(store.begin_audit(entry));
+        }
+        return ok();
+    });
+    auto stored = co_await std::move(auditing);
+    if (stored) stored = co_await book_.flush();
+    co_return stored;
 }
 
 Task<void> Failover::promote(ScopeId scope, Side primary) {
@@ -343,21 +334,14 @@ Task<void> Failover::promote(ScopeId scope, Side primary) {
     if (!*is_wanted) co_return;
     promoting_.erase(scope);
     replay_.set_failing_over(scope, false);
-    auto* migration = book_.find(scope);
-    const bool has_gaps = migration && promoted.value().has_gaps;
+    const auto* migration = book_.find(scope);
     if (promoted.value().at_risk > 0)
         log_.warn(
             "writes are at risk; `penumbra at-risk list` shows them",
             {kv("migration", migration ? migration->name : "all others"), kv("writes", promoted.value().at_risk)});
-    if (has_gaps) {
-        migration->sync.cause = SyncRecord::Cause::other;
-        migration->sync.doubt = "token range resyncs were pending at a failover";
-        migration->sync.doubt_since = Shard::here().clock().wall_micros();
-    }
-    const bool was_marked = migration && std::exchange(migration->sync.is_promoting, false);
+    book_.note(scope, event::PromotionEnded{promoted.value().has_gaps});
     co_await with_.data_plane.resume(scope);
-    if (!has_gaps && !was_marked) co_return;
-    const auto stored = co_await book_.store_sync(scope);
+    const auto stored = co_await book_.flush();
     if (!stored) log_.error("cannot store the sync state of a migration", {kv("error", stored.error())});
 }
 

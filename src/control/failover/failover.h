@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "control/failover/health_monitor.h"
+#include "control/monitors/restart_watch.h"
 #include "runtime/turnstile.h"
 
 namespace penumbra::control {
@@ -36,11 +37,6 @@ struct FailoverReport {
 
 std::string_view to_string(FailoverReport::Verdict verdict);
 
-/// The shadowed phase in which that cluster is the primary.
-constexpr routing::Phase phase_after_failover(routing::Side to) {
-    return to == routing::Side::target ? routing::Phase::target_primary : routing::Phase::shadow_sync;
-}
-
 /// Changes the primary of many migrations without the current one. Lives on the control shard.
 ///
 ///     pause the scopes and abandon their requests to the lost cluster → store one record → publish the routes
@@ -49,9 +45,21 @@ constexpr routing::Phase phase_after_failover(routing::Side to) {
 /// A process that restarts after the record is stored continues from there.
 class Failover {
   public:
-    Failover(Book& book, Jobs& jobs, ReplayScopes& replay, const HealthMonitor& health, const Surroundings& with,
-             std::function<Task<void>()> publish)
-        : book_(book), jobs_(jobs), replay_(replay), health_(health), with_(with), publish_(std::move(publish)) {}
+    struct Routes {
+        /// Closes what the new primary cannot serve yet to these migrations.
+        std::function<Task<void>(routing::Side to, std::vector<routing::ScopeId>)> prepare;
+        std::function<Task<void>()> publish;
+    };
+
+    Failover(Book& book, Jobs& jobs, ReplayScopes& replay, const HealthMonitor& health, RestartWatch& restarts,
+             const Surroundings& with, Routes routes)
+        : book_(book),
+          jobs_(jobs),
+          replay_(replay),
+          health_(health),
+          restarts_(restarts),
+          with_(with),
+          routes_(std::move(routes)) {}
 
     /// Applies the last record to the migrations that were loaded.
     Task<Status> load();
@@ -86,14 +94,15 @@ class Failover {
     Jobs& jobs_;
     ReplayScopes& replay_;
     const HealthMonitor& health_;
+    RestartWatch& restarts_;
     const Surroundings& with_;
-    const std::function<Task<void>()> publish_;
+    const Routes routes_;
     Log log_{"control"};
     Gate gate_;
     Turnstile turns_;  ///< not the one of ordinary commands, which may be waiting for the lost cluster
     std::map<routing::ScopeId, std::shared_ptr<std::atomic<bool>>> promoting_;  ///< false cancels it
     std::array<std::optional<SteadyTime>, 2> down_since_;
-    Scopes unstored_;
+
     std::uint64_t by_operator_ = 0;
     std::uint64_t automatic_ = 0;
 };

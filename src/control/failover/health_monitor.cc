@@ -33,6 +33,9 @@ Health HealthMonitor::of(const Migration& migration) const {
         facts.pending[static_cast<std::size_t>(side)] = with_.owed.of(side, migration.id);
     }
     facts.awaits_journal = with_.others && with_.others->awaits_journal(migration.id);
+    facts.is_deposed = with_.others && !with_.others->leads();
+    if (routing::is_shadowed(migration.phase) && !migration.sync.proven_at)
+        facts.missing_table = tables_.missing_table(migration);
     facts.is_failing_over = replay_.is_failing_over(migration.id);
     if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);
     if (!history_.empty()) {

@@ -6,6 +6,7 @@
 #include "control/failover/dependencies.h"
 #include "control/jobs/jobs.h"
 #include "control/model/health.h"
+#include "control/monitors/table_watch.h"
 #include "control/store/book.h"
 #include "metrics/exposition.h"
 
@@ -14,9 +15,9 @@ namespace penumbra::control {
 /// Collects the facts for health_of(). Lives on the control shard.
 class HealthMonitor {
   public:
-    HealthMonitor(const Book& book, const Jobs& jobs, const ReplayScopes& replay, const Surroundings& with,
-                  routing::Phase default_phase)
-        : book_(book), jobs_(jobs), replay_(replay), with_(with), default_phase_(default_phase) {}
+    HealthMonitor(const Book& book, const Jobs& jobs, const ReplayScopes& replay, const TableWatch& tables,
+                  const Surroundings& with, routing::Phase default_phase)
+        : book_(book), jobs_(jobs), replay_(replay), tables_(tables), with_(with), default_phase_(default_phase) {}
 
     Health of(const Migration& migration) const;
     ClusterState state_of(routing::Side side) const;
@@ -33,6 +34,7 @@ class HealthMonitor {
     const Book& book_;
     const Jobs& jobs_;
     const ReplayScopes& replay_;
+    const TableWatch& tables_;
     const Surroundings& with_;
     const routing::Phase default_phase_;
     Failures failures_;

@@ -31,14 +31,6 @@ std::string why_incomplete(const JobRecord& record) {
                        on_source ? unread->source : unread->target, others);
 }
 
-/// What the store knows of a job that begins.
-struct Begun {
-    JobId id;
-    CheckpointRows rows;
-    std::uint64_t rows_before = 0;
-    VerifyRecord verify;
-};
-
 bool is_complete_result(JobKind kind, const Result<sync::Report>& result) {
     return result && (kind == JobKind::verify || (result.value().unread == 0 && result.value().refused == 0));
 }
@@ -49,7 +41,7 @@ bool may_resume_verify(const Migration& migration, WallMicros now) {
     const auto& verify = migration.verify;
     return verify.state == VerifyState::failed && verify.outdated.empty() &&
            verify.finished_at.value_or(0) + kMaxInterruption > now && verify.started_at >= migration.copy.finished_at &&
-           (migration.sync.doubt.empty() || verify.started_at >= migration.sync.doubt_since) &&
+           
            (!migration.last_switch || verify.started_at >= migration.last_switch->at);
 }
 
@@ -60,37 +52,26 @@ std::uint64_t rows_in(const sync::Checkpoint::Tables& tables, std::uint64_t othe
     return rows > 0 || tables.empty() ? rows : otherwise;
 }
 
-/// Stores the job. `before` is the migration as it was, if the job may resume from its checkpoint.
-Result<Begun> begin_in_store(StateStore& store, JobRecord record, Migration migration,
-                             const std::optional<Migration>& before, const sync::PaceOrder& pace) {
-    const bool is_copy = record.kind == JobKind::copy;
-    Begun begun;
-    std::vector<CheckpointRow> stored;
-    if (is_copy && !before) {
-        TRY(store.forget_portions(migration.id));
-    } else if (record.report.sample == 1) {
-        TRY(stored, store.portions(migration.id));
+/// What the end of a job means for its migration. Nothing for a cleanup, and for a clean sample.
+std::optional<Event> event_of(const JobRecord& record) {
+    const auto& report = record.report;
+    const bool is_done = record.state == JobState::done;
+    if (record.kind == JobKind::cleanup) return std::nullopt;
+    if (record.kind == JobKind::copy) {
+        // Where a cluster could not read something the job is done and the copy is not: another one goes on with it.
+        const bool is_whole = is_done && report.unread == 0 && report.refused == 0;
+        return event::CopyEnded{is_whole ? CopyState::done : CopyState::failed, report.rows, why_incomplete(record),
+                                report.unknown_fate == 0};
     }
-    begun.rows = CheckpointRows(record.kind, (before ? *before : migration).verify.started_at, stored);
-    const auto tables = begun.rows.decode();
-    record.report.rows = begun.rows_before = rows_in(tables, is_copy && before ? before->copy.rows : 0);
-    if (is_copy) {
-        migration.copy.rows = begun.rows_before;
-    } else if (before && !tables.empty()) {
-        migration.verify.started_at = before->verify.started_at;  // the gates go by the oldest comparison
-    } else {
-        begun.rows.restart_verify(record.started_at);
+    if (report.sample < 1) {
+        if (report.differences == 0) return std::nullopt;
+        return event::DifferencesSeen{fmt::format("a sampled verify found {} differences", report.differences)};
     }
-    begun.verify = migration.verify;
-    TRY(begun.id, store.begin_job(record, migration, pace));
-    return begun;
-}
-
-/// What happened to the tables meanwhile voids the record that takes the place of another, too.
-template <class Record>
-void replace(Record& present, Record next) {
-    if (next.outdated.empty()) next.outdated = std::move(present.outdated);
-    present = std::move(next);
+    // A counter whose settling has no known end may be right or wrong: not clean until another look says so.
+    const auto left = std::max(report.differences - std::min(report.differences, report.repaired),
+                               report.unknown_fate + report.unread);
+    const auto state = !is_done ? VerifyState::failed : left == 0 ? VerifyState::clean : VerifyState::differences;
+    return event::VerifyEnded{state, report.rows, left, record.error, record.repair};
 }
 
 }  // namespace
@@ -219,44 +200,56 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     record.migration = migration.name;
     record.started_at = Shard::here().clock().wall_micros();
 
-    const auto order = pace.after({});
-    job->pace->set(order);
+    job->pace->set(pace.after({}));
     const bool is_copy = kind == JobKind::copy;
     // A copy that was cut short goes on; one that had finished, or that is outdated, is done all over.
     const bool is_full_verify = !is_copy && extent.sample == 1;
     const bool goes_on =
         is_copy ? migration.copy.state == CopyState::failed && migration.copy.outdated.empty()
                 : is_full_verify && !extent.restarts && may_resume_verify(migration, record.started_at);
-    const auto before = migration;
-    migration.copy = is_copy ? CopyRecord{CopyState::running, 0, std::nullopt, {}} : migration.copy;
-    if (is_full_verify) migration.verify = {VerifyState::running, 0, 0, record.started_at, std::nullopt, {}};
-    // In memory first: what happens to its tables from here on voids this record, and not the one before.
-    if (auto* kept = book_.find(migration.id)) {
-        kept->copy = migration.copy;
-        kept->verify = migration.verify;
-    }
-    auto begun_task = book_.on_store(
-        [record, migration, order, resumed = goes_on ? std::optional(before) : std::nullopt](StateStore& store) {
-            return begin_in_store(store, record, migration, resumed, order);
-        });
-    auto stored = co_await std::move(begun_task);
-    auto* kept = book_.find(migration.id);
-    if (!stored) {
-        if (kept) {
-            replace(kept->copy, before.copy);
-            replace(kept->verify, before.verify);
+    auto reading = book_.on_store([scope = migration.id, is_fresh = is_copy && !goes_on, is_full_verify,
+                                   is_copy](StateStore& store) -> Result<std::vector<CheckpointRow>> {
+        if (is_fresh) {
+            TRY(store.forget_portions(scope));
         }
-        co_return fail(std::move(stored.error()));
+        if (is_fresh || (!is_copy && !is_full_verify)) return std::vector<CheckpointRow>();
+        return store.portions(scope);
+    });
+    auto read = co_await std::move(reading);
+    CO_TRY(const auto portions, std::move(read));
+    const auto verify_began = goes_on || is_copy ? migration.verify.started_at : record.started_at;
+    job->stored = CheckpointRows(kind, verify_began, portions);
+    const auto tables = job->stored.decode();
+    job->rows_before = record.report.rows = rows_in(tables, is_copy && goes_on ? migration.copy.rows : 0);
+
+    std::optional<Event> began;
+    if (is_copy) {
+        began = event::CopyBegan{job->rows_before, goes_on};
+    } else if (goes_on && !tables.empty()) {
+        began = event::VerifyBegan{*verify_began, true};
+    } else {
+        job->stored.restart_verify(record.started_at);
+        if (is_full_verify) began = event::VerifyBegan{record.started_at, false};
     }
-    auto& begun = stored.value();
-    record.id = begun.id;
-    job->stored = std::move(begun.rows);
-    job->rows_before = record.report.rows = begun.rows_before;
-    if (kept && is_copy) kept->copy.rows = begun.rows_before;
-    if (kept && is_full_verify) kept->verify.started_at = migration.verify.started_at = begun.verify.started_at;
-    JobView view{record, {}, order};
+    auto begun = co_await begin(std::move(job), std::move(began));
+    co_return begun;
+}
+
+Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
+    const auto scope = job->record.scope;
+    const auto id = std::make_shared<JobId>();
+    const Book::Write write = [id, record = job->record, pace = job->pace->now()](
+                                  StateStore& store, const Migration& migration) -> Result<routing::Epoch> {
+        TRY(*id, store.begin_job(record, migration, pace));
+        return migration.epoch;
+    };
+    auto storing = event ? book_.apply(scope, *event, write) : book_.store(scope, write);
+    auto stored = co_await std::move(storing);
+    CO_TRY(std::move(stored));
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
-    launch(std::move(job), std::move(migration));
+    job->record.id = *id;
+    const JobView view{job->record, {}, job->pace->now()};
+    launch(std::move(job), *book_.find(scope));
     co_return view;
 }
 
@@ -270,16 +263,9 @@ Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timest
     record.started_at = timestamp;
     record.kept_tables = std::move(kept_tables);
     job->resumes = true;
-    const auto order = pace.after({});
-    job->pace->set(order);
-    auto storing = book_.on_store(
-        [record, migration, order](StateStore& store) { return store.begin_job(record, migration, order); });
-    auto stored = co_await std::move(storing);
-    CO_TRY(record.id, std::move(stored));
-    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
-    const auto view = view_of(*job);
-    launch(std::move(job), std::move(migration));
-    co_return view;
+    job->pace->set(pace.after({}));
+    auto begun = co_await begin(std::move(job), std::nullopt);
+    co_return begun;
 }
 
 Task<Status> Jobs::resume(JobRecord record) {
@@ -300,6 +286,7 @@ Task<Status> Jobs::resume(JobRecord record) {
     job->resumes = true;
     job->last.done = record.done;
     job->last.total = record.total;
+    if (record.kind == JobKind::copy) book_.note(record.scope, event::CopyBegan{migration->copy.rows, true});
     job->record = std::move(record);
     log_.info(fmt::format("{} resumed after a restart", to_string(job->record.kind)),
               {kv("job", job->record.id), kv("migration", migration->name), kv("rows", job->rows_before)});
@@ -350,10 +337,10 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         co_await sleep(Millis(50));  // this wait mostly ends by the clock
     }
     // A verify that has waited begins after the doubts that came up meanwhile.
-    if (auto* kept = book_.find(scope);
+    if (const auto* kept = book_.find(scope);
         kept && !std::exchange(job->last.waits, {}).empty() && order->kind == JobKind::verify) {
         const auto now = Shard::here().clock().wall_micros();
-        if (order->sample == 1) kept->verify.started_at = now;
+        if (order->sample == 1) book_.note(scope, event::VerifyBegan{now});
         job->stored.restart_verify(now);
         job->rows_before = 0;
         order->migration = *kept;
@@ -445,71 +432,40 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
     } else {
         const bool stopped = job->stop_requested && result.error().code == Errc::cancelled;
         record.state = stopped ? JobState::cancelled : JobState::failed;
-        record.error = stopped ? std::string("stopped") : result.error().what;
+        record.error = stopped ? std::string(kStopped) : result.error().what;
     }
     const auto* migration = book_.find(record.scope);
     if (!migration) co_return;
-    auto changed = *migration;
     const bool good = record.state == JobState::done;
-    switch (record.kind) {
-        case JobKind::copy:
-            // Where a cluster could not read something the job is done and the copy is not: another one goes on with
-            // it.
-            changed.copy = {
-                good && record.report.unread == 0 && record.report.refused == 0 ? CopyState::done : CopyState::failed,
-                record.report.rows, now, changed.copy.outdated, why_incomplete(record)};
-            break;
-        case JobKind::cleanup:
-            break;
-        case JobKind::verify: {
-            const auto& report = record.report;
-            if (report.sample < 1) {
-                auto& verify = changed.verify;
-                if (report.differences > 0 && verify.state != VerifyState::none && verify.outdated.empty())
-                    verify.outdated = fmt::format("a sampled verify found {} differences", report.differences);
-                break;
-            }
-            const auto left = report.differences - std::min(report.differences, report.repaired);
-            // A counter whose settling has no known end may be right or wrong: not clean until another look says so.
-            const auto unknown = report.unknown_fate + report.unread;
-            const bool clean = left == 0 && unknown == 0;
-            changed.verify = {!good ? VerifyState::failed : (clean ? VerifyState::clean : VerifyState::differences),
-                              report.rows,
-                              std::max(left, unknown),
-                              changed.verify.started_at,
-                              now,
-                              changed.verify.outdated,
-                              record.error};
-            break;
-        }
-    }
     // That it began is in the log; without this line nobody would find there why it came to nothing.
     std::optional<AuditEntry> failure;
     if (record.state == JobState::failed) {
         failure.emplace();
         failure->at = now;
-        failure->migration = changed.name;
+        failure->migration = migration->name;
         failure->command = to_string(record.kind);
-        failure->from = changed.phase;
+        failure->from = migration->phase;
         failure->reason = fmt::format("job {}", record.id.value());
         failure->outcome = "failed";
         failure->error = record.error;
     }
-    auto stored_task = book_.on_store([record, changed, failure, cleanup](StateStore& store) -> Status {
-        TRY(store.end_job(record, changed));
+    const Book::Write write = [record, failure, cleanup](StateStore& store,
+                                                         const Migration& after) -> Result<routing::Epoch> {
+        TRY(store.end_job(record, after));
         if (failure) {
             TRY(store.begin_audit(*failure));
         }
-        return cleanup.empty() ? ok() : store.add_portions({}, record, cleanup.obsolete);
-    });
-    auto stored = co_await std::move(stored_task);
+        if (!cleanup.empty()) {
+            TRY(store.add_portions({}, record, cleanup.obsolete));
+        }
+        return after.epoch;
+    };
+    const auto ended = event_of(record);
+    auto storing = ended ? book_.apply(record.scope, *ended, write) : book_.store(record.scope, write);
+    auto stored = co_await std::move(storing);
+    if (!stored && ended) book_.note(record.scope, *ended);
     if (!stored) log_.error("cannot store the result of a job", {kv("job", record.id), kv("error", stored.error())});
     job->record = record;
-    // Looked up again: the store took its time, and other fields may have changed meanwhile.
-    if (auto* kept = book_.find(record.scope)) {
-        if (record.kind == JobKind::copy) replace(kept->copy, std::move(changed.copy));
-        if (record.kind == JobKind::verify) replace(kept->verify, std::move(changed.verify));
-    }
     if (record.kind == JobKind::copy) on_copied_();
     if (good) {
         log_.info("job done",

@@ -92,6 +92,8 @@ class Jobs {
     using RunningPtr = std::shared_ptr<Running>;
 
     static Task<Result<sync::Report>> drive(RunningPtr job, MakeMover make, MoverOrder order);
+    /// Stores the job with the event of its migration, and launches it.
+    Task<Result<JobView>> begin(RunningPtr job, std::optional<Event> event);
     /// Waits until the job may write, and loads the checkpoints of one that resumes.
     Task<Status> prepare(RunningPtr job, MoverOrder* order);
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);

@@ -22,6 +22,13 @@ struct CleanupPlan {
     std::string migration;
     routing::Side cluster = routing::Side::source;  ///< that the migration has left
     std::vector<Table> tables = {};
+    /// A view gets a tombstone for each row that is deleted.
+    struct View {
+        std::string name;
+        bool is_shared = false;  ///< other tenants read the same partitions
+    };
+    std::vector<View> views = {};
+    std::vector<std::string> obstacles = {};  ///< why the cleanup requires --force
 };
 
 enum class Counters : std::uint8_t { where_safe, everywhere };
@@ -33,5 +40,9 @@ Result<routing::Side> cluster_left_by(const Migration& migration);
 /// cleanup would select to this migration. Pure.
 std::vector<CleanupPlan::Table> plan_cleanup(const Migration& migration, const routing::Router& router,
                                              const cql::Schema& left, const cql::Schema& authority, Counters counters);
+
+/// Sets the views and the obstacles of a plan that has its tables. Pure.
+void judge_cleanup(CleanupPlan& plan, const Migration& migration, const routing::Router& router,
+                   const cql::Schema& left);
 
 }  // namespace penumbra::control

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "control/model/shadow_state.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -22,8 +24,7 @@ bool is_about(const sync::Observation& observation, const Tables& tables) {
 }
 
 bool is_compared_since_switch(const Migration& migration) {
-    return migration.verify.state == VerifyState::clean && migration.last_switch &&
-           migration.verify.started_at >= migration.last_switch->at;
+    return is_verified(migration) && migration.last_switch && migration.verify.started_at >= migration.last_switch->at;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/model/shadow_state.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::control {
@@ -15,12 +16,10 @@ using routing::Phase;
 /// A write that is pending for less time is on its normal way.
 constexpr double kInStepSeconds = 1;
 
-bool shadow_is_whole(const Migration& migration) {
-    if (migration.copy.state == CopyState::done) return true;
-    if (migration.sync.is_partial || migration.phase == Phase::shadow_async) return false;
-    // The source had all rows to begin with, and a copy that is repeated removes nothing.
-    return migration.phase == Phase::target_primary || migration.copy.state != CopyState::none;
-}
+/// After a job has failed.
+constexpr WallMicros kRetryAfter = Micros(Seconds(30)).count();
+/// A script that has copied goes on to verify, and would replace a job of Penumbra's.
+constexpr WallMicros kOperatorsTurn = Micros(Seconds(10)).count();
 
 std::string plural(std::uint64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
@@ -35,10 +34,14 @@ class Assessment {
           shadow_(routing::other(primary_)) {}
 
     Health result() && {
-        health_.is_served = state_of(primary_) == ClusterState::up && !facts_.is_failing_over;
+        health_.is_served = state_of(primary_) == ClusterState::up && !facts_.is_failing_over && !sync_.is_unconfirmed;
         health_.at_risk_listed = facts_.at_risk_listed;
         health_.client_errors = facts_.client_errors;
-        if (routing::is_shadowed(migration_.phase)) assess_shadow();
+        health_.is_verified = is_verified(migration_);
+        if (routing::is_shadowed(migration_.phase)) {
+            assess_shadow();
+            choose_job();
+        }
         if (!report_outage()) {
             choose_next_step();
             report_state();
@@ -49,7 +52,9 @@ class Assessment {
   private:
     ClusterState state_of(routing::Side side) const { return facts_.clusters[static_cast<std::size_t>(side)]; }
     std::uint64_t rejected() const { return facts_.pending[0].set_aside + facts_.pending[1].set_aside; }
-    bool has_differences() const { return migration_.verify.state == VerifyState::differences; }
+    bool may_retry(const auto& job) const {
+        return !job.was_stopped() && job.finished_at.value_or(0) + kRetryAfter < facts_.now;
+    }
     void say(Severity severity, std::string summary) {
         health_.severity = severity;
         health_.summary = std::move(summary);
@@ -60,11 +65,14 @@ class Assessment {
     }
 
     void assess_shadow();
+    void choose_job();
+    bool is_verify_due() const;
     bool report_outage();
     void choose_next_step();
     void report_state();
 
     const Migration& migration_;
+    const SyncRecord& sync_ = migration_.sync;
     const HealthFacts& facts_;
     const routing::Side primary_;
     const routing::Side shadow_;
@@ -74,21 +82,25 @@ class Assessment {
 void Assessment::assess_shadow() {
     const auto& pending = facts_.pending[static_cast<std::size_t>(shadow_)];
     health_.pending = pending.entries;
+    health_.is_copied = !sync_.is_partial && migration_.copy.outdated.empty();
+    health_.is_in_doubt = !sync_.doubt.empty() || facts_.awaits_journal;
     health_.at_risk = std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside);
     if (state_of(shadow_) == ClusterState::replaced) {
         health_.unknown_reason =
             fmt::format("a different cluster is at the addresses of the {}", routing::to_string(shadow_));
-    } else if (!shadow_is_whole(migration_)) {
+    } else if (sync_.is_partial) {
         health_.sync = SyncState::not_copied;
         return;
+    } else if (facts_.is_deposed) {
+        health_.unknown_reason = "this proxy may no longer lead the fleet";
     } else if (facts_.awaits_journal) {
         health_.unknown_reason = "the journal of a former leader is missing";
-        if (is_in_doubt(migration_)) health_.unknown_since = migration_.sync.doubt_since;
-    } else if (is_in_doubt(migration_) && migration_.sync.cause != SyncRecord::Cause::in_flight) {
-        health_.unknown_reason = migration_.sync.doubt;
-        health_.unknown_since = migration_.sync.doubt_since;
-    } else if (has_differences()) {
-        health_.unknown_reason = "the last verify found " + plural(migration_.verify.differences, "difference");
+        if (!sync_.doubt.empty()) health_.unknown_since = sync_.doubt_since;
+    } else if (!sync_.doubt.empty() && sync_.cause != SyncRecord::Cause::in_flight) {
+        health_.unknown_reason = sync_.doubt;
+        health_.unknown_since = sync_.doubt_since;
+    } else if (!sync_.proven_at) {
+        health_.unknown_reason = sync_.differences;
         health_.unknown_since = migration_.verify.finished_at;
     }
     if (!health_.unknown_reason.empty()) {
@@ -103,6 +115,35 @@ void Assessment::assess_shadow() {
     health_.sync = seconds >= kInStepSeconds || is_stuck ? SyncState::behind : SyncState::in_step;
 }
 
+bool Assessment::is_verify_due() const {
+    const auto& verify = migration_.verify;
+    if (verify.state == VerifyState::none)
+        return sync_.has_only_copy || leader_explains_doubt(migration_) || !migration_.copy.finished_at ||
+               *migration_.copy.finished_at + kOperatorsTurn < facts_.now;
+    if (!verify.outdated.empty()) return true;
+    if (verify.state == VerifyState::failed) return may_retry(verify);
+    // An operator's verify may have taken the place of ours, without repairing.
+    return verify.state == VerifyState::differences && leader_explains_doubt(migration_) && !sync_.repair_has_run;
+}
+
+void Assessment::choose_job() {
+    if (sync_.is_unconfirmed) {
+        health_.next_job = NextJob::verify;
+        health_.starts_next_job = is_verify_due();
+    } else if (sync_.is_partial) {
+        health_.next_job = NextJob::copy;
+        health_.starts_next_job = sync_.is_rebuilt && may_retry(migration_.copy);
+    } else if (health_.is_in_doubt || !sync_.proven_at) {
+        health_.next_job = NextJob::repair;
+        // Differences without a doubt point to another writer, which the operator has to find.
+        health_.starts_next_job = !sync_.doubt.empty() && is_verify_due();
+    } else if (!health_.is_verified) {
+        health_.next_job = NextJob::verify;
+    }
+    health_.starts_next_job &= !facts_.job && !facts_.is_failing_over && facts_.missing_table.empty() &&
+                               state_of(primary_) == ClusterState::up && state_of(shadow_) == ClusterState::up;
+}
+
 bool Assessment::report_outage() {
     const auto is = [this](routing::Side side) {
         return fmt::format("the {} is {}", routing::to_string(side), to_string(state_of(side)));
@@ -112,6 +153,10 @@ bool Assessment::report_outage() {
         say(Severity::down, "no database: " + is(primary_));
         if (is_shadowed && state_of(shadow_) == ClusterState::up && health_.sync != SyncState::not_copied)
             advise("failover", "failover", fmt::format(" --to {}", routing::to_string(shadow_)));
+    } else if (sync_.is_unconfirmed) {
+        say(Severity::down, "not served: the phase comes from a backup, and is not confirmed");
+        health_.next_action = "confirm";
+        health_.next_command = fmt::format("penumbra switch {} --to PHASE --force --reason TEXT", migration_.name);
     } else if (facts_.is_failing_over) {
         say(Severity::down, "failover: applying " +
                                 plural(facts_.pending[static_cast<std::size_t>(primary_)].entries, "pending write"));
@@ -137,16 +182,17 @@ void Assessment::choose_next_step() {
     if (facts_.at_risk_listed > 0) return advise("at_risk", "at-risk list");
     if (!next || state_of(shadow_) == ClusterState::retired) return;
     if (rejected() > 0) return advise("rejected", "rejected list");
-    const bool is_copied = migration_.copy.state == CopyState::done && migration_.copy.outdated.empty();
-    if (health_.sync == SyncState::not_copied ||
-        (routing::is_shadowed(phase) && primary_ == routing::Side::source && !is_copied))
-        return advise("copy", "copy");
+    if (!facts_.missing_table.empty()) {
+        health_.next_action = "schema_copy";
+        health_.next_command = "penumbra schema copy";
+        return;
+    }
+    if (health_.next_job == NextJob::copy) return advise("copy", "copy");
+    if (health_.next_job == NextJob::repair && (routing::waits_for_shadow(phase) || !health_.is_copied))
+        return advise("repair", "verify", " --repair");
     if (routing::waits_for_shadow(phase)) {
-        if (health_.sync == SyncState::unknown || is_in_doubt(migration_))
-            return advise("repair", "verify", " --repair");
-        if (phase == Phase::target_primary && migration_.sync.failed_over_at) return advise("reverse", "reverse");
-        if (migration_.verify.state != VerifyState::clean || !migration_.verify.outdated.empty())
-            return advise("verify", "verify");
+        if (phase == Phase::target_primary && sync_.failed_over_at) return advise("reverse", "reverse");
+        if (health_.next_job == NextJob::verify) return advise("verify", "verify");
     }
     if (next == Phase::target_only) return advise("complete", "complete");
     advise("switch", "switch", fmt::format(" --to {}", routing::to_string(*next)));
@@ -171,7 +217,8 @@ void Assessment::report_state() {
     if (migration_.phase == Phase::target_only) return say(Severity::done, "moved");
     if (copy.state == CopyState::failed) return say(Severity::trouble, failed("copy", copy.error));
     if (verify.state == VerifyState::failed) return say(Severity::trouble, failed("verify", verify.error));
-    if (has_differences()) return say(Severity::trouble, plural(verify.differences, "difference"));
+    if (verify.state == VerifyState::differences)
+        return say(Severity::trouble, plural(verify.differences, "difference"));
     if (health_.sync == SyncState::behind)
         return say(Severity::busy, fmt::format("the {} is behind", routing::to_string(shadow_)));
     if (!copy.outdated.empty()) return say(Severity::busy, "copy again: " + copy.outdated);

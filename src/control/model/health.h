@@ -23,6 +23,7 @@ struct HealthFacts {
     struct Job {
         JobKind kind = JobKind::copy;
         bool is_paused = false;
+
         std::string waits = {};
     };
 
@@ -34,7 +35,12 @@ struct HealthFacts {
     std::uint64_t client_errors = 0;
     std::optional<Job> job = std::nullopt;
     bool awaits_journal = false;
+    bool is_deposed = false;         ///< this proxy may no longer lead its fleet
+    std::string missing_table = {};  ///< one of the migration that the shadow lacks
 };
+
+/// A job that a migration requires to be proven whole.
+enum class NextJob : std::uint8_t { none, copy, verify, repair };
 
 /// The one answer about a migration. Gates, failover, status, metrics and the dashboard all read it.
 struct Health {
@@ -47,6 +53,13 @@ struct Health {
     std::uint64_t at_risk = 0;          ///< of these: a failover cannot apply them exactly
     std::uint64_t at_risk_listed = 0;
     std::uint64_t client_errors = 0;
+
+    bool is_copied = false;    ///< the shadow has got the rows of every table
+    bool is_verified = false;  ///< see control::is_verified()
+    bool is_in_doubt = false;  ///< the clusters may differ, if only by a write that was not acknowledged
+    NextJob next_job = NextJob::none;
+    bool starts_next_job = false;  ///< Penumbra does that by itself now
+
     Severity severity = Severity::ok;
     std::string summary;
     std::string next_action;  ///< empty, as `next_command`, if there is nothing to do

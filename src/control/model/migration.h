@@ -40,6 +40,9 @@ enum class VerifyState : std::uint8_t { none, running, clean, differences, faile
 std::string_view to_string(VerifyState state);
 Result<VerifyState> parse_verify_state(std::string_view text);
 
+/// The error of a job that an operator has stopped.
+inline constexpr std::string_view kStopped = "stopped";
+
 /// Of the copy since shadowing began; a new shadowing starts with none.
 struct CopyRecord {
     CopyState state = CopyState::none;
@@ -47,6 +50,7 @@ struct CopyRecord {
     std::optional<WallMicros> finished_at;
     std::string outdated = {};  ///< what happened since it began that voids it; empty while it counts
     std::string error = {};     ///< of one that failed: why
+    bool was_stopped() const { return error == kStopped; }
     bool operator==(const CopyRecord&) const = default;
 };
 
@@ -59,6 +63,7 @@ struct VerifyRecord {
     std::optional<WallMicros> finished_at;
     std::string outdated = {};  ///< as in CopyRecord
     std::string error = {};     ///< as in CopyRecord
+    bool was_stopped() const { return error == kStopped; }
     bool operator==(const VerifyRecord&) const = default;
 };
 
@@ -71,20 +76,33 @@ struct LastSwitch {
     bool operator==(const LastSwitch&) const = default;
 };
 
-/// What the journal cannot tell about whether the shadow has everything.
+/// What the journal cannot tell about whether the shadow has everything. See shadow_state.h.
 struct SyncRecord {
     bool is_partial = false;  ///< the shadow lacks rows until a copy has finished
-    std::string doubt = {};   ///< why the clusters may differ; a clean verify that begins later clears it
+    std::string doubt = {};   ///< why the clusters may differ
     WallMicros doubt_since = 0;
     std::optional<WallMicros> failed_over_at = std::nullopt;  ///< until the next ordinary change of phase
-    /// With `lost_journal` the primary has every acknowledged write. With `in_flight` the shadow or the journal has,
-    /// too.
+    /// The gravest first. With `lost_journal` the primary has every acknowledged write. With `in_flight` the shadow or
+    /// the journal has, too.
     enum class Cause : std::uint8_t { other, lost_journal, in_flight } cause = Cause::other;
     bool is_promoting = false;  ///< in a fleet: a failover has not applied all pending writes to the new primary yet
     WallMicros cleaned_at = 0;  ///< see routing::MigrationRoute
+    /// Since when the shadow and the journal have every acknowledged write. Without it the shadow is not whole.
+    std::optional<WallMicros> proven_at = std::nullopt;
+    std::string differences = {};  ///< which verify has found some
+    /// The cluster that is not the primary may have acknowledged rows that the primary lacks. It outlasts shadowing.
+    bool has_only_copy = false;
+    bool is_unconfirmed = false;  ///< the phase comes from a backup, and may have changed since
+    bool is_rebuilt = false;      ///< Penumbra copies the rows by itself
+    bool repair_has_run = false;  ///< the last verify was one with repair
 
     bool operator==(const SyncRecord&) const = default;
 };
+
+/// The shadowed phase in which that cluster is the primary.
+constexpr routing::Phase phase_after_failover(routing::Side to) {
+    return to == routing::Side::target ? routing::Phase::target_primary : routing::Phase::shadow_sync;
+}
 
 /// What operators have decided about one cluster.
 struct ClusterRecord {
@@ -134,30 +152,10 @@ inline WallMicros unknown_timestamp(const Migration& migration) {
 /// row markers from before is no guess (see sync::RowMarkers).
 inline std::optional<WallMicros> source_known_until(const Migration& migration) {
     if (migration.phase != routing::Phase::target_primary || !migration.last_switch) return std::nullopt;
+    if (!migration.sync.proven_at) return std::nullopt;  // the source may lack rows that have not expired
     // A source that was refilled from the target knows nothing of its own.
     if (migration.shadow_since > migration.last_switch->at) return std::nullopt;
     return migration.last_switch->at;
-}
-
-inline bool is_in_doubt(const Migration& migration) {
-    const bool is_cleared =
-        migration.verify.state == VerifyState::clean && migration.verify.started_at >= migration.sync.doubt_since;
-    return !migration.sync.doubt.empty() && !is_cleared;
-}
-
-inline bool primary_changed_in_doubt(const Migration& migration) {
-    const auto& last = migration.last_switch;
-    return is_in_doubt(migration) && last && last->at > migration.sync.doubt_since &&
-           routing::primary_of(last->from) != routing::primary_of(last->to);
-}
-
-/// Whether a lost leader explains the values that only the shadow has. If the primary changed without a journal, the
-/// shadow may have the only copy of an acknowledged write.
-inline bool leader_explains_doubt(const Migration& migration) {
-    const auto cause = migration.sync.cause;
-    return is_in_doubt(migration) &&
-           (cause == SyncRecord::Cause::in_flight ||
-            (cause == SyncRecord::Cause::lost_journal && !primary_changed_in_doubt(migration)));
 }
 
 }  // namespace penumbra::control

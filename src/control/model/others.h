@@ -31,6 +31,8 @@ class Others {
     virtual void give_up(const Error& why) = 0;
     /// Whether a former leader has pending writes of the scope that are still expected.
     virtual bool awaits_journal(routing::ScopeId scope) const = 0;
+    /// False once the lease has run out: another proxy may lead, and know later writes.
+    virtual bool leads() const = 0;
     /// Whether replay and jobs may work on the scope. Any thread.
     virtual bool may_resync(routing::ScopeId scope) const = 0;
     /// Where the fleet knows the scope to be. What is stored follows it.

@@ -1,12 +1,15 @@
 #include "control/model/scope_check.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "config/registry.h"
 #include "control/model/column_guess.h"
 #include "control/model/scope_tables.h"
+#include "control/model/workflow.h"
 #include "cql/types/value.h"
 
 namespace penumbra::control {
@@ -31,12 +34,18 @@ std::vector<std::string> names_like(const cql::Schema& schema, std::string_view 
     return names;
 }
 
+/// Whether the table has a tenant column that the scope could select by, whatever its type.
+bool has_tenants(const Scope& scope, const cql::Table& table, const routing::TenantColumns& tenant_column) {
+    const auto key = tenant_column.of(table);
+    return key.is_in_partition_key() || (key.column != nullptr && scope.splits_partitions);
+}
+
 Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, const Scope& scope,
                      const routing::TenantColumns& tenant_column) {
     const cql::Table* unfit = nullptr;
     for (const auto* table : schema.tables()) {
         if (routing::is_system_keyspace(table->keyspace) || !pattern.matches(table->keyspace, table->name)) continue;
-        if (!table->is_view && scope.can_select(*table, tenant_column)) return ok();
+        if (!table->is_view && (scope.all_tenants() || has_tenants(scope, *table, tenant_column))) return ok();
         if (!unfit || unfit->is_view || (!table->is_view && tenant_column.column_of(*table))) unfit = table;
     }
     if (unfit && unfit->is_view) {
@@ -67,7 +76,7 @@ Status check_tenants(const cql::Schema& schema, const Scope& scope, const routin
     std::string hint;
     for (const auto* table : schema.tables()) {
         if (scope.all_tenants() || !scope.covers_table(table->keyspace, table->name)) continue;
-        if (scope.moves(*table, tenant_column)) {
+        if (has_tenants(scope, *table, tenant_column)) {
             columns.push_back(tenant_column.column_of(*table));
         } else if (columns.empty() && hint.empty()) {
             hint = tenant_column_hint(schema, *table, tenant_column);
@@ -114,12 +123,40 @@ Status check_patterns(const cql::Schema& schema, const Scope& scope, const routi
 
 namespace {
 
+/// Whether the scope would select rows of the table if no other migration existed.
+bool would_move(const Scope& scope, const cql::Table& table, const routing::TenantColumns& tenant_column) {
+    return scope.covers_table(table.keyspace, table.name) && scope.can_select(table, tenant_column);
+}
+
+/// Describes two spellings of one value, such as a UUID in capitals. Empty if there are none.
+std::string same_tenant(const cql::Schema& schema, const Scope& one, const Scope& other,
+                        const routing::TenantColumns& tenant_column) {
+    std::set<std::string> types;
+    for (const auto* table : schema.tables()) {
+        if (table->is_view || !would_move(one, *table, tenant_column) || !would_move(other, *table, tenant_column))
+            continue;
+        const auto& type = *tenant_column.column_of(*table)->type;
+        if (!types.insert(cql::to_cql(type)).second || INJECT("control.tenants_are_text")) continue;
+        std::map<Bytes, std::string> known;
+        for (const auto& tenant : other.tenants) {
+            if (auto value = cql::from_text(type, tenant)) known.emplace(std::move(value).value(), tenant);
+        }
+        for (const auto& tenant : one.tenants) {
+            const auto value = cql::from_text(type, tenant);
+            const auto twin = value ? known.find(value.value()) : known.end();
+            if (twin != known.end() && twin->second != tenant)
+                return fmt::format("'{}' and '{}' are the same {}", tenant, twin->second, cql::to_cql(type));
+        }
+    }
+    return {};
+}
+
 /// Tables with rows of named tenants that both cover.
 std::vector<const cql::Table*> shared_tables(const cql::Schema& schema, const Scope& one, const Scope& other,
                                              const routing::TenantColumns& tenant_column) {
     auto tables = schema.tables();
     std::erase_if(tables, [&](const cql::Table* table) {
-        return table->is_view || !one.moves(*table, tenant_column) || !other.moves(*table, tenant_column);
+        return table->is_view || !would_move(one, *table, tenant_column) || !would_move(other, *table, tenant_column);
     });
     return tables;
 }
@@ -128,6 +165,13 @@ std::vector<const cql::Table*> shared_tables(const cql::Schema& schema, const Sc
 
 Status check_overlap(const cql::Schema& schema, const Scope& fresh, const Migration& other,
                      const routing::TenantColumns& tenant_column) {
+    if (!fresh.all_tenants() && !other.scope.all_tenants()) {
+        if (const auto same = same_tenant(schema, fresh, other.scope, tenant_column); !same.empty())
+            return fail(Errc::conflict,
+                        fmt::format("its scope overlaps that of migration '{}': {}, and a row can belong "
+                                    "to only one migration",
+                                    other.name, same));
+    }
     if (!fresh.overlaps(other.scope)) return ok();
     std::string where, remedy;
     if (other.scope.is_rest) {
@@ -148,6 +192,31 @@ Status check_overlap(const cql::Schema& schema, const Scope& fresh, const Migrat
     return fail(Errc::conflict,
                 fmt::format("its scope overlaps that of migration '{}'{}, and a row can belong to only one migration{}",
                             other.name, where, remedy));
+}
+
+bool shares_tables_with_tenants(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                                const routing::TenantColumns& tenant_column) {
+    if (!migration.scope.all_tenants() || migration.scope.is_rest) return false;
+    return std::ranges::any_of(migrations, [&](const auto& other) {
+        const auto& scope = other.second.scope;
+        return !scope.all_tenants() && !shared_tables(schema, migration.scope, scope, tenant_column).empty();
+    });
+}
+
+Status check_release(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                     const routing::TenantColumns& tenant_column) {
+    TRY(check_confirmed(migration));
+    if (!migration.scope.all_tenants() || migration.scope.is_rest) return ok();
+    for (const auto& [id, other] : migrations) {
+        if (other.phase == routing::Phase::source_only || other.scope.all_tenants()) continue;
+        const auto shared = shared_tables(schema, migration.scope, other.scope, tenant_column);
+        if (shared.empty()) continue;
+        return fail(Errc::conflict,
+                    fmt::format("'{0}' has all rows of {1}, and '{2}' has started without them and cannot "
+                                "include them now; move them with `penumbra run {0}`",
+                                migration.name, shared.front()->cql_name(), other.name));
+    }
+    return ok();
 }
 
 bool follows_complete_tenants(const cql::Schema& schema, const Scope& fresh, const Migrations& migrations,

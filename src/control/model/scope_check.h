@@ -21,6 +21,14 @@ Status check_overlap(const cql::Schema& schema, const routing::Scope& fresh, con
 
 using Migrations = std::map<routing::ScopeId, Migration>;
 
+/// Whether a migration of whole tables covers a table in which a migration of named tenants could have rows.
+bool shares_tables_with_tenants(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                                const routing::TenantColumns& tenant_column);
+
+/// Errc::conflict if the migration must keep its rows, because another owner would serve them from the wrong cluster.
+Status check_release(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                     const routing::TenantColumns& tenant_column);
+
 /// Whether a scope of all tenants has a table out of which a complete migration has moved tenants. It is a rest then.
 bool follows_complete_tenants(const cql::Schema& schema, const routing::Scope& fresh, const Migrations& migrations,
                               const routing::TenantColumns& tenant_column);

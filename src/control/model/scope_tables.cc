@@ -24,6 +24,8 @@ ScopeTables tables_of(const cql::Schema& schema, const routing::Scope& scope,
         } else if (!scope.all_tenants() && !tenant_column.column_of(*table)) {
             out.left.push_back({name, fmt::format("it lacks the tenant column {}{}", tenant_column.name(),
                                                   tenant_column_hint(schema, *table, tenant_column))});
+        } else if (!scope.can_select(*table, tenant_column) && tenant_column.of(*table).is_in_partition_key()) {
+            out.left.push_back({name, "its tenant column has a type that none of these tenants fits"});
         } else if (!scope.can_select(*table, tenant_column)) {
             out.left.push_back({name, why_shared(*table, tenant_column)});
             out.shared.push_back(out.left.back());

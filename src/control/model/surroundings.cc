@@ -3,6 +3,7 @@
 #include <limits>
 #include <optional>
 
+#include "control/model/shadow_state.h"
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
@@ -138,11 +139,15 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.work = std::move(options);
                 verify.scan = std::move(scan);
                 ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
-                verify.work.source_known_until =
-                    forward ? std::numeric_limits<std::int64_t>::max() : source_known_until(order.migration);
+                const auto& sync = order.migration.sync;
+                if (!forward) {
+                    verify.work.source_known_until = source_known_until(order.migration);
+                } else if (!sync.has_only_copy) {
+                    verify.work.source_known_until = std::numeric_limits<std::int64_t>::max();
+                }
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
-                verify.work.newer_since =
-                    forward ? order.migration.shadow_since.value_or(0) : std::numeric_limits<std::int64_t>::min();
+                verify.work.newer_since = forward && !sync.has_only_copy ? order.migration.shadow_since.value_or(0)
+                                                                         : std::numeric_limits<std::int64_t>::min();
                 verify.work.discards_newer = order.discards_newer || leader_explains_doubt(order.migration);
                 verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
                 return std::make_unique<VerifyMover>(std::move(pair), std::move(verify));

@@ -49,6 +49,7 @@ struct RowQuestion {
     std::vector<std::string> tenants;
     bool of_others = false;
     std::string separator = {};  ///< see routing::TenantKey
+    std::size_t max_keys = 0;    ///< Errc::timeout after a scan of about so many keys; 0 is no limit
 };
 
 /// Asks for the next partition keys of a table.
@@ -72,6 +73,12 @@ struct PartitionSize {
     bool is_lower_bound = false;  ///< the cluster could not count the rows
 };
 
+struct NodeStarts {
+    /// By host id: a number that changes with each start of the node. Nothing for a node that did not answer.
+    std::map<std::string, std::optional<std::int64_t>> nodes = {};
+    std::size_t quorum = 1;  ///< of the keyspace with the fewest replicas
+};
+
 /// One cluster, on the control shard.
 class ClusterView {
   public:
@@ -90,6 +97,8 @@ class ClusterView {
     virtual Task<Result<ListedKeys>> list_keys(KeyQuestion question, Deadline by) = 0;
     virtual Task<Result<PartitionSize>> measure(std::string keyspace, std::string table, ListedKeys::Key key,
                                                 Deadline by) = 0;
+    /// Asks every node of the local data centre that is up.
+    virtual Task<NodeStarts> node_starts(Deadline by) = 0;
     virtual ClusterStatus status() const = 0;
     virtual bool is_up() const = 0;
     /// Probes the nodes. Unless one answers within `patience`, is_up() is false until one does.

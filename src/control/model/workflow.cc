@@ -209,11 +209,11 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
     if (is_back && facts.health.sync == SyncState::not_copied)
         return result(MoveGate::in_step, false,
                       fmt::format("the {} is not refilled yet; run `penumbra copy`", cluster));
-    if (facts.health.sync == SyncState::unknown && (is_back || facts.is_in_doubt))
+    if (facts.health.sync == SyncState::unknown && (is_back || facts.health.is_in_doubt || facts.health.is_verified))
         return result(MoveGate::in_step, false,
                       fmt::format("the {} may lack writes: {}; `penumbra verify --repair` compares the clusters",
                                   cluster, facts.health.unknown_reason));
-    if (facts.is_in_doubt)
+    if (facts.health.is_in_doubt)
         return result(MoveGate::in_step, false,
                       "an unacknowledged write may be on only one cluster; Penumbra verifies and repairs the migration "
                       "automatically");
@@ -235,15 +235,13 @@ GateResult check_verify(const Facts& facts) {
                           fmt::format("{} differences found at {}; `penumbra verify --repair` fixes them",
                                       verify.differences, when));
         case VerifyState::clean:
-            if (facts.copy.finished_at && verify.started_at.value_or(0) < *facts.copy.finished_at) {
+            if (facts.health.is_verified)
+                return result(MoveGate::verified, true, fmt::format("{} rows equal at {}", verify.rows, when));
+            if (verify.outdated.empty())
                 return result(MoveGate::verified, false, "the last verify started before the copy had finished");
-            }
-            if (!verify.outdated.empty()) {
-                return result(MoveGate::verified, false,
-                              fmt::format("{} rows were equal at {}, but since then {}; run `penumbra verify` again",
-                                          verify.rows, when, verify.outdated));
-            }
-            return result(MoveGate::verified, true, fmt::format("{} rows equal at {}", verify.rows, when));
+            return result(MoveGate::verified, false,
+                          fmt::format("{} rows were equal at {}, but since then {}; run `penumbra verify` again",
+                                      verify.rows, when, verify.outdated));
     }
     return result(MoveGate::verified, false, "unknown");
 }
@@ -272,6 +270,8 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::clocks_agree:
             return check_clocks(facts);
         case MoveGate::copied:
+            if (facts.health.is_copied && facts.copy.state != CopyState::done && facts.health.is_verified)
+                return result(gate, true, "a verify has found every row on the shadow");
             switch (facts.copy.state) {
                 case CopyState::none:
                     return result(gate, false, "not copied since dual writes began; run `penumbra copy`");
@@ -296,7 +296,7 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::verified:
             return check_verify(facts);
         case MoveGate::journal_drained: {
-            if (move.ends_shadowing() && facts.has_failed_over && facts.is_in_doubt &&
+            if (move.ends_shadowing() && facts.has_failed_over && facts.health.is_in_doubt &&
                 facts.health.sync == SyncState::unknown)
                 return result(gate, false,
                               fmt::format("the {} may lack writes since the failover: {}", creditor,
@@ -360,6 +360,13 @@ std::vector<GateResult> check_all(const Move& move, const Facts& facts) {
 
 bool all_passed(const std::vector<GateResult>& gates) {
     return std::ranges::all_of(gates, &GateResult::passed);
+}
+
+Status check_confirmed(const Migration& migration) {
+    if (!migration.sync.is_unconfirmed) return ok();
+    return refuse(fmt::format("the phase of '{0}' comes from a backup. Name the phase that it was in last: `penumbra "
+                              "switch {0} --to PHASE --force --reason TEXT`",
+                              migration.name));
 }
 
 Status may_run(JobKind kind, Phase phase) {

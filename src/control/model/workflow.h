@@ -96,7 +96,7 @@ struct Facts {
     std::optional<JobKind> running;
     Health health;
     bool has_failed_over = false;
-    bool is_in_doubt = false;
+    
     std::vector<GateResult> decided;  ///< the gates of data_gates.h and of Readiness
 };
 
@@ -104,6 +104,9 @@ struct Facts {
 GateResult check(MoveGate gate, const Move& move, const Facts& facts);
 std::vector<GateResult> check_all(const Move& move, const Facts& facts);
 bool all_passed(const std::vector<GateResult>& gates);
+
+/// Errc::conflict while the phase of the migration comes from a backup.
+Status check_confirmed(const Migration& migration);
 
 /// Which jobs a phase has room for, with the remedy where it has none.
 Status may_run(JobKind kind, routing::Phase phase);

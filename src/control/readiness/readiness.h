@@ -23,6 +23,8 @@ class Readiness {
               proxy::LoginPolicy logins = {})
         : usage_(usage), logins_(std::move(logins)), source_(std::move(source)), target_(std::move(target)) {}
 
+    ClusterProbe& probe(routing::Side side) { return side == routing::Side::source ? *source_ : *target_; }
+
     /// The setting usage-window.
     void set_window(Nanos window) { window_ = window; }
     /// In the order of kGates. Verdicts are kept, so a call that runs out of time leaves less for the next one.

@@ -17,10 +17,12 @@ const GateResult* closed_gate(const ChangeReport& report) {
     return found == report.gates.end() ? nullptr : &*found;
 }
 
-std::optional<JobKind> job_that_opens(const GateResult& gate) {
-    if (gate.gate == MoveGate::copied) return JobKind::copy;
-    if (gate.gate == MoveGate::verified || gate.gate == MoveGate::in_step) return JobKind::verify;
-    return std::nullopt;
+/// The job that is due before the next change. A shadow in shadow_sync is a standby, so that goal requires proof.
+std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof) {
+    const bool is_about_rows = gate != nullptr && (gate->gate == MoveGate::copied || gate->gate == MoveGate::verified ||
+                                                   gate->gate == MoveGate::in_step);
+    if (!is_about_rows && !(needs_proof && health.next_job == NextJob::repair)) return std::nullopt;
+    return gate != nullptr && gate->gate == MoveGate::copied ? JobKind::copy : JobKind::verify;
 }
 
 bool opens_unaided(const GateResult& gate) {
@@ -153,7 +155,9 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
         order.dry_run = true;
         const auto looked = co_await coordinator_.change(order);
         const auto* gate = closed_gate(looked);
-        const auto kind = gate ? job_that_opens(*gate) : std::nullopt;
+        const auto now = coordinator_.find(member->name);
+        const auto health = now ? coordinator_.health().of(now.value()) : Health();
+        const auto kind = job_before(gate, health, !gate && next == spec.goal && next == routing::Phase::shadow_sync);
         if (kind && !member->tried.contains(*kind)) co_return kind;
         if (next == spec.goal && rollout_.plan.waves[rollout_.wave].prepares) {
             member->state = MemberState::arrived;
@@ -177,8 +181,11 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
 Task<void> WaveMover::start_job(WaveMember* member, JobKind kind) {
     const auto& spec = rollout_.spec;
     const PaceChange pace{std::nullopt, spec.rows_per_second, spec.parallelism};
-    const bool repairs = kind == JobKind::verify && spec.repairs;
-    const auto newer = repairs && spec.discards_newer ? NewerValues::discard : NewerValues::keep;
+    // Penumbra would repair a shadow that lacks proof by itself. Known differences are the operator's decision.
+    const auto found = coordinator_.find(member->name);
+    const bool lacks_proof = found && !found.value().sync.doubt.empty() && found.value().sync.differences.empty();
+    const bool repairs = kind == JobKind::verify && (spec.repairs || lacks_proof);
+    const auto newer = repairs && spec.repairs && spec.discards_newer ? NewerValues::discard : NewerValues::keep;
     const auto started = co_await coordinator_.start_job(member->name, kind, repairs, pace, rollout_.by, newer);
     if (started) {
         member->job = started.value().record.id;

@@ -1,4 +1,5 @@
 #include "control/store/book.h"
+#include "control/model/overlaps.h"
 
 #include <algorithm>
 
@@ -11,6 +12,7 @@ namespace {
 /// Copies what a switch can change.
 void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.name = migration.name;
+    if (!migration.scope.all_tenants()) scope.scope.except = migration.scope.except;
     scope.unknown_timestamp = unknown_timestamp(migration);
     scope.primary = routing::primary_of(migration.phase);
     scope.source_known_until = source_known_until(migration);
@@ -18,14 +20,17 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
 
 }  // namespace
 
-Migration* Book::find(routing::ScopeId id) {
+const Migration* Book::find(routing::ScopeId id) const {
     const auto found = migrations_.find(id);
     return found == migrations_.end() ? nullptr : &found->second;
 }
 
 Result<Migration> Book::lookup(std::string_view name_or_tenant) const {
     if (const auto named = index_.named(name_or_tenant)) return migrations_.at(*named);
-    const auto owners = index_.of_tenant(name_or_tenant);
+    auto owners = index_.of_tenant(name_or_tenant);
+    std::erase_if(owners, [&](routing::ScopeId id) {
+        return std::ranges::count(migrations_.at(id).scope.tenants, name_or_tenant) == 0;
+    });
     if (owners.empty())
         return fail(
             Errc::not_found,
@@ -38,15 +43,42 @@ Result<Migration> Book::lookup(std::string_view name_or_tenant) const {
     return migrations_.at(owners.front());
 }
 
-void Book::put(Migration migration) {
-    const auto [stored, is_new] = migrations_.try_emplace(migration.id);
-    if (!is_new) index_.remove(stored->second);
-    index_.add(migration);
-    stored->second = std::move(migration);
+void Book::load(std::vector<Migration> migrations) {
+    for (auto& migration : migrations) {
+        index_.add(migration);
+        migrations_.emplace(migration.id, std::move(migration));
+    }
+    resolve_overlaps(migrations_);
+}
+
+bool Book::put(const Migration& migration) {
+    const auto [known, is_new] = migrations_.try_emplace(migration.id, migration);
+    auto& kept = known->second;
+    const bool was_wide = kept.scope.all_tenants();
+    if (!is_new) index_.remove(kept);
+    kept.scope = migration.scope;
+    kept.epoch = migration.epoch;
+    index_.add(kept);
+    // A new migration of named tenants comes with its own Scope::except, and no rest can overlap it.
+    if (is_new && !was_wide) return false;
+    resolve_overlaps(migrations_);
+    return !is_new || std::ranges::any_of(migrations_, [](const auto& one) { return !one.second.scope.all_tenants(); });
 }
 
 void Book::erase(routing::ScopeId id) {
     if (const auto removed = migrations_.extract(id)) index_.remove(removed.mapped());
+    resolve_overlaps(migrations_);
+}
+
+void Book::set_cleaned(routing::ScopeId id, std::vector<routing::Scope> cleaned) {
+    migrations_.at(id).scope.cleaned = std::move(cleaned);
+}
+
+std::vector<const Migration*> Book::pointers() const {
+    std::vector<const Migration*> all;
+    all.reserve(migrations_.size());
+    for (const auto& [id, migration] : migrations_) all.push_back(&migration);
+    return all;
 }
 
 std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, const routing::Scope& scope) const {
@@ -59,8 +91,95 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
     return rivals;
 }
 
-Task<Status> Book::store_sync(routing::ScopeId id) {
-    return on_store([id, record = migrations_.at(id).sync](StateStore& store) { return store.set_sync(id, record); });
+void Book::change(Migration& migration, const Event& event, WallMicros at) {
+    const auto proof = [&] { return std::tuple(migration.phase, migration.sync.proven_at, migration.sync.is_unconfirmed); };
+    const auto before = proof();
+    control::apply(migration, event, at);
+    if (proof() != before && on_proof_change_) on_proof_change_(migration.id);
+}
+
+void Book::note(routing::ScopeId id, const Event& event, std::optional<WallMicros> at) {
+    const auto found = migrations_.find(id);
+    if (found == migrations_.end()) return;
+    change(found->second, event, at.value_or(Shard::here().clock().wall_micros()));
+    unstored_.insert(id);
+}
+
+Task<Status> Book::apply(routing::ScopeId id, Event event, Write write) {
+    const auto now = Shard::here().clock().wall_micros();
+    const Write write_result = [event, now, write = std::move(write)](StateStore& store, Migration migration) {
+        control::apply(migration, event, now);
+        return write(store, std::move(migration));
+    };
+    auto stored = co_await store(id, write_result);
+    if (stored) change(migrations_.at(id), event, now);
+    co_return stored;
+}
+
+Task<Status> Book::store(routing::ScopeId id, Write write) {
+    const auto turn = co_await writes_.take(SIZE_MAX);
+    if (!find(id)) co_return fail(Errc::not_found, "the migration no longer exists");
+    const bool was_noted = unstored_.erase(id) > 0;
+    auto storing = on_store([write, migration = *find(id)](StateStore& store) { return write(store, migration); });
+    const auto stored = co_await std::move(storing);
+    if (!stored) {
+        if (was_noted) unstored_.insert(id);
+        co_return fail(stored.error());
+    }
+    if (!find(id)) co_return fail(Errc::not_found, "the migration no longer exists");
+    auto& own = migrations_.at(id).epoch;
+    own = std::max(own, stored.value());
+    epoch = std::max(epoch, own);
+    co_return ok();
+}
+
+void Book::note_table(const TableName& name, const TableRecord& record) {
+    unstored_tables_[name] = record;
+    if (record.identity[0].empty() && record.identity[1].empty()) {
+        tables_.erase(name);
+    } else {
+        tables_[name] = record;
+    }
+}
+
+Task<Status> Book::flush() {
+    const auto turn = co_await writes_.take(SIZE_MAX);
+    const auto ids = std::exchange(unstored_, {});
+    const auto tables = std::exchange(unstored_tables_, {});
+    const auto record = service != stored_service_ ? std::optional(service) : std::nullopt;
+    std::vector<Migration> noted;
+    for (const auto id : ids) {
+        if (const auto* migration = find(id)) noted.push_back(*migration);
+    }
+    if (noted.empty() && tables.empty() && !record) co_return ok();
+    auto storing = on_store([noted = std::move(noted), tables, record](StateStore& store) -> Status {
+        TRY(store.put(noted));
+        if (!tables.empty()) {
+            TRY(store.put_tables(tables));
+        }
+        return record ? store.set_service(*record) : ok();
+    });
+    auto stored = co_await std::move(storing);
+    if (!stored) {
+        unstored_.insert(ids.begin(), ids.end());
+        unstored_tables_.insert(tables.begin(), tables.end());
+    } else if (record) {
+        stored_service_ = *record;
+    }
+    co_return stored;
+}
+
+Task<Status> Book::load_records() {
+    auto reading = on_store([](StateStore& store) -> Result<std::tuple<ClusterRecords, TableRecords, ServiceRecord>> {
+        TRY(auto known, store.clusters());
+        TRY(auto tables, store.tables());
+        TRY(auto record, store.service());
+        return std::tuple(std::move(known), std::move(tables), std::move(record));
+    });
+    auto read = co_await std::move(reading);
+    CO_TRY(std::tie(clusters, tables_, service), std::move(read));
+    stored_service_ = service;
+    co_return ok();
 }
 
 Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {

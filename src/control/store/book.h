@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -10,14 +11,20 @@
 
 #include "base/result.h"
 #include "control/model/migration.h"
+#include "control/model/ownership.h"
+#include "control/model/shadow_state.h"
 #include "control/store/migration_index.h"
 #include "control/store/state_store.h"
 #include "runtime/async.h"
+#include "runtime/turnstile.h"
 #include "sync/replay/replayer.h"
 
 namespace penumbra::control {
 
-/// The control plane's memory: every migration as the store has it. Written on the control shard, to the store first.
+/// The control plane's memory, and the only writer of the migrations in the store. Lives on the control shard.
+///
+/// An event that a command causes is stored first, and has no effect if that fails. An event that has happened anyway
+/// takes effect in memory at once, and flush() stores it as soon as the store accepts it.
 class Book {
   public:
     explicit Book(StateStore& store) : store_(store) {}
@@ -36,29 +43,56 @@ class Book {
         });
     }
 
-    Migration* find(routing::ScopeId id);
+    const Migration* find(routing::ScopeId id) const;
     /// By name; or by a tenant that exactly one migration moves.
     Result<Migration> lookup(std::string_view name_or_tenant) const;
-    /// Adds or replaces a migration. This is the only way to change a name or a scope.
-    void put(Migration migration);
+    /// These two follow the store, and keep the scopes apart: see overlaps.h.
+    void load(std::vector<Migration> migrations);
+    /// Adds a migration, or changes its scope and epoch. Returns whether the scope of another one has changed.
+    bool put(const Migration& migration);
     void erase(routing::ScopeId id);
+    void set_cleaned(routing::ScopeId id, std::vector<routing::Scope> cleaned);
     /// Copies of the migrations that can conflict with a new one of this name and scope.
     std::map<routing::ScopeId, Migration> rivals_of(std::string_view name, const routing::Scope& scope) const;
-    std::map<routing::ScopeId, Migration>& all() { return migrations_; }
     const std::map<routing::ScopeId, Migration>& all() const { return migrations_; }
+    std::vector<const Migration*> pointers() const;
 
-    /// Stores the migration's SyncRecord as it is in memory.
-    Task<Status> store_sync(routing::ScopeId id);
+    /// Stores the result of the event with `write`, and applies the event if that succeeds. The default stores it under
+    /// the next epoch.
+    using Write = std::function<Result<routing::Epoch>(StateStore&, Migration)>;
+    Task<Status> apply(routing::ScopeId id, Event event, Write write = &StateStore::advance);
+    /// Stores a migration as it is in memory.
+    Task<Status> store(routing::ScopeId id, Write write = &StateStore::advance);
+    /// Applies the event in memory. Does nothing if the migration is gone.
+    void note(routing::ScopeId id, const Event& event, std::optional<WallMicros> at = std::nullopt);
+    void note_table(const TableName& name, const TableRecord& record);
+    /// Stores what was noted, and the ServiceRecord. The migrations go first, since the others say what was noted.
+    Task<Status> flush();
+    /// Called when the phase, the proof or the confirmation of a migration has changed.
+    void on_proof_change(std::function<void(routing::ScopeId)> listener) { on_proof_change_ = std::move(listener); }
+
+    const TableRecords& tables() const { return tables_; }
+    Task<Status> load_records();
+
     Task<Status> set_cluster(routing::Side side, ClusterRecord record);
     const ClusterRecord& cluster(routing::Side side) const { return clusters[static_cast<std::size_t>(side)]; }
 
     routing::Epoch epoch{0};
     ClusterRecords clusters;
+    ServiceRecord service;
     std::optional<routing::ScopeId> changing;  ///< an ordinary change of its phase is being carried out
 
   private:
+    void change(Migration& migration, const Event& event, WallMicros at);
+
     StateStore& store_;
     std::map<routing::ScopeId, Migration> migrations_;
+    TableRecords tables_;
+    std::set<routing::ScopeId> unstored_;
+    TableRecords unstored_tables_;
+    ServiceRecord stored_service_;
+    Turnstile writes_;  ///< a write takes its migration from memory when its turn has come
+    std::function<void(routing::ScopeId)> on_proof_change_;
     MigrationIndex index_;
     // Last, so that its thread has ended before the rest goes.
     Worker worker_{"state"};

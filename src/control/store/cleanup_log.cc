@@ -37,6 +37,22 @@ Result<routing::Scope> decode_cleaned(std::string_view text) {
     return scope;
 }
 
+routing::Scope by_spelling_keys(const routing::Scope& scope) {
+    routing::Scope keys{{}, scope.allow, scope.deny};
+    std::ranges::transform(scope.tenants, std::back_inserter(keys.tenants), spelling_key);
+    return keys;
+}
+
+/// Whether other migrations have all the rows that the cleanup deleted.
+bool leaves_out(const routing::Scope& scope, const routing::Scope& cleaned) {
+    return std::ranges::any_of(scope.except, [&](const routing::Scope& other) {
+        const auto is_named = [&](const std::string& tenant) { return std::ranges::count(other.tenants, tenant) > 0; };
+        return (other.allow.empty() || other.allow == cleaned.allow) &&
+               (other.deny.empty() || other.deny == cleaned.deny) &&
+               (other.all_tenants() || (!cleaned.all_tenants() && std::ranges::all_of(cleaned.tenants, is_named)));
+    });
+}
+
 std::string cleanup_note_name(routing::ScopeId id, WallMicros timestamp) {
     return fmt::format("{}:{}", id.value(), timestamp);
 }
@@ -57,7 +73,7 @@ Task<Status> CleanupLog::load() {
         const Key key(routing::ScopeId(static_cast<std::uint32_t>(*id)), static_cast<WallMicros>(*timestamp));
         cleanups_.emplace(key, std::move(scope));
     }
-    for (auto& [id, migration] : book_.all()) apply(migration);
+    for (const auto& [id, migration] : book_.all()) book_.set_cleaned(id, cleaned_of(migration));
     co_return ok();
 }
 
@@ -82,22 +98,27 @@ Task<Status> CleanupLog::add(Migration migration, WallMicros timestamp) {
     co_return ok();
 }
 
-void CleanupLog::apply(Migration& migration) const {
-    migration.scope.cleaned.clear();
-    if (!routing::is_shadowed(migration.phase)) return;
+std::vector<routing::Scope> CleanupLog::cleaned_of(const Migration& migration) const {
+    std::vector<routing::Scope> cleaned;
+    if (!routing::is_shadowed(migration.phase) || cleanups_.empty()) return cleaned;
+    const auto own = by_spelling_keys(migration.scope);
     for (const auto& [key, scope] : cleanups_) {
         const auto [id, timestamp] = key;
         // A scope of all tenants has left out the migrations before it.
         const bool was_left_out = scope.all_tenants() && migration.id < id;
-        if (was_left_out || timestamp > migration.shadow_since || !scope.overlaps(migration.scope)) continue;
-        migration.scope.cleaned.emplace_back(scope).cleaned_at = timestamp;
+        if (was_left_out || timestamp > migration.shadow_since || !by_spelling_keys(scope).overlaps(own) ||
+            leaves_out(migration.scope, scope))
+            continue;
+        cleaned.emplace_back(scope).cleaned_at = timestamp;
     }
+    return cleaned;
 }
 
-WallMicros CleanupLog::last_of(Migration migration) const {
-    apply(migration);
+WallMicros CleanupLog::last_of(Migration migration, WallMicros now) const {
+    migration.phase = routing::Phase::shadow_async;
+    migration.shadow_since = now;
     WallMicros last = 0;
-    for (const auto& cleaned : migration.scope.cleaned) last = std::max(last, cleaned.cleaned_at);
+    for (const auto& cleaned : cleaned_of(migration)) last = std::max(last, cleaned.cleaned_at);
     return last;
 }
 

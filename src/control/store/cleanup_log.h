@@ -17,10 +17,10 @@ class CleanupLog {
     Task<Status> load();
     /// Call it before the first tombstone is written.
     Task<Status> add(Migration migration, WallMicros timestamp);
-    /// Sets Scope::cleaned of a migration that is shadowed.
-    void apply(Migration& migration) const;
-    /// The timestamp of the last cleanup that apply() would set, or 0.
-    WallMicros last_of(Migration migration) const;
+    /// Scope::cleaned of the migration. Empty unless it is shadowed.
+    std::vector<routing::Scope> cleaned_of(const Migration& migration) const;
+    /// The timestamp of the last cleanup that concerns a shadowing that begins now, or 0.
+    WallMicros last_of(Migration migration, WallMicros now) const;
 
   private:
     using Key = std::pair<routing::ScopeId, WallMicros>;

@@ -31,6 +31,12 @@ Result<Record> decode_note(std::string_view text, Fill fill) {
 std::string encode_sync(const SyncRecord& record) {
     if (record == SyncRecord()) return {};
     return json::serialize(json::object{{"partial", record.is_partial},
+                                        {"proven_at", record.proven_at.value_or(-1)},
+                                        {"differences", record.differences},
+                                        {"only_copy", record.has_only_copy},
+                                        {"unconfirmed", record.is_unconfirmed},
+                                        {"rebuilt", record.is_rebuilt},
+                                        {"repaired", record.repair_has_run},
                                         {"promoting", record.is_promoting},
                                         {"cleaned_at", record.cleaned_at},
                                         {"doubt", record.doubt},
@@ -44,6 +50,13 @@ Result<SyncRecord> decode_sync(std::string_view text) {
         record = {in.at("partial").as_bool(), std::string(in.at("doubt").as_string()), in.at("doubt_since").as_int64()};
         if (const auto at = in.at("failed_over_at").as_int64(); at != 0) record.failed_over_at = at;
         record.is_promoting = etcd::flag(in, "promoting");
+        if (const auto* at = in.as_object().if_contains("proven_at"); at && at->as_int64() >= 0)
+            record.proven_at = at->as_int64();
+        record.differences = etcd::text(in, "differences");
+        record.has_only_copy = etcd::flag(in, "only_copy");
+        record.is_unconfirmed = etcd::flag(in, "unconfirmed");
+        record.is_rebuilt = etcd::flag(in, "rebuilt");
+        record.repair_has_run = etcd::flag(in, "repaired");
         if (const auto* at = in.as_object().if_contains("cleaned_at")) record.cleaned_at = at->as_int64();
         for (std::size_t cause = 0; cause < kCauses.size(); ++cause) {
             if (etcd::text(in, "cause") == kCauses[cause]) record.cause = static_cast<SyncRecord::Cause>(cause);

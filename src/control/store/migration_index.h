@@ -12,6 +12,10 @@
 
 namespace penumbra::control {
 
+/// Equal for the spellings of one UUID, number or blob: it has no capitals, zeros or punctuation. Tenants with the same
+/// key may still differ, which only the type of their column tells.
+std::string spelling_key(std::string_view tenant);
+
 /// Finds migrations by name and by tenant, so that a command does not visit thousands of them.
 class MigrationIndex {
   public:

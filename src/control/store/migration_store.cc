@@ -60,24 +60,4 @@ void MigrationStore::put(Batch& batch, const Rows& before, Migration migration) 
     });
 }
 
-void put_in_doubt(Migration& migration, std::string_view why, WallMicros now) {
-    if (!routing::is_shadowed(migration.phase)) return;
-    migration.sync.doubt = why;
-    // The clock of this host may be behind the clock that timed the last verify.
-    migration.sync.doubt_since = std::max(now, migration.verify.started_at.value_or(0) + 1);
-    migration.sync.cause = SyncRecord::Cause::other;
-}
-
-void outdate_verify(Migration& migration, std::string_view why) {
-    if (migration.verify.state != VerifyState::none && migration.verify.outdated.empty())
-        migration.verify.outdated = why;
-}
-
-void fail_running_verify(Migration& migration, std::string_view why, WallMicros now) {
-    if (migration.verify.state != VerifyState::running) return;
-    migration.verify.state = VerifyState::failed;
-    migration.verify.finished_at = now;
-    migration.verify.error = why;
-}
-
 }  // namespace penumbra::control

@@ -33,10 +33,4 @@ class MigrationStore {
     std::set<std::string> names_;
 };
 
-/// Marks a shadowed migration as `unknown` until the next clean verify.
-void put_in_doubt(Migration& migration, std::string_view why, WallMicros now);
-/// Voids the last verify, unless there is none or it is void already.
-void outdate_verify(Migration& migration, std::string_view why);
-void fail_running_verify(Migration& migration, std::string_view why, WallMicros now);
-
 }  // namespace penumbra::control

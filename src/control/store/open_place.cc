@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
 #include "control/store/record_rows.h"
 #include "control/store/sqlite_backend.h"
@@ -55,9 +56,11 @@ Status record_crash(const OpenPlace& opened, const storage::StateDirectory& dire
     Batch batch;
     const auto now = Clock::system().wall_micros();
     opened.migrations->update_all(batch, [&](Migration& migration) {
-        if (lacks_journal) put_in_doubt(migration, "the journal of another proxy may have had pending writes", now);
+        if (lacks_journal)
+            apply(migration, event::WritesLost{"the journal of another proxy may have had pending writes"}, now);
         if (remains && !remains->was_open(migration.id.value())) return;
-        outdate_verify(migration, "penumbra did not shut down cleanly, so a request may have reached only one cluster");
+        constexpr auto kWhy = "penumbra did not shut down cleanly, so a request may have reached only one cluster";
+        apply(migration, event::WriterDied{kWhy}, now);
     });
     return opened.rows->commit(std::move(batch), RowStore::Write::recovery);
 }

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <sstream>
 
+#include "control/model/overlaps.h"
+#include "control/model/shadow_state.h"
 #include "control/store/adjustment_rows.h"
 #include "control/store/failover_records.h"
+#include "control/store/ownership_rows.h"
 #include "control/store/records.h"
 #include "control/store/row_json.h"
 
@@ -82,6 +85,10 @@ Status decode_migration_notes(const Rows& notes, Migration& migration) {
     migration.scope.is_rest = notes.contains(row_key(kRestNotes, id));
     TRY(const auto sync_note, read_note(notes, row_key(kSyncNotes, id)));
     TRY(migration.sync, decode_sync(sync_note));
+    // An older release writes its own members only, also over a later record.
+    const bool has_proof = sync_note.empty() ? !routing::is_shadowed(migration.phase)
+                                             : sync_note.find(R"("proven_at":)") != std::string::npos;
+    if (!has_proof) derive_proof(migration);
     return ok();
 }
 
@@ -256,12 +263,20 @@ Rows rows_of(const RoutingState& state) {
     set_note(rows, kClustersNote, encode_clusters(state.clusters));
     set_note(rows, kFailoverNote, encode_failover(state.failover));
     set_note(rows, kObservationsNote, encode_observations(state.observations));
+    for (const auto& [name, table] : state.tables) apply_changes({table_change(name, table)}, rows);
+    apply_changes({service_change(state.service)}, rows);
+    for (const auto& [name, text] : state.cleanups) set_note(rows, std::string(kCleanupNotes) + name, text);
     for (const auto& [key, adjustment] : state.adjustments) apply_changes({adjustment_change(adjustment)}, rows);
     return rows;
 }
 
 Result<std::vector<Migration>> migrations_in(const Rows& rows) {
-    return decode_table(rows, kMigrationRows, rows, decode_migration);
+    TRY(auto migrations, decode_table(rows, kMigrationRows, rows, decode_migration));
+    Migrations by_id;
+    for (const auto& migration : migrations) by_id.emplace(migration.id, migration);
+    resolve_overlaps(by_id);
+    for (auto& migration : migrations) migration = std::move(by_id.at(migration.id));
+    return migrations;
 }
 
 Result<std::vector<JobRecord>> jobs_in(const Rows& rows, const Rows& notes) {
@@ -297,6 +312,9 @@ Result<RoutingState> routing_notes_in(const Rows& rows) {
     TRY(const auto observations, read_note(rows, kObservationsNote));
     TRY(state.observations, decode_observations(observations));
     TRY(state.adjustments, adjustments_in(rows));
+    TRY(state.tables, tables_in(rows));
+    TRY(state.service, service_in(rows));
+    TRY(state.cleanups, notes_below(rows, kCleanupNotes));
     return state;
 }
 

@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "control/model/adjustment.h"
 #include "control/model/migration.h"
+#include "control/model/ownership.h"
 #include "control/store/rows.h"
 #include "etcd/options.h"
 #include "sync/evidence/observations.h"
@@ -31,6 +32,9 @@ struct RoutingState {
     sync::Observations::Seen observations = {};
     std::uint64_t last_migration_id = 0, last_job_id = 0, last_audit_id = 0;
     Adjustments adjustments = {};
+    TableRecords tables = {};
+    ServiceRecord service = {};
+    std::map<std::string, std::string> cleanups = {};  ///< the notes of the CleanupLog
 };
 
 /// Compares the epoch, then the version. Neither decreases in a healthy store. The exception is a leader of an older

@@ -82,6 +82,14 @@ Result<std::string> read_note(const Rows& rows, std::string_view key) {
                                    [](const boost::json::object& row) { return text_column(row, "value"); });
 }
 
+Result<std::map<std::string, std::string>> notes_below(const Rows& rows, std::string_view prefix) {
+    std::map<std::string, std::string> notes;
+    for (auto row = rows.lower_bound(prefix); row != rows.end() && row->first.starts_with(prefix); ++row) {
+        TRY(notes[row->first.substr(prefix.size())], read_note(rows, row->first));
+    }
+    return notes;
+}
+
 RowChange number_change(std::string_view key, std::uint64_t number) {
     if (key.starts_with(kNoteRows)) return note_change(key, std::to_string(number));
     return {std::string(key), std::to_string(number)};

@@ -59,6 +59,9 @@ std::vector<RowChanges> in_steps(RowChanges changes);
 RowChange note_change(std::string_view key, std::string_view text);
 void set_note(Rows& rows, std::string_view key, std::string_view text);
 Result<std::string> read_note(const Rows& rows, std::string_view key);
+/// The notes whose keys begin with `prefix`, by the rest of their keys.
+Result<std::map<std::string, std::string>> notes_below(const Rows& rows, std::string_view prefix);
+
 /// These two take a sequence or a note. A missing row is 0.
 RowChange number_change(std::string_view key, std::uint64_t number);
 Result<std::uint64_t> read_number(const Rows& rows, std::string_view key);

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
 #include "control/store/job_store.h"
 #include "control/store/open_place.h"
@@ -66,18 +67,17 @@ void keep_counters(RoutingState& state, const Rows& rows) {
 /// Stores `state` with the jobs and audit entries of `history`, and leaves finish_replacing() to the caller.
 /// `verb` is "rebuild" or "restore".
 Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows& stored, RoutingState state,
-                             const Rows& history, WallMicros now) {
+                             const Rows& history, bool phases_are_known, WallMicros now) {
     const auto why = fmt::format("`penumbra state {}` replaced the state", verb);
     keep_counters(state, stored);
     ++state.version;
     for (auto& migration : state.migrations) {
         state.last_migration_id = std::max<std::uint64_t>(state.last_migration_id, migration.id.value());
-        put_in_doubt(migration, why, now);
-        fail_running_verify(migration, why, now);
-        if (routing::is_shadowed(migration.phase)) outdate_verify(migration, why);
-        if (migration.copy.state == CopyState::running)
-            migration.copy = {CopyState::failed, migration.copy.rows, now, migration.copy.outdated, why};
+        apply(migration, event::StateRestored{why, phases_are_known}, now);
     }
+    state.service.was_restored |= verb == "restore";
+    if (!phases_are_known && state.default_phase == routing::Phase::source_only) state.service.unconfirmed = {""};
+
     Rows wanted;
     TRY(auto jobs, jobs_in(history, history));
     for (auto& job : jobs) {
@@ -162,7 +162,7 @@ Result<RoutingState> rebuild_etcd(const etcd::Options& etcd, const RoutingState&
     TRY(const auto backend, EtcdBackend::inspect(etcd, OwnerRole::rebuild, nullptr));
     TRY(backend->take());
     TRY(const auto stored, without_checkpoints(*backend));
-    TRY(auto rebuilt, recover(*backend, "rebuild", stored, state, stored, now));
+    TRY(auto rebuilt, recover(*backend, "rebuild", stored, state, stored, true, now));
     TRY(finish_replacing(*backend));
     return rebuilt;
 }
@@ -209,8 +209,13 @@ Result<RoutingState> restore_state(const StatePlace& place, const std::filesyste
         TRY(check_restorable(place, stored, state, copy, options));
         TRY(remote->take());
     }
+    // check_restorable() has compared the backup with every state that is not older.
+    const auto current = routing_state_in(stored);
+    const bool is_compared =
+        !is_older(copy, state) || (current && !stored.contains(kMovingFromNote) && !is_older(current.value(), state));
     keep_counters(state, rows_of(copy));
-    TRY(auto restored, recover(backend, "restore", stored, std::move(state), backup, now));
+    TRY(auto restored,
+        recover(backend, "restore", stored, std::move(state), backup, is_compared || options.allow_rollback, now));
     if (remote) {
         const auto record = backup.find(kFleetRecordKey);
         TRY(remote->write_key(kFleetRecordKey, record == backup.end() ? std::nullopt : std::optional(record->second)));

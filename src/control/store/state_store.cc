@@ -7,12 +7,14 @@
 
 #include "base/inject.h"
 #include "base/log.h"
+#include "control/model/shadow_state.h"
 #include "control/store/adjustment_rows.h"
 #include "control/store/audit_store.h"
 #include "control/store/checkpoint_store.h"
 #include "control/store/failover_records.h"
 #include "control/store/job_store.h"
 #include "control/store/open_place.h"
+#include "control/store/ownership_rows.h"
 #include "control/store/record_rows.h"
 #include "control/store/records.h"
 #include "control/store/sqlite_backend.h"
@@ -25,29 +27,11 @@ using routing::ScopeId;
 
 namespace {
 
-/// Takes the migration's record of this kind of job from `from`.
-void copy_job_summary(const JobRecord& job, const Migration& from, Migration& to) {
-    const auto take = [&](const auto& record, auto& into) {
-        into = record;
-        if (into.state != decltype(into.state)::failed) {
-            into.error.clear();
-        } else if (into.error.empty()) {
-            into.error = job.error;
-        }
-    };
-    if (job.kind == JobKind::copy) {
-        take(from.copy, to.copy);
-    } else if (job.kind == JobKind::verify) {
-        take(from.verify, to.verify);
-    }
-}
-
-Result<std::map<std::string, std::string>> notes_below(const Rows& rows, std::string_view prefix) {
-    std::map<std::string, std::string> notes;
-    for (auto row = rows.lower_bound(prefix); row != rows.end() && row->first.starts_with(prefix); ++row) {
-        TRY(notes[row->first.substr(prefix.size())], read_note(rows, row->first));
-    }
-    return notes;
+/// Whether the checkpoints of a copy, verify or cleanup still describe work to be done.
+bool keeps_checkpoints(const Migration& before, const Migration& after) {
+    return routing::primary_of(before.phase) == routing::primary_of(after.phase) &&
+           routing::is_shadowed(before.phase) == routing::is_shadowed(after.phase) &&
+           before.shadow_since == after.shadow_since;
 }
 
 Batch note_batch(std::string_view prefix, const std::map<std::string, std::string>& notes) {
@@ -70,7 +54,7 @@ struct StateStore::State {
     Status commit(Batch batch, RowStore::Write how = RowStore::Write::atomic);
     void update_copy();
     Result<Epoch> next_epoch(Batch& batch) const;
-    Status update(ScopeId id, const std::function<void(Migration&)>& change);
+    void put(Batch& batch, const Migration& migration);
     Status update_progress(Batch& batch, const JobRecord& job);
     void prune_if_due();
     Result<bool> prune();
@@ -100,7 +84,10 @@ Status StateStore::State::open_jobs() {
         if (migration.copy.state != CopyState::failed && migration.verify.state != VerifyState::failed) continue;
         for (const auto kind : {JobKind::copy, JobKind::verify}) {
             TRY(const auto job, jobs.last(migration.id, kind));
-            if (job) copy_job_summary(*job, migration, migration);
+            auto& error = kind == JobKind::copy ? migration.copy.error : migration.verify.error;
+            const bool has_failed = kind == JobKind::copy ? migration.copy.state == CopyState::failed
+                                                          : migration.verify.state == VerifyState::failed;
+            if (job && has_failed && error.empty()) error = job->error;
         }
         migrations.update(reasons, migration.id, [&](Migration& stored) { stored = migration; });
     }
@@ -131,10 +118,15 @@ Result<Epoch> StateStore::State::next_epoch(Batch& batch) const {
     return Epoch(epoch);
 }
 
-Status StateStore::State::update(ScopeId id, const std::function<void(Migration&)>& change) {
-    Batch batch;
-    migrations.update(batch, id, change);
-    return commit(std::move(batch));
+void StateStore::State::put(Batch& batch, const Migration& migration) {
+    migrations.update(batch, migration.id, [&](Migration& stored) {
+        if (!keeps_checkpoints(stored, migration)) CheckpointStore::forget(batch, migration.id);
+        auto scope = std::move(stored.scope);
+        const auto epoch = std::max(stored.epoch, migration.epoch);
+        stored = migration;
+        stored.scope = std::move(scope);
+        stored.epoch = epoch;
+    });
 }
 
 Status StateStore::State::update_progress(Batch& batch, const JobRecord& job) {
@@ -281,7 +273,9 @@ Result<std::map<std::string, std::string>> StateStore::cleanup_notes() {
 }
 
 Status StateStore::set_cleanup_notes(const std::map<std::string, std::string>& notes) {
-    return state_->commit(note_batch(kCleanupNotes, notes));
+    auto batch = note_batch(kCleanupNotes, notes);
+    batch.raises_version = true;
+    return state_->commit(std::move(batch));
 }
 
 Result<std::map<std::string, std::string>> StateStore::usage_notes() {
@@ -342,19 +336,36 @@ Result<Epoch> StateStore::set_failover(FailoverRecord record) {
     return record.epoch;
 }
 
-Status StateStore::set_sync(ScopeId id, const SyncRecord& record) {
-    return state_->update(id, [&](Migration& stored) { stored.sync = record; });
-}
-
-Status StateStore::set_sync(const std::vector<std::pair<ScopeId, SyncRecord>>& records) {
+Status StateStore::put(const std::vector<Migration>& migrations) {
     constexpr std::size_t kPerTransaction = 100;
-    const std::map<ScopeId, SyncRecord> last_of_each(records.rbegin(), records.rend());
     Batch batch;
-    for (const auto& one : last_of_each) {
-        state_->migrations.update(batch, one.first, [&](Migration& stored) { stored.sync = one.second; });
+    for (const auto& migration : migrations) {
+        state_->put(batch, migration);
         if (batch.changes.size() < kPerTransaction) continue;
         TRY(state_->rows.commit(std::exchange(batch, {})));
     }
+    return state_->commit(std::move(batch));
+}
+
+Result<TableRecords> StateStore::tables() {
+    return tables_in(state_->rows.routing());
+}
+
+Status StateStore::put_tables(const TableRecords& changed) {
+    Batch batch;
+    for (const auto& [name, record] : changed) batch.add(table_change(name, record));
+    batch.raises_version = true;
+    return state_->commit(std::move(batch), RowStore::Write::in_steps);
+}
+
+Result<ServiceRecord> StateStore::service() {
+    return service_in(state_->rows.routing());
+}
+
+Status StateStore::set_service(const ServiceRecord& record) {
+    Batch batch;
+    batch.add(service_change(record));
+    batch.raises_version = true;
     return state_->commit(std::move(batch));
 }
 
@@ -382,30 +393,17 @@ Result<Epoch> StateStore::set_scope(const Migration& migration) {
     return epoch;
 }
 
-Result<Epoch> StateStore::advance(const Migration& migration, Work work, std::optional<Epoch> decided) {
+Result<Epoch> StateStore::advance(Migration migration) {
     if (!state_->migrations.contains(migration.id))
         return fail(Errc::not_found, fmt::format("state store: migration '{}' no longer exists", migration.name));
     Batch batch;
-    TRY(const auto epoch, decided ? Result<Epoch>(*decided) : state_->next_epoch(batch));
-    state_->migrations.update(batch, migration.id, [&](Migration& stored) {
-        stored.phase = migration.phase;
-        stored.epoch = epoch;
-        stored.shadow_since = migration.shadow_since;
-        stored.last_switch = migration.last_switch;
-        stored.sync = migration.sync;
-        if (work != Work::forget_all) return;
-        stored.copy = {};
-        stored.verify = {};
-    });
-    if (work != Work::keep) CheckpointStore::forget(batch, migration.id);
+    TRY(const auto epoch, state_->next_epoch(batch));
+    migration.epoch = epoch;
+    state_->put(batch, migration);
     // A test makes the disk slow here, while the fence is up: requests that the fence does not hold then show.
     if (INJECT("control.slow_disk")) std::this_thread::sleep_for(Millis(300));
     TRY(state_->commit(std::move(batch)));
     return epoch;
-}
-
-Status StateStore::set_last_switch(ScopeId id, const LastSwitch& last) {
-    return state_->update(id, [&](Migration& stored) { stored.last_switch = last; });
 }
 
 Result<Epoch> StateStore::remove(ScopeId id) {
@@ -442,8 +440,7 @@ Result<JobId> StateStore::begin_job(const JobRecord& job, const Migration& migra
     auto paced = job;
     paced.pace = pace;
     TRY(const auto id, state_->jobs.create(batch, std::move(paced)));
-    state_->migrations.update(batch, migration.id,
-                              [&](Migration& stored) { copy_job_summary(job, migration, stored); });
+    state_->put(batch, migration);
     TRY(state_->commit(std::move(batch)));
     return id;
 }
@@ -451,16 +448,10 @@ Result<JobId> StateStore::begin_job(const JobRecord& job, const Migration& migra
 Status StateStore::end_job(const JobRecord& job, const Migration& migration) {
     Batch batch;
     TRY(state_->update_progress(batch, job));
-    state_->migrations.update(batch, migration.id,
-                              [&](Migration& stored) { copy_job_summary(job, migration, stored); });
+    state_->put(batch, migration);
     TRY(state_->commit(std::move(batch)));
     state_->prune_if_due();
     return ok();
-}
-
-Status StateStore::outdate(ScopeId id, JobKind kind, std::string_view why) {
-    return state_->update(
-        id, [&](Migration& stored) { (kind == JobKind::copy ? stored.copy.outdated : stored.verify.outdated) = why; });
 }
 
 Status StateStore::add_portions(const std::vector<CheckpointRow>& portions, const JobRecord& counts,
@@ -519,9 +510,10 @@ Status StateStore::mark_interrupted(WallMicros now) {
         TRY(state_->jobs.update(batch, running.id, cut_off));
     }
     for (const auto& migration : state_->migrations.all()) {
-        if (migration.verify.state != VerifyState::running) continue;
-        state_->migrations.update(batch, migration.id,
-                                  [now](Migration& stored) { fail_running_verify(stored, kWhy, now); });
+        const auto& verify = migration.verify;
+        if (verify.state != VerifyState::running) continue;
+        const event::VerifyEnded ended{VerifyState::failed, verify.rows, verify.differences, std::string(kWhy)};
+        state_->migrations.update(batch, migration.id, [&](Migration& stored) { apply(stored, ended, now); });
     }
     TRY(state_->commit(std::move(batch), RowStore::Write::recovery));
     return state_->audit.mark_interrupted();

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "control/model/adjustment.h"
 #include "control/model/migration.h"
+#include "control/model/ownership.h"
 #include "control/model/workflow.h"
 #include "control/store/checkpoint_row.h"
 #include "control/store/history_records.h"
@@ -115,24 +116,22 @@ class StateStore {
     Result<FailoverRecord> failover();
     /// Stores it under the next epoch.
     Result<routing::Epoch> set_failover(FailoverRecord record);
-    Status set_sync(routing::ScopeId id, const SyncRecord& record);
-    /// Uses one transaction for about 100 records, so a failure may leave some stored. Skips unknown scopes.
-    Status set_sync(const std::vector<std::pair<routing::ScopeId, SyncRecord>>& records);
+    Result<TableRecords> tables();
+    /// A failed write may leave some stored.
+    Status put_tables(const TableRecords& changed);
+    Result<ServiceRecord> service();
+    Status set_service(const ServiceRecord& record);
 
     Result<std::vector<Migration>> migrations();
     /// Gives it its id, which is never given out again, and the next epoch.
     Result<Migration> create(Migration migration);
     /// Its tenants and tables are others, from the epoch on that comes back.
     Result<routing::Epoch> set_scope(const Migration& migration);
-    /// What a change of phase does to the work behind it: a new direction makes copied portions void, the end of
-    /// shadowing also what was copied and verified.
-    enum class Work : std::uint8_t { keep, forget_portions, forget_all };
-    /// Moves it to `migration.phase` under the next epoch, with its shadow_since and last_switch. The epoch comes back.
-    /// Its copy and verify belong to its jobs and are not written, other than to forget them.
-    /// `decided` is the epoch of a failover, which the migration takes in place of the next one.
-    Result<routing::Epoch> advance(const Migration& migration, Work work, std::optional<routing::Epoch> decided = {});
-    /// How long the last change was waited for is known only after it.
-    Status set_last_switch(routing::ScopeId id, const LastSwitch& last);
+    /// Stores all but their scopes, and skips those that are gone. A migration whose primary or shadowing has changed
+    /// loses its checkpoints. One transaction takes about 100 rows, so a failure may leave some migrations stored.
+    Status put(const std::vector<Migration>& migrations);
+    /// The same for one migration, under the next epoch, which comes back.
+    Result<routing::Epoch> advance(Migration migration);
     Result<routing::Epoch> remove(routing::ScopeId id);
 
     Result<std::uint64_t> begin_audit(const AuditEntry& entry);
@@ -140,11 +139,9 @@ class StateStore {
     /// Newest first. Without a migration: of all, and what belongs to none.
     Result<std::vector<AuditEntry>> audit(std::optional<std::string_view> migration, std::size_t limit);
 
-    /// Stores the job, its pace and its migration's record of it (`copy` or `verify`, by the job's kind) together.
+    /// Stores the job, its pace and its migration together.
     Result<JobId> begin_job(const JobRecord& job, const Migration& migration, const sync::PaceOrder& pace = {});
     Status end_job(const JobRecord& job, const Migration& migration);
-    /// The migration's copy or verify counts no longer, for this reason, until another one begins.
-    Status outdate(routing::ScopeId id, JobKind kind, std::string_view why);
     /// The changes of a job's checkpoint, with the counts so far.
     Status add_portions(const std::vector<CheckpointRow>& portions, const JobRecord& counts,
                         const std::vector<CheckpointRow>& obsolete = {});

@@ -111,12 +111,10 @@ Task<void> keeps_what_a_lost_journal_may_have_had(World& w) {
     co_await add_migration(&w, "b", Phase::shadow_sync);
     const std::set both{w.migration("a").id, w.migration("b").id};
     w.source.down = true;
-    auto stored = co_await w.coordinator->lifecycle().doubt(both, SyncRecord::Cause::in_flight);
-    EXPECT_TRUE(stored);
+    for (const auto id : both) w.coordinator->book().note(id, event::WriterDied{"the leader was lost"});
     const auto verdicts = co_await fail_over(&w, Side::target, "a");
     EXPECT_EQ(verdicts, "safe ");
-    stored = co_await w.coordinator->lifecycle().doubt(both, SyncRecord::Cause::lost_journal);
-    EXPECT_TRUE(stored);
+    for (const auto id : both) w.coordinator->book().note(id, event::JournalLost{});
     EXPECT_EQ(w.coordinator->health().of(w.migration("b")).sync, SyncState::unknown);
     EXPECT_FALSE(leader_explains_doubt(w.migration("a")));
     EXPECT_TRUE(leader_explains_doubt(w.migration("b")));

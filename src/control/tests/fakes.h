@@ -184,6 +184,11 @@ class FakeCluster final : public ClusterView {
     Task<Result<PartitionSize>> measure(std::string, std::string, ListedKeys::Key, Deadline) override {
         co_return PartitionSize{10, 1000};
     }
+    Task<NodeStarts> node_starts(Deadline) override {
+        NodeStarts starts;
+        starts.nodes["node"] = started;
+        co_return starts;
+    }
     ClusterStatus status() const override { return {"Test Cluster", version_, 1, down ? 0u : 1u, {}, {}, replacement}; }
     bool is_up() const override { return !down; }
     Task<void> check(Nanos) override { co_return; }
@@ -193,6 +198,7 @@ class FakeCluster final : public ClusterView {
     Task<Result<cluster::OwnRights>> rights(Deadline) override { co_return may; }
 
     bool down = false;
+    std::int64_t started = 1;  ///< see NodeStarts
     std::vector<std::string> replacement;
     Micros ahead{0};
     Nanos slow{0};  ///< on its way to it, as in a stall
@@ -306,6 +312,18 @@ inline cql::SchemaPtr shop_schema(bool with_total = true) {
     plain.name = "settings";
     plain.columns.push_back(column("id", cql::TypeKind::int_, cql::ColumnKind::partition_key, 0));
     schema->add_table(plain);
+    return schema;
+}
+
+/// The schema after an administrator has dropped a table and created it again.
+inline cql::SchemaPtr with_new_table_id(const cql::Schema& before, std::string_view name) {
+    auto schema = std::make_shared<cql::Schema>();
+    schema->add_keyspace("shop", "{'class': 'SimpleStrategy', 'replication_factor': '1'}");
+    for (const auto* one : before.tables()) {
+        auto table = *one;
+        if (table.name == name) ++table.id.bytes[0];
+        schema->add_table(table);
+    }
     return schema;
 }
 

@@ -143,8 +143,8 @@ Mutation draw_mutation(const AppTable& table, const Features& features, Dice& di
     if (dice.percent(3)) return partition_deletion(table);
     if (draws(Feature::conditions, 30)) return draw_conditional(table, row, dice);
     // A copy cannot see the TTL of a row without cells, and a row's marker shows among statics.
-    const bool has_cells = table.columns == Columns::plain || table.columns == Columns::collections;
-    if (draws(Feature::ttls, 15) && has_cells) return draw_expiring(table, row, dice);
+    // Cassandra 4.1 does not report the TTL of a collection's element.
+    if (draws(Feature::ttls, 15) && table.columns == Columns::plain) return draw_expiring(table, row, dice);
     const auto offset =
         std::chrono::duration_cast<Micros>(dice.between(std::chrono::hours(25), std::chrono::hours(48)));
     if (draws(Feature::old_timestamps, 15)) return draw_dated(table, row, kEpoch - offset, dice);

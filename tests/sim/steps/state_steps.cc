@@ -1,6 +1,7 @@
 // The verbs of `penumbra state`, each with the event that calls for it.
 
 #include <algorithm>
+#include <ranges>
 #include <thread>
 
 #include "sim/steps/step.h"
@@ -35,8 +36,56 @@ void back_up(World& world, Dice& /*dice*/) {
     if (world.command(state_command(world, "backup", {"--to", backup_file()})).succeeded()) world.has_backup = true;
 }
 
-void lose_all_and_restore(World& world, Dice& /*dice*/) {
+/// Repeats a command that is refused while Penumbra or its fleet starts.
+void insist(World& world, const Words& words) {
+    constexpr int kAttempts = 6;
+    for (int attempt = 0; attempt < kAttempts && !world.command(words).succeeded(); ++attempt)
+        std::this_thread::sleep_for(Seconds(1 << attempt));
+}
+
+void confirm(World& world, const std::string& name, routing::Phase phase) {
+    world.refresh();
+    const auto* const migration = world.view.find(name);
+    if (migration && (migration->is_unconfirmed() || migration->phase != phase))
+        insist(world, {"switch", name, "--to", std::string(to_string(phase)), "--force", "--reason", "restored"});
+}
+
+Words creation_of(const MigrationView& migration) {
+    Words words{"migration", "create", migration.name};
+    if (migration.is_rest) words.emplace_back("--rest");
+    for (const auto& tenant : migration.tenants) words.insert(words.end(), {"--tenant", tenant});
+    for (const auto& pattern : migration.allowed) words.insert(words.end(), {"--table", pattern.text()});
+    for (const auto& pattern : migration.denied) words.insert(words.end(), {"--exclude-table", pattern.text()});
+    return words;
+}
+
+/// The operator knows the migrations as they were before the loss, and tells Penumbra.
+void confirm_phases(World& world, const View& before) {
+    world.refresh();
+    const auto restored = world.view.migrations;
+    for (const auto& migration : restored | std::views::reverse) {
+        const auto* const known = before.find(migration.name);
+        if (known && known->has_scope_of(migration)) continue;
+        confirm(world, migration.name, routing::Phase::source_only);
+        insist(world, {"migration", "delete", migration.name});
+    }
+    for (const auto& migration : before.migrations) {
+        world.refresh();
+        if (!world.view.find(migration.name)) insist(world, creation_of(migration));
+        confirm(world, migration.name, migration.phase);
+    }
+    // The target may have rows of a cancelled migration, so Penumbra cannot tell by itself that no others have moved.
+    std::this_thread::sleep_for(Seconds(4));
+    if (world.command({"check"}).output.find("--rest") == std::string::npos) return;
+    if (!world.command({"migration", "create", "others", "--rest"}).succeeded()) return;
+    confirm(world, "others", routing::Phase::source_only);
+    insist(world, {"migration", "delete", "others"});
+}
+
+void lose_all_and_restore(World& world, Dice& dice) {
     auto& deployment = world.deployment;
+    if (!world.refresh()) return;
+    const auto before = world.view;
     world.history.note(deployment.is_in_etcd() ? "Penumbra's hosts and etcd are lost" : "Penumbra's host is lost");
     world.disturbances.begin({"penumbra", 0, [] {}});
     for (auto& proxy : deployment.proxies()) proxy.host.lose_disk();
@@ -48,6 +97,10 @@ void lose_all_and_restore(World& world, Dice& /*dice*/) {
     if (deployment.is_fleet())
         deployment.launch(deployment.proxies().front(), {"--force", "--reason", "all hosts are lost"});
     deployment.start_all();
+    // The application is answered rightly or not at all before the operator comes.
+    std::this_thread::sleep_for(dice.between(Seconds(0), Seconds(20)));
+    for (auto* partition : world.application.tables.partitions()) world.session.read(*partition, dice);
+    confirm_phases(world, before);
 }
 
 void roll_back_etcd(World& world, Dice& /*dice*/) {
@@ -88,13 +141,7 @@ void move(World& world, Dice& /*dice*/) {
 
 Steps state_steps() {
     const auto can_back_up = [](World& world) { return world.is_view_fresh && !world.view.migrations.empty(); };
-    const auto can_restore = [](World& world) {
-        return world.has_backup && world.is_view_fresh && !world.disturbances.has_fault("penumbra") &&
-               !world.disturbances.has_fault("etcd") &&
-               std::ranges::all_of(world.view.migrations, [&](const auto& one) {
-                   return one.is_served || world.view.state_of(one.primary()) != "up";
-               });
-    };
+    const auto can_restore = [](World& world) { return world.has_backup && is_settled(world); };
     const auto is_in_etcd = [](World& world) { return is_healthy(world) && world.deployment.is_in_etcd(); };
     const auto has_snapshot = [](World& world) { return is_settled(world) && world.etcd_snapshot.has_value(); };
     const auto is_single = [](World& world) { return is_settled(world) && !world.deployment.is_fleet(); };

@@ -23,6 +23,7 @@ MigrationView migration_of(const boost::json::value& json) {
         migration.tenants.push_back(boost::to_lower_copy(cli::text(tenant, "")));
     migration.allowed = patterns_of(cli::list(json, "tables/allow"));
     migration.denied = patterns_of(cli::list(json, "tables/deny"));
+    migration.is_rest = cli::truth(json, "rest");
     migration.phase = routing::parse_phase(cli::text(json, "phase")).value();
     migration.epoch = cli::count(json, "epoch");
     migration.sync = cli::text(json, "health/sync");
@@ -49,7 +50,8 @@ std::optional<View> View::fetch(Deployment& deployment) {
     if (!overview) return std::nullopt;
     View view;
     for (const auto& migration : cli::list(*overview, "migrations")) view.migrations.push_back(migration_of(migration));
-    std::ranges::sort(view.migrations, {}, &MigrationView::name);
+    // The names are numbered in the order of creation.
+    std::ranges::sort(view.migrations, {}, [](const auto& one) { return std::pair(one.name.size(), one.name); });
     for (const auto& rollout : cli::list(*overview, "rollouts"))
         view.rollouts.push_back({cli::text(rollout, "id"), cli::text(rollout, "state")});
     view.cluster_states = {cli::text(*overview, "status/clusters/source/state"),
@@ -71,13 +73,14 @@ const MigrationView* View::find(std::string_view name) const {
 }
 
 const MigrationView* View::owner_of(std::string_view keyspace, std::string_view table, std::string_view tenant) const {
-    const MigrationView* of_all_tenants = nullptr;
+    const auto rank = [](const MigrationView& one) { return one.is_rest ? 2 : one.tenants.empty() ? 0 : 1; };
+    const MigrationView* owner = nullptr;
     for (const auto& migration : migrations) {
-        if (!migration.names_table(keyspace, table)) continue;
-        if (std::ranges::find(migration.tenants, tenant) != migration.tenants.end()) return &migration;
-        if (migration.tenants.empty() && !of_all_tenants) of_all_tenants = &migration;
+        const bool has_tenant = migration.tenants.empty() || std::ranges::count(migration.tenants, tenant) > 0;
+        if (has_tenant && migration.names_table(keyspace, table) && (!owner || rank(migration) < rank(*owner)))
+            owner = &migration;
     }
-    return of_all_tenants;
+    return owner;
 }
 
 }  // namespace penumbra::sim::rounds

@@ -16,6 +16,7 @@ struct MigrationView {
     Words tenants;  ///< in lower case
     std::vector<routing::TablePattern> allowed;
     std::vector<routing::TablePattern> denied;
+    bool is_rest = false;
     routing::Phase phase = routing::Phase::source_only;
     std::uint64_t epoch = 0;
     std::string sync;  ///< health.sync
@@ -30,6 +31,11 @@ struct MigrationView {
 
     routing::Side primary() const { return routing::primary_of(phase); }
     bool is_shadowed() const { return routing::is_shadowed(phase); }
+    bool is_unconfirmed() const { return next_command.find("--to PHASE") != std::string::npos; }
+    bool has_scope_of(const MigrationView& other) const {
+        return std::tie(tenants, allowed, denied, is_rest) ==
+               std::tie(other.tenants, other.allowed, other.denied, other.is_rest);
+    }
     bool names_table(std::string_view keyspace, std::string_view table) const;
 };
 

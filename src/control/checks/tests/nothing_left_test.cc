@@ -249,18 +249,17 @@ TEST(VerifiedNow, WhatHappensToATableVoidsWhoseItIs) {
             auto verified = co_await w.finish_job(name, JobKind::verify);
             EXPECT_TRUE(verified);
         }
-        Outdated change{JobKind::verify, "shop", "settings", "a column was dropped"};
-        auto done = co_await w.coordinator->outdate(change);
-        EXPECT_TRUE(done);
+        w.target.tables = testing::with_new_table_id(*w.target.tables, "settings");
+        co_await w.coordinator->on_schema();
         EXPECT_EQ(w.migration("acme").verify.outdated, "") << "no tenant has rows there";
-        EXPECT_EQ(w.migration("common").verify.outdated, "a column was dropped");
-        EXPECT_EQ(w.migration("common").copy.outdated, "");
-        change = {JobKind::copy, "shop", "", "the keyspace was made again"};
-        done = co_await w.coordinator->outdate(change);
-        EXPECT_TRUE(done);
-        EXPECT_EQ(w.migration("acme").copy.outdated, "the keyspace was made again");
-        EXPECT_EQ(w.migration("acme").verify.outdated, "the keyspace was made again");
-        EXPECT_EQ(w.migration("common").verify.outdated, "a column was dropped") << "the first reason stays";
+        const std::string first = "shop.settings was changed on the target without the other cluster";
+        EXPECT_EQ(w.migration("common").verify.outdated, first);
+        EXPECT_EQ(w.migration("common").copy.outdated, first);
+        w.source.tables = testing::with_new_table_id(*w.source.tables, "orders");
+        co_await w.coordinator->on_schema();
+        EXPECT_THAT(w.migration("acme").copy.outdated, HasSubstr("shop.orders was changed on the source"));
+        EXPECT_FALSE(w.migration("acme").sync.proven_at);
+        EXPECT_EQ(w.migration("common").verify.outdated, first);
         // A copy that is void is done all over, and counts again.
         w.work.portions_skipped = 0;
         auto copied = co_await w.finish_job("acme", JobKind::copy);

@@ -49,7 +49,10 @@ TEST(Coordinator, WhatHappensWhileAJobBeginsVoidsIt) {
                 EXPECT_TRUE(ended);
                 co_return ok();
             }(w, kind));
-            both.push_back(w.coordinator->outdate({kind, "shop", "orders", "orders was made again"}));
+            both.push_back([](World& world) -> Task<Status> {
+                world.coordinator->book().note(world.migration("acme").id, event::TableChanged{"orders was made again"});
+                return world.coordinator->book().flush();
+            }(w));
             auto done = co_await when_all(std::move(both));
             EXPECT_TRUE(done[0] && done[1]);
         }

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "control/model/shadow_state.h"
+
 namespace penumbra::control {
 namespace {
 
@@ -119,6 +121,7 @@ Facts good() {
     facts.allowed_skew = 500ms;
     facts.copy = {CopyState::done, 1200, 1'763'830'920'000'000};
     facts.verify = {VerifyState::clean, 1200, 0, 1'763'830'930'000'000, 1'763'830'940'000'000};
+    facts.health.is_copied = facts.health.is_verified = true;
     facts.owed_allowed = 10;
     using enum MoveGate;
     for (const auto gate : {tombstones_kept, ttls_known, other_clients, reads_mergeable, source_compared, users_ready,
@@ -130,6 +133,8 @@ Facts good() {
 GateResult with(MoveGate gate, Move move, const std::function<void(Facts&)>& change) {
     auto facts = good();
     change(facts);
+    facts.health.is_verified = is_verified({.copy = facts.copy, .verify = facts.verify});
+    facts.health.is_copied = facts.copy.state == CopyState::done;
     return check(gate, move, facts);
 }
 

@@ -90,7 +90,7 @@ TEST(EtcdState, AProcessThatLostItsLeaseIsToldAndChangesNothing) {
     auto second = StateStore::open(place_in(server, there, "taken")).value();
     auto moved = acme;
     moved.phase = Phase::shadow_async;
-    const auto refused = first.advance(moved, StateStore::Work::keep);
+    const auto refused = first.advance(moved);
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::conflict);
     EXPECT_THAT(refused.error().what,
@@ -149,7 +149,7 @@ TEST(EtcdState, AChangeThatWasNotConfirmedIsUndone) {
         moved.phase = Phase::target_only;
         // etcd has the request in its socket when it goes on, and carries it out.
         server.pause();
-        const auto unclear = store.advance(moved, StateStore::Work::forget_all);
+        const auto unclear = store.advance(moved);
         ASSERT_FALSE(unclear);
         EXPECT_EQ(unclear.error().code, Errc::timeout);
         EXPECT_EQ(store.migrations().value().at(0).phase, Phase::source_only);
@@ -259,7 +259,7 @@ TEST(EtcdState, AJournalThatIsElsewhereIsMissed) {
         auto store = StateStore::open(second).value();  // nothing is shadowed: nothing can be owed
         auto acme = store.create(named("acme")).value();
         acme.phase = Phase::shadow_sync;
-        ASSERT_TRUE(store.advance(acme, StateStore::Work::keep));
+        ASSERT_TRUE(store.advance(acme));
         JobRecord job;
         job.kind = JobKind::verify;
         job.scope = acme.id;

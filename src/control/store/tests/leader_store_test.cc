@@ -42,11 +42,11 @@ TEST_F(LeaderStore, ATakeoverVoidsNothingAndReadsNoHistory) {
 TEST_F(LeaderStore, ManyDoubtsTakeFewTransactions) {
     auto store = open();
     const SyncRecord doubt{.doubt = "why", .doubt_since = 5, .cause = SyncRecord::Cause::in_flight};
-    std::vector<std::pair<routing::ScopeId, SyncRecord>> records;
-    while (records.size() < 130) records.emplace_back(add(store, std::to_string(records.size())).id, doubt);
+    std::vector<Migration> records;
+    while (records.size() < 130) records.emplace_back(add(store, std::to_string(records.size()))).sync = doubt;
     const auto before = revision();
-    ASSERT_TRUE(store.set_sync(records));
-    ASSERT_TRUE(store.set_sync(records));
+    ASSERT_TRUE(store.put(records));
+    ASSERT_TRUE(store.put(records));
     EXPECT_EQ(revision(), before + 2);
     EXPECT_THAT(open().migrations().value(), Each(::testing::Field(&Migration::sync, doubt)));
 }

@@ -42,7 +42,7 @@ Status take_step(StateStore& store, std::uint64_t step) {
     auto& last = all.back();
     last.phase = step % 3 == 1 ? Phase::shadow_async : Phase::source_only;
     last.shadow_since = step % 3 == 1 ? std::optional<WallMicros>(5) : std::nullopt;
-    TRY(const auto epoch, store.advance(last, StateStore::Work::forget_all));
+    TRY(const auto epoch, store.advance(last));
     AuditEntry audit;
     audit.migration = last.name;
     audit.command = "switch";

@@ -41,9 +41,9 @@ TEST_P(StateBackup, OfARunningServerIsRestoredIntoEitherPlace) {
         must(restore_state(place, file_, {}, 100));
         auto store = must(StateStore::open(place));
         const auto all = store.migrations().value();
-        EXPECT_TRUE(is_in_doubt(all.at(0)));
+        EXPECT_NE(all.at(0).sync.doubt, "");
         EXPECT_EQ(all.at(0).copy.state, CopyState::failed);
-        EXPECT_FALSE(is_in_doubt(all.at(1)));
+        EXPECT_EQ(all.at(1).sync.doubt, "");
         EXPECT_EQ(all.at(1).phase, Phase::target_only);
         EXPECT_EQ(store.job(copy.id).value()->state, JobState::failed);
         EXPECT_THAT(store.portions(acme.id).value(), IsEmpty());
@@ -58,7 +58,7 @@ TEST_P(StateBackup, ForceDoesNotReturnATenant) {
         auto acme = add(store, "acme");
         must(back_up_state(place_, file_));
         acme.phase = Phase::target_primary;
-        must(store.advance(acme, StateStore::Work::keep));
+        must(store.advance(acme));
         add(store, "later", Phase::target_only);
     }
     EXPECT_THAT(why_not(restore_state(place_, file_, {}, 9)), HasSubstr("already has a state; --force"));
@@ -120,7 +120,7 @@ TEST_F(EtcdRecovery, ARestoredEtcdIsDetectedAndRebuilt) {
         log(store);
         server.snapshot();
         acme.phase = Phase::target_only;
-        must(store.advance(acme, StateStore::Work::forget_all));
+        must(store.advance(acme));
         log(store);
         EXPECT_EQ(must(reader.read())->migrations.at(0).phase, Phase::target_only);
         server.restore();
@@ -184,7 +184,7 @@ TEST_F(EtcdRecovery, ARebuildEvictsTheOwnerAndCanBeRepeated) {
     EXPECT_TRUE(is_older(state, stored()));
     auto store = open();
     ASSERT_THAT(store.migrations().value(), SizeIs(1));
-    EXPECT_TRUE(is_in_doubt(store.migrations().value()[0]));
+    EXPECT_NE(store.migrations().value()[0].sync.doubt, "");
     EXPECT_THAT(store.running_jobs().value(), IsEmpty());
     EXPECT_THAT(store.portions(acme.id).value(), IsEmpty());
     EXPECT_EQ(add(store, "next").id.value(), 3U);

@@ -55,9 +55,10 @@ TEST_P(StateStoreIn, KeepsEverythingOverReopening) {
         expected.shadow_since = 1'700'000'001'000'000;
         expected.last_switch =
             LastSwitch{Phase::source_only, Phase::shadow_async, Nanos(1'900'000), 3, 1'700'000'001'000'000};
-        expected.epoch = store.advance(expected, StateStore::Work::keep).value();
-        ASSERT_TRUE(store.outdate(expected.id, JobKind::verify, "DROP TABLE ran on one cluster"));
-        expected.verify.outdated = "DROP TABLE ran on one cluster";
+        expected.epoch = store.advance(expected).value();
+        expected.verify.outdated = expected.sync.doubt = "DROP TABLE ran on one cluster";
+        expected.sync.has_only_copy = true;
+        ASSERT_TRUE(store.put({expected}));
     }
     auto store = open();
     const auto kept = store.migrations().value();
@@ -74,6 +75,7 @@ TEST_P(StateStoreIn, KeepsEverythingOverReopening) {
     EXPECT_EQ(kept[0].last_switch, expected.last_switch);
     EXPECT_EQ(kept[0].copy, expected.copy);
     EXPECT_EQ(kept[0].verify, expected.verify);
+    EXPECT_EQ(kept[0].sync, expected.sync);
     EXPECT_EQ(store.rest().value().epoch.value(), 2u);
 }
 
@@ -89,13 +91,13 @@ TEST_P(StateStoreIn, ARestartFindsWhatTheLastProcessWentBy) {
     EXPECT_EQ(other.since, 300);
     auto begun = store.create(acme()).value();
     begun.phase = Phase::shadow_async;
-    ASSERT_TRUE(store.advance(begun, StateStore::Work::keep));
+    ASSERT_TRUE(store.advance(begun));
     const auto refused = store.begin(Phase::source_only, "tenant", 400);
     EXPECT_EQ(refused.error().code, Errc::conflict);
     EXPECT_THAT(refused.error().what, HasSubstr("tenant column 'customer'"));
     EXPECT_EQ(store.rest().value().phase, Phase::shadow_async) << "all of it or nothing";
     begun.phase = Phase::source_only;
-    ASSERT_TRUE(store.advance(begun, StateStore::Work::forget_all));
+    ASSERT_TRUE(store.advance(begun));
     EXPECT_EQ(store.begin(Phase::source_only, "tenant", 500).value().tenant_column, "tenant");
 }
 
@@ -108,7 +110,7 @@ TEST_P(StateStoreIn, IdsAndEpochsAreNeverGivenOutAgain) {
     const auto second = store.create(acme()).value();
     EXPECT_GT(second.id, first.id);
     EXPECT_GT(second.epoch.value(), first.epoch.value() + 1);
-    EXPECT_EQ(store.advance(first, StateStore::Work::keep).error().code, Errc::not_found);
+    EXPECT_EQ(store.advance(first).error().code, Errc::not_found);
     EXPECT_EQ(store.begin(Phase::source_only, "t", 1).value().epoch.value(), second.epoch.value() + 1);
 }
 
@@ -141,8 +143,6 @@ TEST_P(StateStoreIn, JobsAndTheirPortions) {
     job.report.differences = 1;
     job.report.samples.push_back({"shop.orders", "id='x'", "total", sync::DifferenceKind::write_time, "1", "2"});
     migration.copy = {CopyState::done, 40, 6};
-    // What belongs to others is not written with it.
-    migration.verify.state = VerifyState::clean;
     ASSERT_TRUE(store.end_job(job, migration));
     const auto read = store.job(job.id).value();
     ASSERT_TRUE(read);
@@ -151,14 +151,12 @@ TEST_P(StateStoreIn, JobsAndTheirPortions) {
     ASSERT_THAT(read->report.samples, SizeIs(1));
     EXPECT_EQ(read->report.samples[0].kind, sync::DifferenceKind::write_time);
     EXPECT_EQ(store.migrations().value()[0].copy, migration.copy);
-    EXPECT_EQ(store.migrations().value()[0].verify.state, VerifyState::none);
     EXPECT_THAT(store.running_jobs().value(), IsEmpty());
     EXPECT_EQ(store.job(JobId(77)).value(), std::nullopt);
 
     migration.phase = Phase::shadow_async;
-    ASSERT_TRUE(store.advance(migration, StateStore::Work::forget_all));
+    ASSERT_TRUE(store.advance(migration));
     EXPECT_THAT(store.portions(migration.id).value(), IsEmpty());
-    EXPECT_EQ(store.migrations().value()[0].copy, CopyRecord{});
 }
 
 TEST_P(StateStoreIn, APaceLastsAsLongAsItsJob) {

@@ -1,15 +1,26 @@
-#include "control/model/rest_scope.h"
+#include "control/model/overlaps.h"
+#include "base/inject.h"
 
 #include <algorithm>
 
 namespace penumbra::control {
 
-std::vector<routing::Scope> left_out_by(const routing::Scope& rest, std::optional<routing::ScopeId> id,
+namespace {
+
+bool takes_whole_tables(const routing::Scope& scope) {
+    return scope.all_tenants() && !scope.is_rest;
+}
+
+}  // namespace
+
+std::vector<routing::Scope> left_out_by(const routing::Scope& own, std::optional<routing::ScopeId> id,
                                         const Migrations& migrations) {
     std::vector<routing::Scope> except;
+    if (takes_whole_tables(own) || (!own.is_rest && INJECT("control.two_owners"))) return except;
     for (const auto& [other_id, migration] : migrations) {
         const auto& scope = migration.scope;
-        if ((id && other_id >= *id) || !rest.overlaps(scope)) continue;
+        const bool goes_first = own.is_rest ? !id || other_id < *id || !scope.all_tenants() : takes_whole_tables(scope);
+        if (!goes_first || !own.overlaps(scope)) continue;
         const auto alike = std::ranges::find_if(except, [&](const routing::Scope& one) {
             return one.all_tenants() == scope.all_tenants() && one.splits_partitions == scope.splits_partitions &&
                    one.allow == scope.allow && one.deny == scope.deny;
@@ -23,10 +34,13 @@ std::vector<routing::Scope> left_out_by(const routing::Scope& rest, std::optiona
     return except;
 }
 
-void resolve_rests(Migrations& migrations) {
-    for (auto& [id, migration] : migrations) {
-        if (migration.scope.is_rest) migration.scope.except = left_out_by(migration.scope, id, migrations);
+void resolve_overlaps(Migrations& migrations) {
+    Migrations whole;
+    for (const auto& one : migrations) {
+        if (takes_whole_tables(one.second.scope)) whole.insert(one);
     }
+    for (auto& [id, migration] : migrations)
+        migration.scope.except = left_out_by(migration.scope, id, migration.scope.is_rest ? migrations : whole);
 }
 
 const Migration* rest_after(const Migration& migration, const Migrations& migrations) {

@@ -1,0 +1,117 @@
+#include "control/model/ownership.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+
+namespace penumbra::control {
+
+namespace {
+
+const cql::Table* table_in(const cql::SchemaPtr& schema, const TableName& name) {
+    return schema ? schema->table(name.first, name.second) : nullptr;
+}
+
+/// It has no name, so a column that stays the tenant's under a new name keeps its key.
+std::string tenant_key_of(const cql::Table& table, const routing::TenantColumns& columns) {
+    const auto key = columns.of(table);
+    if (!key.is_in_partition_key()) return {};
+    return fmt::format("{}:{}:{}", key.column->position, cql::to_cql(*key.column->type), key.separator);
+}
+
+bool is_same_table(const std::string& identity, const cql::Table& table) {
+    return identity.starts_with(to_string(table.id));
+}
+
+}  // namespace
+
+TableRecord record_of(const TableName& name, const TableRecord& before, const Schemas& schemas,
+                      const routing::TenantColumns& columns, bool may_change_key) {
+    TableRecord record = before;
+    std::optional<std::string> key;
+    bool is_known = false;
+    for (std::size_t side = 0; side < schemas.size(); ++side) {
+        auto& identity = record.identity[side];
+        if (!schemas[side]) {
+            is_known |= !identity.empty();
+            continue;
+        }
+        const auto* table = table_in(schemas[side], name);
+        if (table == nullptr) {
+            identity.clear();
+            continue;
+        }
+        is_known |= is_same_table(identity, *table);
+        if (!key) key = tenant_key_of(*table, columns);
+        identity = fmt::format("{} {}", to_string(table->id), tenant_key_of(*table, columns));
+        for (const auto& [column, at] : table->dropped) identity += fmt::format(" {}@{}", column, at);
+    }
+    if (key && (may_change_key || !is_known)) record.tenant_key = std::move(*key);
+    return record;
+}
+
+std::set<TableName> user_tables(const Schemas& schemas) {
+    std::set<TableName> names;
+    for (const auto& schema : schemas) {
+        if (!schema) continue;
+        for (const auto* table : schema->tables()) {
+            if (!table->is_view && !routing::is_system_keyspace(table->keyspace) && !schema->is_servers_own(*table))
+                names.emplace(table->keyspace, table->name);
+        }
+    }
+    return names;
+}
+
+bool pins_tenant_key(const cql::Table& table, const std::vector<const Migration*>& migrations) {
+    bool has_tenants = false;
+    bool has_begun = false;
+    for (const auto* migration : migrations) {
+        if (!migration->scope.names(table)) continue;
+        has_tenants |= !migration->scope.all_tenants();
+        has_begun |= migration->phase != routing::Phase::source_only;
+    }
+    return has_tenants && has_begun;
+}
+
+std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, const Schemas& schemas,
+                                                  const routing::TenantColumns& columns,
+                                                  const std::vector<const Migration*>& migrations) {
+    std::vector<routing::ClosedTable> disputed;
+    if (INJECT("control.derive_ownership")) return disputed;
+    for (const auto& [name, record] : records) {
+        for (const auto side : routing::kSides) {
+            const auto at = static_cast<std::size_t>(side);
+            const auto* table = table_in(schemas[at], name);
+            if (table == nullptr || !is_same_table(record.identity[at], *table) ||
+                tenant_key_of(*table, columns) == record.tenant_key || !pins_tenant_key(*table, migrations))
+                continue;
+            disputed.push_back({name.first, name.second, routing::ClosedTable::Rows::all,
+                                fmt::format("the tenant column of {} was changed on the {}, which would give its rows "
+                                            "to another cluster. Rename the column back there, or drop the table",
+                                            table->cql_name(), routing::to_string(side))});
+            break;
+        }
+    }
+    return disputed;
+}
+
+routing::Closures closures_of(const ServiceRecord& service, std::vector<routing::ClosedTable> disputed,
+                              const std::vector<const Migration*>& migrations) {
+    routing::Closures closures{std::move(disputed)};
+    closures.tables.insert(closures.tables.end(), service.unready.begin(), service.unready.end());
+    for (const auto& keyspace : service.unconfirmed) {
+        closures.tables.push_back({keyspace,
+                                   {},
+                                   routing::ClosedTable::Rows::of_no_migration,
+                                   "Penumbra's state was restored from a backup, and these rows may have moved to the "
+                                   "target since; see `penumbra check`"});
+    }
+    for (const auto* migration : migrations) {
+        if (migration->sync.is_unconfirmed) closures.unconfirmed.insert(migration->id);
+    }
+    return closures;
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "control/model/migration.h"
+#include "cql/schema/schema.h"
+#include "routing/closures.h"
+#include "routing/router.h"
+
+/// Which migration owns a row follows from the migrations' scopes and the table's tenant key. Both are stored, so a
+/// change of the schema cannot move a row to another authority: the table is closed instead. Pure.
+namespace penumbra::control {
+
+using TableName = std::pair<std::string, std::string>;  ///< keyspace and table
+using Schemas = std::array<cql::SchemaPtr, 2>;          ///< by Side; null while unknown
+
+/// A table as it was when its rows got their owners.
+struct TableRecord {
+    /// By Side: the table's id, its tenant key and its dropped columns. Empty where the cluster lacks the table.
+    std::array<std::string, 2> identity = {};
+    std::string tenant_key = {};  ///< the position and type of the tenant in a row; empty without tenants
+
+    bool operator==(const TableRecord&) const = default;
+};
+using TableRecords = std::map<TableName, TableRecord>;
+
+/// What is stored besides the migrations and the tables.
+struct ServiceRecord {
+    /// Tables that a cluster must not serve yet: it lacks a schema change, or builds a view.
+    std::vector<routing::ClosedTable> unready = {};
+    /// After a restore: keyspaces in which tenants outside migrations may have moved since the backup. The empty name
+    /// stands for all.
+    std::set<std::string> unconfirmed = {};
+    /// A restored state may have forgotten a cleanup, whose tombstones would hide a copy.
+    bool was_restored = false;
+    /// The source had no rows outside migrations when their shadowing began, so the target has them all.
+    bool default_is_whole = false;
+    /// By Side: when each node last started, by its host id.
+    std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
+
+    bool operator==(const ServiceRecord&) const = default;
+};
+
+/// The record of a table that a cluster has. A cluster whose schema is unknown keeps its part of `before`. The tenant
+/// key of the same table stays, unless `may_change_key`.
+TableRecord record_of(const TableName& name, const TableRecord& before, const Schemas& schemas,
+                      const routing::TenantColumns& columns, bool may_change_key);
+
+/// The tables of both clusters that can belong to a migration.
+std::set<TableName> user_tables(const Schemas& schemas);
+
+/// The tables whose tenant key on a cluster is not the stored one, and which a migration that has begun depends on.
+std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, const Schemas& schemas,
+                                                  const routing::TenantColumns& columns,
+                                                  const std::vector<const Migration*>& migrations);
+
+/// Whether another tenant key of this table would move rows into or out of a migration that has begun.
+bool pins_tenant_key(const cql::Table& table, const std::vector<const Migration*>& migrations);
+
+/// `disputed` comes from disputed_tables().
+routing::Closures closures_of(const ServiceRecord& service, std::vector<routing::ClosedTable> disputed,
+                              const std::vector<const Migration*>& migrations);
+
+}  // namespace penumbra::control

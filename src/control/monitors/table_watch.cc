@@ -1,0 +1,80 @@
+#include "control/monitors/table_watch.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+
+namespace penumbra::control {
+
+namespace {
+
+const cql::Table* table_on(routing::Side side, const Schemas& schemas, const TableName& name) {
+    const auto& schema = schemas[static_cast<std::size_t>(side)];
+    return schema ? schema->table(name.first, name.second) : nullptr;
+}
+
+}  // namespace
+
+bool TableWatch::observe(const Schemas& schemas) {
+    // The end of a migration can end a dispute.
+    if (book_.all().empty() || (schemas == schemas_ && disputed_.empty())) return false;
+    schemas_ = schemas;
+    missing_ = {};
+    const auto migrations = book_.pointers();
+    auto names = user_tables(schemas);
+    std::array<bool, 2> was_seen{};
+    for (const auto& [name, record] : book_.tables()) {
+        names.insert(name);
+        for (std::size_t side = 0; side < was_seen.size(); ++side) was_seen[side] |= !record.identity[side].empty();
+    }
+    for (const auto& name : names) {
+        const auto known = book_.tables().find(name);
+        const auto before = known == book_.tables().end() ? TableRecord() : known->second;
+        auto after = record_of(name, before, schemas, columns_, true);
+        for (const auto side : routing::kSides) {
+            const auto* table = table_on(side, schemas, name);
+            if (table == nullptr) continue;
+            if (after.tenant_key != before.tenant_key && pins_tenant_key(*table, migrations))
+                after = record_of(name, before, schemas, columns_, false);
+            const auto lacking = static_cast<std::size_t>(routing::other(side));
+            if (schemas[lacking] && after.identity[lacking].empty()) missing_[lacking].push_back(table);
+        }
+        if (after == before) continue;
+        for (const auto side : routing::kSides) {
+            const auto at = static_cast<std::size_t>(side);
+            if (was_seen[at] && after.identity[at] != before.identity[at]) end_proofs(name, before, after, side);
+        }
+        book_.note_table(name, after);
+    }
+    auto disputed = disputed_tables(book_.tables(), schemas, columns_, migrations);
+    if (disputed == disputed_) return false;
+    for (const auto& table : disputed) log_.error("a table is not served", {kv("why", table.why)});
+    disputed_ = std::move(disputed);
+    return true;
+}
+
+void TableWatch::end_proofs(const TableName& name, const TableRecord& before, const TableRecord& after,
+                            routing::Side changed) {
+    if ((is_changing_ && is_changing_(name)) || INJECT("control.trust_new_tables")) return;
+    const auto at = static_cast<std::size_t>(changed);
+    const auto* what = before.identity[at].empty() ? "created" : after.identity[at].empty() ? "dropped" : "changed";
+    const auto why = fmt::format("{}.{} was {} on the {} without the other cluster", name.first, name.second, what,
+                                 routing::to_string(changed));
+    for (const auto& [id, migration] : book_.all()) {
+        const auto* table = table_on(routing::primary_of(migration.phase), schemas_, name);
+        if (!routing::is_shadowed(migration.phase) || table == nullptr || !migration.scope.names(*table)) continue;
+        if (migration.scope.can_select(*table, columns_) || (!before.tenant_key.empty() && !columns_.column_of(*table)))
+            book_.note(id, event::TableChanged{why});
+    }
+}
+
+std::string TableWatch::missing_table(const Migration& migration) const {
+    const auto& missing = missing_[static_cast<std::size_t>(routing::other(routing::primary_of(migration.phase)))];
+    const auto found =
+        std::ranges::find_if(missing, [&](const cql::Table* table) { return migration.scope.moves(*table, columns_); });
+    return found == missing.end() ? std::string() : (*found)->cql_name();
+}
+
+}  // namespace penumbra::control

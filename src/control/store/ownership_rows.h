@@ -1,0 +1,15 @@
+#pragma once
+
+#include "control/model/ownership.h"
+#include "control/store/rows.h"
+
+namespace penumbra::control {
+
+/// A record without a table on either cluster removes the row.
+RowChange table_change(const TableName& name, const TableRecord& record);
+Result<TableRecords> tables_in(const Rows& rows);
+
+RowChange service_change(const ServiceRecord& record);
+Result<ServiceRecord> service_in(const Rows& rows);
+
+}  // namespace penumbra::control
