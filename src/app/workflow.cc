@@ -138,6 +138,7 @@ Task<Status> Workflow::start() {
     co_await open_background();
     control::CoordinatorOptions options;
     options.default_phase = with_.default_phase();
+    options.is_default_phase_given = !settings_.phase.origin().empty();
     options.tenant_column = with_.tenant_columns();
     options.hold_timeout = settings_.hold_timeout();
     options.allowed_skew = settings_.allowed_skew();

@@ -16,6 +16,7 @@ namespace penumbra::control {
 
 struct CoordinatorOptions {
     routing::Phase default_phase = routing::Phase::source_only;
+    bool is_default_phase_given = false;  ///< by a setting, and not by the state
     routing::TenantColumns tenant_column = "system_domain_id";
     Nanos hold_timeout = Seconds(2);    ///< requests of a scope wait at most so long for a change of its phase
     std::uint64_t owed_allowed = 1000;  ///< so many owed writes may be left to be paid inside the fence

@@ -96,8 +96,7 @@ std::string summary_of(const control::RoutingState& state) {
 
 std::string recovered(std::string_view done, const control::RoutingState& state) {
     const auto shadowed = std::ranges::count_if(state.migrations, routing::is_shadowed, &control::Migration::phase);
-    const auto is_unconfirmed = [](const control::Migration& one) { return one.sync.is_unconfirmed; };
-    const bool awaits = !state.service.unconfirmed.empty() || std::ranges::any_of(state.migrations, is_unconfirmed);
+    const bool awaits = control::awaits_confirmation(state);
     return fmt::format("{} {}{}{}", done, summary_of(state),
                        shadowed == 0 ? "" : fmt::format("; {} unknown until verified again", shadowed),
                        awaits ? "\nA tenant that may have moved since the backup is not served until its phase is "

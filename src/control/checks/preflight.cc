@@ -253,7 +253,8 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
              fmt::format(
                  "the state was restored, and rows outside migrations in {} are not served: they may have moved "
                  "to the target since the backup. Create a migration for each tenant that has, or one with "
-                 "--rest, and name its phase with `penumbra switch NAME --to PHASE --force --reason TEXT`",
+                 "--rest, and name its phase with `penumbra switch NAME --to PHASE --force --reason TEXT`. "
+                 "If everything else had a phase other than source_only, start with --phase",
                  open.contains("") ? "all keyspaces" : some_of({open.begin(), open.end()}))});
     }
     for (const auto& closed : book_.service.unready) findings.push_back({"closed_table", Verdict::problem, closed.why});

@@ -17,16 +17,16 @@ Task<std::string> SourceCheck::lacking_on_new_primary(Phase before, Migrations m
     const auto now = options_.default_phase;
     const auto left_cluster = routing::primary_of(before);
     if (left_cluster == routing::primary_of(now) || book_.cluster(left_cluster).is_retired) co_return std::string();
+    // The pending writes of a shadowed phase are applied before requests are served.
+    const bool has_rows = routing::is_shadowed(before) &&
+                          book_.service.has_default_rows[static_cast<std::size_t>(routing::primary_of(now))];
+    if (has_rows && routing::is_shadowed(now)) co_return std::string();
     if (left_cluster == Side::target) {
         const auto pending = surroundings_.owed.of(Side::source, routing::kDefaultScope).entries;
-        if (before == Phase::target_only) co_return "the source has had no writes since target_only";
-        co_return routing::is_shadowed(now) || pending == 0
-            ? std::string()
-            : fmt::format("{} writes for the source are pending", pending);
+        if (has_rows) co_return pending == 0 ? "" : fmt::format("{} writes for the source are pending", pending);
+        const bool is_empty = co_await has_no_default_rows(Side::target, &migrations);
+        co_return is_empty ? "" : "the source has not had every write outside migrations";
     }
-    // The pending writes of a shadowed phase are applied before requests are served.
-    if (routing::is_shadowed(before) && routing::is_shadowed(now) && book_.service.default_is_whole)
-        co_return std::string();
     const auto left = co_await left_on_source(std::move(migrations));
     std::string what;
     constexpr std::size_t kNamed = 5;
@@ -37,18 +37,26 @@ Task<std::string> SourceCheck::lacking_on_new_primary(Phase before, Migrations m
     co_return what;
 }
 
-Task<void> SourceCheck::note_default_shadowing(std::optional<Phase> before, const Migrations* migrations) {
-    const auto now = options_.default_phase;
-    if (before && routing::is_shadowed(*before) && routing::is_shadowed(now)) co_return;
+Task<bool> SourceCheck::has_no_default_rows(Side side, const Migrations* migrations) {
     routing::Scope rest{.is_rest = true};
     rest.except = left_out_by(rest, std::nullopt, *migrations);
-    // Where the target is the primary, it has every row by definition.
-    bool is_whole = now == Phase::target_primary;
-    if (routing::is_shadowed(now) && !is_whole) {
-        const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
-        is_whole = co_await is_seen_empty(&surroundings_.source, std::move(rest), options_.tenant_column, by);
+    return is_seen_empty(&surroundings_.cluster(side), std::move(rest), options_.tenant_column,
+                         Deadline::in(Shard::here().clock(), options_.probe_timeout));
+}
+
+Task<void> SourceCheck::note_default_shadowing(std::optional<Phase> before, const Migrations* migrations) {
+    const auto now = options_.default_phase;
+    const auto primary = routing::primary_of(now);
+    auto& has_rows = book_.service.has_default_rows;
+    if (!routing::is_shadowed(now)) {
+        has_rows = {};
+        co_return;
     }
-    book_.service.default_is_whole = is_whole;
+    if (!before || !routing::is_shadowed(*before)) {
+        const bool is_empty = co_await has_no_default_rows(primary, migrations);
+        has_rows.fill(is_empty);
+    }
+    has_rows[static_cast<std::size_t>(primary)] = true;
 }
 
 Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migrations migrations) {
@@ -65,7 +73,7 @@ Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migra
     }
     co_await note_default_shadowing(before, &migrations);
     // The operator has named the phase of the rows outside migrations.
-    if (now != Phase::source_only) book_.service.unconfirmed.clear();
+    if (now != Phase::source_only && options_.is_default_phase_given) book_.service.unconfirmed.clear();
     if (what.empty()) co_return ok();
     log_.warn("--force leaves rows behind on the former primary",
               {kv("phase", now), kv("left", what), kv("reason", options_.force_reason)});

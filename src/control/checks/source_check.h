@@ -32,7 +32,8 @@ class SourceCheck {
   private:
     /// What the primary of the new default phase lacks of the rows outside migrations, or an empty text.
     Task<std::string> lacking_on_new_primary(routing::Phase before, Migrations migrations);
-    /// Sets ServiceRecord::default_is_whole.
+    Task<bool> has_no_default_rows(routing::Side side, const Migrations* migrations);
+    /// Sets ServiceRecord::has_default_rows.
     Task<void> note_default_shadowing(std::optional<routing::Phase> before, const Migrations* migrations);
     Task<std::vector<Remaining>> left_on_source(Migrations migrations);
 

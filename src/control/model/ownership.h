@@ -39,8 +39,9 @@ struct ServiceRecord {
     std::set<std::string> unconfirmed = {};
     /// A restored state may have forgotten a cleanup, whose tombstones would hide a copy.
     bool was_restored = false;
-    /// The source had no rows outside migrations when their shadowing began, so the target has them all.
-    bool default_is_whole = false;
+    /// By Side: the cluster has every row outside migrations. It was their primary while they were shadowed, or there
+    /// were none when shadowing began.
+    std::array<bool, 2> has_default_rows = {};
     /// By Side: when each node last started, by its host id.
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
 

@@ -24,8 +24,8 @@ ServiceRecord service_from(const json::value& in) {
     }
     for (const auto& keyspace : in.at("unconfirmed").as_array()) record.unconfirmed.emplace(keyspace.as_string());
     record.was_restored = in.at("restored").as_bool();
-    record.default_is_whole = in.at("default_whole").as_bool();
     for (std::size_t side = 0; side < record.node_starts.size(); ++side) {
+        record.has_default_rows[side] = in.at("default_rows").at(side).as_bool();
         for (const auto& node : in.at("node_starts").at(side).as_object())
             record.node_starts[side].emplace(std::string(node.key()), node.value().as_int64());
     }
@@ -69,7 +69,7 @@ RowChange service_change(const ServiceRecord& record) {
     const json::object all{{"unready", std::move(unready)},
                            {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
                            {"restored", record.was_restored},
-                           {"default_whole", record.default_is_whole},
+                           {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
                            {"node_starts", std::move(starts)}};
     return note_change(kServiceNote, json::serialize(all));
 }

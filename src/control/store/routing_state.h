@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <memory>
@@ -70,5 +71,11 @@ class RoutingReader {
     struct State;
     std::unique_ptr<State> state_;
 };
+
+/// Whether a phase comes from a backup, and may have changed since.
+inline bool awaits_confirmation(const RoutingState& state) {
+    return !state.service.unconfirmed.empty() ||
+           std::ranges::any_of(state.migrations, [](const Migration& one) { return one.sync.is_unconfirmed; });
+}
 
 }  // namespace penumbra::control

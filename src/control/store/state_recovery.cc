@@ -76,7 +76,7 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
         apply(migration, event::StateRestored{why, phases_are_known}, now);
     }
     state.service.was_restored |= verb == "restore";
-    if (!phases_are_known && state.default_phase == routing::Phase::source_only) state.service.unconfirmed = {""};
+    if (!phases_are_known && state.default_phase != routing::Phase::target_only) state.service.unconfirmed = {""};
 
     Rows wanted;
     TRY(auto jobs, jobs_in(history, history));
@@ -211,8 +211,11 @@ Result<RoutingState> restore_state(const StatePlace& place, const std::filesyste
     }
     // check_restorable() has compared the backup with every state that is not older.
     const auto current = routing_state_in(stored);
+    const auto is_witness = [&state](const RoutingState& other) {
+        return !is_older(other, state) && !awaits_confirmation(other);
+    };
     const bool is_compared =
-        !is_older(copy, state) || (current && !stored.contains(kMovingFromNote) && !is_older(current.value(), state));
+        is_witness(copy) || (current && !stored.contains(kMovingFromNote) && is_witness(current.value()));
     keep_counters(state, rows_of(copy));
     TRY(auto restored,
         recover(backend, "restore", stored, std::move(state), backup, is_compared || options.allow_rollback, now));
