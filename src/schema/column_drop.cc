@@ -46,8 +46,9 @@ ColumnDrop plan_column_drop(const OwedSchemaChange& change, const cql::Schema& p
         columns.push_back(cql::quote_identifier(name));
     }
     if (columns.empty()) return {};
-    const auto text = fmt::format("ALTER TABLE {} DROP ({})", present->cql_name(), fmt::join(columns, ", "));
-    return {text, at ? fmt::format("{} USING TIMESTAMP {}", text, *at) : std::string()};
+    auto text = fmt::format("ALTER TABLE {} DROP ({})", present->cql_name(), fmt::join(columns, ", "));
+    if (at) text += fmt::format(" USING TIMESTAMP {}", *at);
+    return {std::move(text), at.has_value()};
 }
 
 }  // namespace penumbra::schema

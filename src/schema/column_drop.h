@@ -11,8 +11,8 @@ namespace penumbra::schema {
 /// A pending ALTER TABLE .. DROP, as a cluster gets it late.
 struct ColumnDrop {
     std::string text;  ///< empty if no column has to go
-    /// The same at the time of the primary's DROP, so that later values survive. Empty unless a column comes back.
-    std::string dated;
+    /// A column comes back, so the statement has the time of the primary's DROP and later values survive.
+    bool is_dated = false;
 };
 
 /// A column that the primary has again is dropped only if it is in `added_later`. Otherwise a resync removes its old

@@ -221,14 +221,13 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     auto text = change.statement;
-    ColumnDrop drop;
     if (drops_columns && knows_primary) {
         // A resync cannot remove the old values of rows whose authority is this cluster.
         const bool is_authority = options_.router()->has_rows_on(to, object.keyspace, object.name);
-        drop = plan_column_drop(change, *primary.value(), *there.value(),
-                                is_authority ? columns_added_later(change) : std::set<std::string>());
-        text = drop.dated.empty() ? drop.text : drop.dated;
-        if (!drop.dated.empty()) on_primary = Effect::there;
+        const auto added_later = is_authority ? columns_added_later(change) : std::set<std::string>();
+        auto drop = plan_column_drop(change, *primary.value(), *there.value(), added_later);
+        text = std::move(drop.text);
+        if (drop.is_dated) on_primary = Effect::there;
     }
 
     MadeThere made;
@@ -253,11 +252,6 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     } else {
         made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text),
                                    change.keyspace, context_.schema_timeout);
-        if (!drop.dated.empty() && !made.is_made() && !made.not_taken) {
-            // Older releases of ScyllaDB take no timestamp here.
-            made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], drop.text,
-                                       change.keyspace, context_.schema_timeout);
-        }
         made.record.statement = change.statement;
         if (made.not_taken && !context_.cluster(to).is_connected()) co_return Paid::not_now;
         if (made.not_taken && ++tries_[change.id] < kMostTries) {

@@ -31,7 +31,7 @@ void change(const LyingServer::Asked& one) {
     } else if (one.text.starts_with("ALTER TABLE app.settings ADD")) {
         schema.columns.push_back({"app", "settings", "value", "regular", "text"});
     }
-    ++one.server->schema_number;
+    one.server->schema_number += 100;  // the version adds the number of columns, which a DROP lowers
     one.server->obey(one);
 }
 
@@ -103,7 +103,7 @@ TEST_F(SchemaKeeperTest, AnAuthorityDropsAndAddsTheColumnInOrder) {
     run("ALTER TABLE app.settings ADD value text");
     world.loop.on([this] { world.target->restart(); });
     world.loop.until([this] { return nothing_is_owed(); });
-    ASSERT_EQ(asked_there().size(), 2U);
+    ASSERT_EQ(asked_there().size(), 2U) << ::testing::PrintToString(asked_there());
     EXPECT_TRUE(asked_there()[0].starts_with("ALTER TABLE app.settings DROP (value) USING TIMESTAMP "))
         << asked_there()[0];
     EXPECT_EQ(asked_there()[1], "ALTER TABLE app.settings ADD value text");
