@@ -1,5 +1,7 @@
 #include "proxy/plan/closed_rows.h"
 
+#include <algorithm>
+
 #include "base/inject.h"
 
 namespace penumbra::proxy {
@@ -13,6 +15,19 @@ void note_restricted_columns(const cql::Statement& select, PlanPart& part) {
     for (const auto& ordering : select.order_by) {
         if (ordering.direction == cql::Ordering::Direction::nearest) part.restricted.emplace_back(ordering.column);
     }
+}
+
+bool may_be_closed(const Plan& plan) {
+    const auto& closures = plan.router->closures();
+    const auto& schema = plan.router->schema();
+    const auto names_part = [&](const routing::ClosedTable& closed) {
+        return std::ranges::any_of(plan.parts, [&](const PlanPart& part) {
+            const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+            return (closed.keyspace.empty() || closed.keyspace == part.keyspace) &&
+                   (closed.table.empty() || closed.table == part.table || (table && closed.table == table->base));
+        });
+    };
+    return !closures.unconfirmed.empty() || std::ranges::any_of(closures.tables, names_part);
 }
 
 std::string_view closure_of(const Plan& plan, const cql::ValuesView& values) {

@@ -9,6 +9,9 @@ namespace penumbra::proxy {
 /// Sets PlanPart::restricted. Only routers with closures require it.
 void note_restricted_columns(const cql::Statement& select, PlanPart& part);
 
+/// Whether closure_of() may refuse this plan for some values. Other tables pay nothing while one is closed.
+bool may_be_closed(const Plan& plan);
+
 /// Why a request with these values must not be executed (routing::Closures), or an empty text. The text lives in the
 /// plan's router.
 std::string_view closure_of(const Plan& plan, const cql::ValuesView& values);

@@ -122,7 +122,7 @@ struct Plan {
     bool has_json_condition = false;
     /// A SELECT of system_schema whose rows come from both clusters: see schema_read().
     bool reads_borrowed_schema = false;
-    /// That, or the router has closures. Other requests pay one branch for both.
+    /// That, or it may touch closed rows. Other requests pay one branch for both.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;
