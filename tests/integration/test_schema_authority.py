@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from cassandra import InvalidRequest
+from cassandra import InvalidRequest, Unavailable
 from cassandra.cluster import NoHostAvailable
 from cassandra.query import SimpleStatement
 from support import eventually, known_tables
@@ -21,12 +21,12 @@ def move_keyspace(process, keyspace: str, until: str) -> None:
 def application(connect, process, keyspace):
     session = connect(process)
     session.set_keyspace(keyspace)
-    session.default_timeout = 60
     return session
 
 
 def test_a_cursor_ends_when_its_cluster_is_left(penumbra, connect, both, keyspace) -> None:
-    create_tables(both, ITEMS, FILL)
+    create_tables(both, ITEMS)
+    both[0].execute(FILL)
     process = penumbra(*FLAGS)
     app = application(connect, process, keyspace)
     listing = SimpleStatement("SELECT id FROM items WHERE tenant = 'acme'", fetch_size=2)
@@ -50,21 +50,21 @@ def test_a_rename_cannot_give_rows_another_owner(penumbra, connect, both, keyspa
 
 
 def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, target, keyspace) -> None:
-    create_tables(both, ITEMS, FILL)
-    with behind_relay(target) as (relayed, relay):
+    create_tables(both, ITEMS)
+    both[0].execute(FILL)
+    with behind_relay(target) as (relayed, _):
         process = penumbra(*FLAGS, target=relayed)
         move(process, keyspace, "acme", "target_only")
-        app = connect(process)
-        table = f"{keyspace}.items"
-        relay.stop()
-        for change in (f"ALTER TABLE {table} DROP v", f"ALTER TABLE {table} ADD v text",
-                       f"CREATE INDEX by_v ON {table} (v)"):
-            app.execute(change, timeout=90)
+    app = connect(process)
+    table = f"{keyspace}.items"
+    for change in (f"ALTER TABLE {table} DROP v", f"ALTER TABLE {table} ADD v text",
+                   f"CREATE INDEX by_v ON {table} (v)"):
+        app.execute(change, timeout=90)
 
     def values() -> list[tuple]:
         try:
             return rows(app, f"SELECT v FROM {table} WHERE tenant = 'acme'")
-        except NoHostAvailable:
+        except (NoHostAvailable, Unavailable):
             return []
 
     with behind_relay(target):
@@ -74,7 +74,8 @@ def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, t
 
 
 def test_a_complete_keyspace_is_dropped_on_the_source(penumbra, connect, both, keyspace) -> None:
-    create_tables(both, ITEMS, FILL)
+    create_tables(both, ITEMS)
+    both[0].execute(FILL)
     process = penumbra(*FLAGS)
     move_keyspace(process, keyspace, "target_only")
     app = application(connect, process, keyspace)
@@ -96,7 +97,8 @@ def test_a_complete_keyspace_is_dropped_on_the_source(penumbra, connect, both, k
 
 @pytest.mark.cassandra_only("SAI and vectors of Cassandra 5.0")
 def test_a_complete_keyspace_uses_what_only_the_target_has(penumbra, connect, both, keyspace) -> None:
-    create_tables(both, ITEMS, FILL)
+    create_tables(both, ITEMS)
+    both[0].execute(FILL)
     process = penumbra(*FLAGS)
     move_keyspace(process, keyspace, "target_only")
     app = application(connect, process, keyspace)

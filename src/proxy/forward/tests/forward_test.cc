@@ -159,13 +159,14 @@ TEST(Forward, TheNextPageIsAskedOfTheSameClusterByAnyProxy) {
     cql::Parameters next = Client::usual();
     next.paging_state = cql::CellView(state);
     fleet.set_phase(Phase::target_primary);
+    EXPECT_EQ(Client::error(client->run(kSelect, next)), cql::ErrorCode::invalid);
+    fleet.world.context().whole_shadows->set({kAcme});
     EXPECT_EQ(Client::rows(client->run(kSelect, next))[0].text("v").value(), "source");
     EXPECT_EQ(fleet.world.source->asked.back().paging_state, (Bytes{1, 2, 3}));
     fleet.set_phase(Phase::target_only);
     const auto forwarded = fleet.forwarded();
-    EXPECT_EQ(Client::rows(client->run(kSelect, next))[0].text("v").value(), "source");
+    EXPECT_EQ(Client::error(client->run(kSelect, next)), cql::ErrorCode::invalid);
     EXPECT_EQ(fleet.forwarded(), forwarded);
-    EXPECT_EQ(fleet.world.source->asked.back().paging_state, (Bytes{1, 2, 3}));
 }
 
 TEST(Forward, TheLeaderTakesTheClientsOwnLoginAndKeyspace) {
