@@ -23,7 +23,7 @@ class Exchange;
 struct FleetPart {
     bool leads = false;                   ///< by the record; whether it has the lease now is for `standing` to say
     std::optional<Endpoint> leader = {};  ///< the other one's CQL address; none while none is known to lead
-    /// Scopes that the leader alone serves although they are not shadowed: they are about to move. Sorted.
+    /// Scopes that the leader alone serves, whatever this proxy's routes say: they move, or are about to. Sorted.
     std::vector<routing::ScopeId> forwarded = {};
     std::shared_ptr<const Standing> standing = {};
     std::uint64_t term = 0;

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "cluster/raw_reply.h"
+#include "proxy/client/backend_reply.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/split/write_parts.h"
 

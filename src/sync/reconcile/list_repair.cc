@@ -44,6 +44,20 @@ Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects
     co_return ok();
 }
 
+/// A hold does not stop the replay of a write of unknown outcome. Its tombstone may be what hides a list on the shadow,
+/// and another attempt would go above it.
+Task<Result<bool>> is_overtaken(RowComparer* rows, ShapePtr shape, const RowKey* key, const WholeImage* list) {
+    const auto& owes_resync = rows->work.options.owes_resync;
+    if (!owes_resync || list == nullptr) co_return false;
+    if (owes_resync({shape->table().keyspace, shape->table().name, key->partition})) co_return true;
+    const auto again = std::make_shared<std::vector<Suspect>>(1);
+    again->front().key = *key;
+    auto read = co_await rows->read_both(shape, again);
+    CO_TRY(std::move(read));
+    const auto* now = whole_of(image_or_nothing(again->front().primary), list->column);
+    co_return now == nullptr || now->value != list->value;
+}
+
 Task<Status> copy_lists_of_row(RowComparer* rows, ShapePtr shape, Suspect* suspect) {
     for (const auto& list : suspect->primary->wholes) {
         // What is equal now is not, should that come late whose fate is not known.
@@ -107,6 +121,10 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
         }
         seen.reset();
         if (list != nullptr) seen = *list;
+        if (changer.doubt()) continue;
+        auto checked = co_await is_overtaken(rows, shape, &key, primary);
+        CO_TRY(const bool is_outdated, std::move(checked));
+        if (is_outdated) break;
     }
     if (last_look == LastLook::by_caller) co_return ok();
     ++rows->work.report.unknown_fate;

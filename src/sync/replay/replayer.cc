@@ -517,7 +517,13 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
         co_return outcome;
     }
     const OwedStatement for_source{.frame = batch->source_frame};
-    auto sent = co_await send(&other, &for_source, job->appended_at);
+    // The frames empty the lists that the batch overwrites, so the elements go first. An older element can mislead a
+    // probe until then, so the lists are probed again afterwards.
+    Status sent = ok();
+    for (const auto& write : batch->list_writes) {
+        if (sent) sent = co_await send_guarded(&write, job->appended_at);
+    }
+    if (sent) sent = co_await send(&other, &for_source, job->appended_at);
     if (sent) sent = co_await send(&owed, batch, job->appended_at);
     for (const auto& write : batch->list_writes) {
         if (sent) sent = co_await send_guarded(&write, job->appended_at);
@@ -577,7 +583,8 @@ Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
 
 /// To the primary first: until it is known to have the write, an order for its rows would delete them on the shadow.
 Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement* statement) {
-    if (is_overtaken(*statement, job->appended_at)) {
+    // An expired value would show on the primary for a second.
+    if (is_overtaken(*statement, job->appended_at) || has_expired(*statement, job->appended_at, other.schema())) {
         const auto outcome = co_await resync_rows(job, statement);
         co_return outcome;
     }

@@ -7,17 +7,32 @@
 
 namespace penumbra::sync {
 
+namespace {
+
+constexpr std::int64_t kSecond = 1'000'000;
+
+/// The other cluster counts a TTL from when it took the write, and all servers in whole seconds of the clock.
+Seconds lateness_of(std::int64_t appended_at) {
+    return Seconds(Shard::here().clock().wall_micros() / kSecond - appended_at / kSecond);
+}
+
+}  // namespace
+
+bool has_expired(const OwedStatement& statement, std::int64_t appended_at, const cql::SchemaPtr& schema) {
+    const auto late = lateness_of(appended_at);
+    bool is_over = false;
+    return late > Seconds(0) && with_ttl_left(statement, late, schema.get(), &is_over) && is_over;
+}
+
 Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const OwedStatement* owed_statement,
                           std::int64_t appended_at, Nanos timeout, std::int64_t* visible_until) {
-    // The other cluster counts a TTL from when it took the write, and all servers in whole seconds of the clock.
-    constexpr std::int64_t kSecond = 1'000'000;
-    const auto late = Shard::here().clock().wall_micros() / kSecond - appended_at / kSecond;
+    const auto late = lateness_of(appended_at);
     OwedStatement shortened;
     const auto* statement = owed_statement;
-    bool has_expired = false;
-    if (late > 0) {
+    bool is_over = false;
+    if (late > Seconds(0)) {
         const auto schema = to->schema();
-        auto changed = with_ttl_left(*owed_statement, Seconds(late), schema.get(), &has_expired);
+        auto changed = with_ttl_left(*owed_statement, late, schema.get(), &is_over);
         CO_TRY(shortened, std::move(changed));
         statement = &shortened;
     }
@@ -39,7 +54,7 @@ Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const 
         auto reply = co_await std::move(sending);
         if (!reply) co_return fail(std::move(reply.error()));
         auto answer = answer_of(reply.value());
-        if (has_expired && visible_until)
+        if (is_over && visible_until)
             *visible_until = (Shard::here().clock().wall_micros() / kSecond + 1) * kSecond;
         if (answer) co_return ok();
         // That node had not prepared it, or has forgotten: nothing was done. It is prepared there and asked again.

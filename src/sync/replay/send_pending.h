@@ -15,4 +15,7 @@ using AskPermit = std::function<Result<WritePermit>()>;
 Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const OwedStatement* owed_statement,
                           std::int64_t appended_at, Nanos timeout, std::int64_t* visible_until = nullptr);
 
+/// Whether nothing is left of a TTL of the write. `schema` may be null.
+bool has_expired(const OwedStatement& statement, std::int64_t appended_at, const cql::SchemaPtr& schema);
+
 }  // namespace penumbra::sync

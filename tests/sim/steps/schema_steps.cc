@@ -74,6 +74,12 @@ void create_index(World& world, Dice& /*dice*/, AppTable& table) {
 /// As a restore from another cluster's backup does. The operator then brings the table to the target.
 void load_table(World& world, Dice& dice) {
     auto& table = world.application.tables.add_random(dice);
+    // The source is not the place for a table that the target alone serves.
+    table.is_in_use = std::ranges::any_of(table.partitions, [&](const Partition& partition) {
+        const auto* const owner = world.owner_of(partition);
+        return !owner || owner->phase != routing::Phase::target_only;
+    });
+    if (!table.is_in_use) return;
     world.history.note("an administrator creates and fills on the source: " + table.definition);
     world.site(Side::source).execute(table.definition);
     for (auto& partition : table.partitions) {

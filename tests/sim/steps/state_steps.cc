@@ -87,7 +87,7 @@ void lose_all_and_restore(World& world, Dice& dice) {
     if (!world.refresh()) return;
     const auto before = world.view;
     world.history.note(deployment.is_in_etcd() ? "Penumbra's hosts and etcd are lost" : "Penumbra's host is lost");
-    world.disturbances.begin({"penumbra", 0, [] {}});
+    world.disturbances.begin({.subject = "penumbra", .end = [] {}, .stalls_proxy = true});
     for (auto& proxy : deployment.proxies()) proxy.host.lose_disk();
     deployment.etcd().restore({});
     world.etcd_snapshot.reset();
