@@ -125,6 +125,10 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         const bool is_resumed = !order.checkpoint->tables().empty();
         switch (order.kind) {
             case JobKind::copy:
+                options.owes_resync = [&owed, shadow = routing::other(primary),
+                                       scope = order.migration.id](const sync::OwedResync& partition) {
+                    return owed.owes_resync(shadow, scope, partition);
+                };
                 // A copy from the start writes every element again, and reports again what stays unknown.
                 options.evidence.observations->erase_if([&](const sync::Observation& one) {
                     return !is_resumed && one.scope == order.migration.id &&

@@ -66,7 +66,7 @@ struct WorkOptions {
     /// difference. Not for who pays what is owed: it would wait for itself.
     std::function<std::int64_t()> oldest_owed;
     std::shared_ptr<Notifier> replayed;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
-    /// Of a verify: whether the shadow is owed a resync of rows of this partition. May be empty.
+    /// Of a job: whether the shadow is owed a resync of rows of this partition. May be empty.
     std::function<bool(const OwedResync& partition)> owes_resync;
     /// Whether the primary may still get a write to this partition that it did not confirm. What the shadow has of it
     /// is no surplus: a tombstone at the write's own time would win there, and the write on the primary. May be empty.

@@ -35,6 +35,8 @@ class LateWrites {
     explicit LateWrites(Nanos window = kWindow) : window_(window) {}
     LateWrites(const LateWrites&) = delete;
 
+    Nanos window() const { return window_; }
+
     struct Look {
         std::uint8_t stream = 1;  ///< of the journal: the shadow's
         routing::ScopeId scope;

@@ -516,6 +516,12 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
         if (outcome == Outcome::settled) journal.discard(job->entries.front());
         co_return outcome;
     }
+    // List elements that a cluster applies late would stand beside the ones that are sent again.
+    const auto& clock = Shard::here().clock();
+    const auto id = job->entries.front();
+    if (!batch->list_writes.empty() && options.late != nullptr &&
+        Micros(clock.wall_micros() - std::max(job->appended_at, tries[id].lists_failed_at)) < options.late->window())
+        co_return Outcome::waits;
     const OwedStatement for_source{.frame = batch->source_frame};
     // The frames empty the lists that the batch overwrites, so the elements go first. An older element can mislead a
     // probe until then, so the lists are probed again afterwards.
@@ -528,8 +534,9 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
     for (const auto& write : batch->list_writes) {
         if (sent) sent = co_await send_guarded(&write, job->appended_at);
     }
+    if (!sent && sent.error().code != Errc::unavailable) tries[id].lists_failed_at = clock.wall_micros();
     if (!sent) co_return judge(*job, sent.error());
-    journal.discard(job->entries.front());
+    journal.discard(id);
     co_return Outcome::settled;
 }
 
