@@ -325,7 +325,7 @@ state: /var/lib/penumbra
 # Create keyspaces on ScyllaDB (6.0 or later) without tablets, which lack counters and lightweight transactions.
 #tablets-off: off
 
-# Phase of all tenants and tables outside migrations.
+# Phase of all tenants and tables outside migrations. It is stored, and stays if a restart does not set it.
 # Allowed: one of source_only, shadow_async, shadow_sync, target_primary, target_only
 #phase: source_only
 

@@ -19,6 +19,18 @@ std::string first_closed(const std::vector<GateResult>& gates) {
     return {};
 }
 
+/// Whether a way back to the source waits only for the repair that Penumbra runs by itself.
+bool awaits_repair(const Move& move, const Migration& migration, const Facts& facts,
+                   const std::vector<GateResult>& gates) {
+    const auto ends_with_repair = [](const GateResult& gate) {
+        return gate.passed || gate.gate == MoveGate::in_step || gate.gate == MoveGate::no_job_running;
+    };
+    const bool is_due = facts.health.starts_next_job || facts.running == JobKind::verify;
+    return move.changes_primary() && routing::primary_of(move.to) == routing::Side::source &&
+           !migration.sync.doubt.empty() && facts.health.next_job == NextJob::repair && is_due &&
+           std::ranges::all_of(gates, ends_with_repair);
+}
+
 }  // namespace
 
 Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
@@ -27,20 +39,25 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
         auto confirmed = co_await confirm(found.value(), std::move(order));
         co_return confirmed;
     }
-    bool needs_verify = false;
-    auto report = co_await try_change(order, &needs_verify);
-    if (!needs_verify) co_return report;
+    auto lacks = Lacks::nothing;
+    auto report = co_await try_change(order, &lacks);
+    const auto found = book_.lookup(report.migration);
+    if (lacks == Lacks::nothing || !found) co_return report;
     // Other commands go on while the verify runs.
-    const PaceChange pace;
-    const auto job = co_await jobs_.start(report.migration, JobKind::verify, false, pace, order.by);
-    if (!job) {
-        report.refusal = job.error();
-        co_return report;
+    if (lacks != Lacks::end_of_job) {
+        const PaceChange pace;
+        const auto job =
+            co_await jobs_.start(report.migration, JobKind::verify, lacks == Lacks::repair, pace, order.by);
+        if (!job) {
+            report.refusal = job.error();
+            co_return report;
+        }
     }
     const auto ended =
-        co_await jobs_.wait(job.value().record.scope, Deadline::in(Shard::here().clock(), options_.compare_wait));
+        co_await jobs_.wait(found.value().id, Deadline::in(Shard::here().clock(), options_.compare_wait));
     if (!ended)
-        log_.info("the verify before `complete` continues in the background", {kv("migration", report.migration)});
+        log_.info("the verify before a change of phase continues in the background",
+                  {kv("migration", report.migration)});
     report = co_await try_change(std::move(order), nullptr);
     co_return report;
 }
@@ -77,7 +94,7 @@ Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order)
     co_return report;
 }
 
-Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, bool* needs_verify) {
+Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
     ChangeReport report;
     report.migration = order.migration;
     report.dry_run = order.dry_run;
@@ -151,10 +168,14 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, bool* needs_verif
             }
         }
         entry.gates = report.gates;
+        const bool can_verify = lacks && facts.source_problem.empty() && !order.dry_run && !order.force;
+        if (can_verify && awaits_repair(move, migration, facts, report.gates)) {
+            *lacks = facts.running ? Lacks::end_of_job : Lacks::repair;
+            co_return report;
+        }
         if (move.to == Phase::target_only) {
-            const bool can_verify = needs_verify && facts.source_problem.empty() && !order.dry_run && !order.force;
             if (can_verify && all_passed(report.gates) && !is_freshly_compared(migration, entry.at)) {
-                *needs_verify = true;
+                *lacks = Lacks::verify;
                 co_return report;
             }
             const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);

@@ -23,15 +23,18 @@ class PhaseChanger {
           jobs_(jobs),
           fence_(fence) {}
 
-    /// A change to target_only first compares the clusters, unless it is forced.
+    /// Unless it is forced, a change to target_only first compares the clusters, and a way back first repairs a source
+    /// that is in doubt.
     Task<ChangeReport> change(ChangeOrder order);
     void collect(metrics::MetricWriter& out) const;
 
   private:
+    enum class Lacks : std::uint8_t { nothing, verify, repair, end_of_job };
+
     /// A forced change of a migration whose phase comes from a backup. `switch` may then name any phase.
     Task<ChangeReport> confirm(Migration migration, ChangeOrder order);
-    /// With `needs_verify`, a change that lacks only a fresh verify sets it and is not made.
-    Task<ChangeReport> try_change(ChangeOrder order, bool* needs_verify);
+    /// With `lacks`, a change that lacks only a job sets it and is not made.
+    Task<ChangeReport> try_change(ChangeOrder order, Lacks* lacks);
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;

@@ -27,6 +27,15 @@ using routing::ScopeId;
 
 namespace {
 
+/// Older releases may have stored the reason of a failure with the job alone.
+void add_reason(const JobRecord& job, Migration& migration) {
+    auto& copy = migration.copy;
+    auto& verify = migration.verify;
+    if (job.kind == JobKind::copy && copy.state == CopyState::failed && copy.error.empty()) copy.error = job.error;
+    if (job.kind == JobKind::verify && verify.state == VerifyState::failed && verify.error.empty())
+        verify.error = job.error;
+}
+
 /// Whether the checkpoints of a copy, verify or cleanup still describe work to be done.
 bool keeps_checkpoints(const Migration& before, const Migration& after) {
     return routing::primary_of(before.phase) == routing::primary_of(after.phase) &&
@@ -78,16 +87,12 @@ Status StateStore::State::open_jobs() {
     Batch index;
     TRY(const bool was_stale, jobs.open(index));
     if (!was_stale) return ok();
-    // Older releases may have stored the reason of a failure with the job alone.
     Batch reasons;
     for (auto& migration : migrations.all()) {
         if (migration.copy.state != CopyState::failed && migration.verify.state != VerifyState::failed) continue;
         for (const auto kind : {JobKind::copy, JobKind::verify}) {
             TRY(const auto job, jobs.last(migration.id, kind));
-            auto& error = kind == JobKind::copy ? migration.copy.error : migration.verify.error;
-            const bool has_failed = kind == JobKind::copy ? migration.copy.state == CopyState::failed
-                                                          : migration.verify.state == VerifyState::failed;
-            if (job && has_failed && error.empty()) error = job->error;
+            if (job) add_reason(*job, migration);
         }
         migrations.update(reasons, migration.id, [&](Migration& stored) { stored = migration; });
     }
@@ -448,7 +453,9 @@ Result<JobId> StateStore::begin_job(const JobRecord& job, const Migration& migra
 Status StateStore::end_job(const JobRecord& job, const Migration& migration) {
     Batch batch;
     TRY(state_->update_progress(batch, job));
-    state_->put(batch, migration);
+    auto ended = migration;
+    add_reason(job, ended);
+    state_->put(batch, ended);
     TRY(state_->commit(std::move(batch)));
     state_->prune_if_due();
     return ok();

@@ -37,25 +37,21 @@ TEST(Coordinator, AJobStandsInTheWayOfASwitch) {
     });
 }
 
-TEST(Coordinator, WhatHappensWhileAJobBeginsVoidsIt) {
+TEST(Coordinator, WhatHappensWhileAJobRunsVoidsIt) {
     with_two_tenants([](World& w) -> Task<void> {
         auto ready = co_await w.take_to("acme", Phase::shadow_async);
         EXPECT_TRUE(ready);
         for (const auto kind : {JobKind::copy, JobKind::verify}) {
-            // The job is being stored when the table changes.
-            std::vector<Task<Status>> both;
-            both.push_back([](World& world, JobKind one) -> Task<Status> {
-                auto ended = co_await world.finish_job("acme", one);
-                EXPECT_TRUE(ended);
-                co_return ok();
-            }(w, kind));
-            both.push_back([](World& world) -> Task<Status> {
-                world.coordinator->book().note(world.migration("acme").id, event::TableChanged{"orders was made again"});
-                return world.coordinator->book().flush();
-            }(w));
-            auto done = co_await when_all(std::move(both));
-            EXPECT_TRUE(done[0] && done[1]);
+            w.work.waits = true;
+            const auto job = co_await w.coordinator->start_job("acme", kind, false);
+            w.coordinator->book().note(w.migration("acme").id, event::TableChanged{"orders was made again"});
+            w.work.waits = false;
+            for (auto view = job; view && view.value().record.state == JobState::running;) {
+                co_await sleep(1ms);
+                view = co_await w.coordinator->job(job.value().record.id);
+            }
         }
+        EXPECT_FALSE(w.migration("acme").sync.proven_at);
         EXPECT_EQ(w.migration("acme").copy.outdated, "orders was made again");
         EXPECT_EQ(w.migration("acme").verify.outdated, "orders was made again");
         auto stored = w.store->migrations();

@@ -19,6 +19,7 @@ class Lifetimes : public ::testing::Test {
         migration.phase = routing::Phase::target_primary;
         migration.copy.finished_at = kSwitched - 10 * kSecond;
         migration.last_switch.emplace().at = kSwitched;
+        migration.sync.proven_at = migration.copy.finished_at;
         add("seen", 60, false);
         add("events", 60, true);
         add("followers", 0, false);

@@ -57,6 +57,10 @@ struct Letter {
 
 std::vector<Letter> alphabet(WallMicros now) {
     const auto damage = [](Truth& truth) { truth.damage(); };
+    const auto stop_jobs = [](Truth& truth) {
+        truth.damage();
+        truth.is_copying = truth.is_verifying = false;
+    };
     const auto end_copy = [](Truth& truth) { truth.has_all_rows |= std::exchange(truth.is_copying, false); };
     const auto epoch = routing::Epoch(static_cast<std::uint64_t>(now));
     std::vector<Letter> letters{
@@ -95,13 +99,13 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"writer_died", event::WriterDied{"why"}},
         {"journal_lost", event::JournalLost{}, damage},
         {"writes_lost", event::WritesLost{"why"}, damage},
-        {"restored", event::StateRestored{"why", false}, damage},
+        {"restored", event::StateRestored{"why", false}, stop_jobs},
         {"confirmed", event::PhaseConfirmed{}},
     };
     for (const auto phase : routing::kPhases) letters.push_back({std::string(to_string(phase)), event::PhaseChanged{phase}});
     for (const auto side : routing::kSides) {
         letters.push_back({fmt::format("{}_restarted", to_string(side)), event::ClusterRestarted{side}, damage});
-        letters.push_back({fmt::format("{}_rebuilt", to_string(side)), event::ClusterRebuilt{side}, damage});
+        letters.push_back({fmt::format("{}_rebuilt", to_string(side)), event::ClusterRebuilt{side}, stop_jobs});
     }
     return letters;
 }

@@ -61,6 +61,8 @@ TEST(EtcdState, AProcessThatDiedIsReplacedAtOnceInItsDirectory) {
         JobRecord job;
         job.kind = JobKind::verify;
         job.scope = migration.id;
+        migration.phase = Phase::shadow_sync;
+        migration.sync.proven_at = 1;
         migration.verify.state = VerifyState::clean;
         const auto id = store.begin_job(job, migration);
         ::_exit(id ? 0 : 1);

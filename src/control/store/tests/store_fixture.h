@@ -39,6 +39,7 @@ class StoreFixture : public ::testing::Test {
         migration.name = name;
         migration.scope.tenants = {name};
         migration.phase = phase;
+        if (routing::is_shadowed(phase)) migration.sync.proven_at = 1;
         return must(store.create(migration));
     }
     static JobRecord start(StateStore& store, Migration migration, JobKind kind) {
