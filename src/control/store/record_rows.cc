@@ -88,7 +88,10 @@ Status decode_migration_notes(const Rows& notes, Migration& migration) {
     // An older release writes its own members only, also over a later record.
     const bool has_proof = sync_note.empty() ? !routing::is_shadowed(migration.phase)
                                              : sync_note.find(R"("proven_at":)") != std::string::npos;
-    if (!has_proof) derive_proof(migration);
+    // It can also end shadowing without writing the record.
+    const auto& sync = migration.sync;
+    const bool is_left_over = !routing::is_shadowed(migration.phase) && (sync.proven_at || !sync.differences.empty());
+    if (!has_proof || is_left_over) derive_proof(migration);
     return ok();
 }
 

@@ -1,6 +1,7 @@
 """One round in a process of its own, since the simulation leaks what killed processes held."""
 
 import json
+import os
 import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -26,10 +27,12 @@ def script_flags(features, steps):
     return ["--features", ",".join(features), "--steps", ",".join(steps)]
 
 
-def play(program, seed, *flags):
+def play(program, seed, *flags, fault=""):
+    """`fault` names a mutant, which only the preset `mutants` has."""
     try:
         done = subprocess.run([program, str(seed), *flags], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              errors="replace", check=False, timeout=LONGEST_ROUND)
+                              errors="replace", check=False, timeout=LONGEST_ROUND,
+                              env=os.environ | {"PENUMBRA_INJECT": fault})
     except subprocess.TimeoutExpired:
         return Report(seed, "simulation_failed", f"the round did not end within {LONGEST_ROUND} s")
     if done.returncode != 0:

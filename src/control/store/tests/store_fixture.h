@@ -46,8 +46,8 @@ class StoreFixture : public ::testing::Test {
         JobRecord job;
         job.kind = kind;
         job.scope = migration.id;
-        migration.copy.state = CopyState::running;
-        migration.verify.state = VerifyState::running;
+        if (kind == JobKind::copy) migration.copy.state = CopyState::running;
+        if (kind == JobKind::verify) migration.verify.state = VerifyState::running;
         job.id = must(store.begin_job(job, migration));
         return job;
     }
