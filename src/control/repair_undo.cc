@@ -78,9 +78,15 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
 
 Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen) {
     using Kind = sync::UndoCheck::Kind;
-    auto statement = entry->statement(sync::restore_timestamp(*entry, unknown_timestamp(*migration)),
+    const auto side = routing::primary_of(migration->phase);
+    // The target may have had the value since an earlier attempt. Any tombstone of the source then has to win.
+    const bool may_be_stale = chosen == Chosen::with_all && side == routing::Side::source && entry->cluster != side;
+    auto statement = entry->statement(sync::restore_timestamp(*entry, may_be_stale ? 0 : unknown_timestamp(*migration)),
                                       Shard::here().clock().wall_micros() / 1'000'000);
     if (statement.empty()) co_return true;  // it has expired
+    // A deletion from before the shadowing left its tombstone on the former primary alone.
+    const bool predates_shadowing = !entry->is_counter && entry->timestamp < migration->shadow_since;
+    if (chosen == Chosen::with_all && entry->cluster == side && predates_shadowing) co_return false;
     const auto primary = primary_of(*migration);
     const auto schema = primary.schema();
     if (!schema) co_return fail(Errc::unavailable, "the schema of the primary is not loaded yet");

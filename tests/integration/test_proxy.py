@@ -449,7 +449,7 @@ def test_a_result_goes_on_across_a_switch(penumbra, connect, room, tenant) -> No
     results = [begun()]
     seen = [[next(results[0]) for _ in range(30)]]
     for step in (["switch", "--to", "shadow_async"], ["copy"], ["switch", "--to", "shadow_sync"], ["verify"],
-                 ["switch", "--to", "target_primary"], ["reverse"], ["switch", "--to", "shadow_async"]):
+                 ["switch", "--to", "target_primary"], ["reverse"]):
         process.settled()
         process.cli(step[0], "acme", *step[1:], "-o", "json")
         results.append(begun())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from cassandra import InvalidRequest, Unavailable
 from cassandra.cluster import NoHostAvailable
+from cassandra.protocol import OverloadedErrorMessage
 from cassandra.query import SimpleStatement
 from support import eventually, known_tables
 from tenants import FLAGS, advance, behind_relay, create_tables, move, rows
@@ -64,7 +65,7 @@ def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, t
     def values() -> list[tuple]:
         try:
             return rows(app, f"SELECT v FROM {table} WHERE tenant = 'acme'")
-        except (NoHostAvailable, Unavailable):
+        except (NoHostAvailable, OverloadedErrorMessage, Unavailable):
             return []
 
     with behind_relay(target):

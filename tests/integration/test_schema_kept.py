@@ -113,6 +113,10 @@ def switches(process: Penumbra) -> bool:
         return False
 
 
+def was_verified_by_penumbra(process: Penumbra) -> bool:
+    return any(entry["by"] == "penumbra" for entry in process.http("GET", "/v1/audit?command=verify")[1]["audit"])
+
+
 @pytest.mark.parametrize("crash", [False, True], ids=["away", "away, and kill -9"])
 def test_a_deployment_while_the_target_is_away(moved, connect, source, target, line, keyspace, crash) -> None:
     process, client = moved
@@ -137,10 +141,8 @@ def test_a_deployment_while_the_target_is_away(moved, connect, source, target, l
     eventually(schemas_agree, "the target has all schema changes")
     process.settled()
     eventually(lambda: rows(connect(source), keyspace) == rows(connect(target), keyspace), "the rows are the same")
-    assert not switches(process), "what was copied and verified before says nothing any more"
-    process.cli("copy", "m")
-    process.cli("verify", "m")
-    assert switches(process)
+    eventually(lambda: switches(process), "the switch is allowed")
+    assert was_verified_by_penumbra(process), "what was verified before says nothing any more"
     assert rows(connect(process), keyspace) == rows(connect(source), keyspace)
 
 
@@ -151,7 +153,8 @@ def test_a_table_that_was_made_again_by_hand(moved, connect, source, target, key
     direct.execute(f"CREATE TABLE {keyspace}.tab (id int PRIMARY KEY, v text, note text)", timeout=60)
     client.execute("INSERT INTO tab (id, v, note) VALUES (7, 'new', 'new')")
     eventually(lambda: rows(direct, keyspace) == rows(connect(source), keyspace), "its rows are there again")
-    assert not switches(process)
+    eventually(lambda: switches(process), "the switch is allowed")
+    assert was_verified_by_penumbra(process)
 
 
 def test_what_the_target_lacks_is_seen_and_made(penumbra, both, target, connect, keyspace) -> None:

@@ -66,11 +66,12 @@ RowChange service_change(const ServiceRecord& record) {
     }
     json::array starts;
     for (const auto& nodes : record.node_starts) starts.push_back(json::object(nodes.begin(), nodes.end()));
-    const json::object all{{"unready", std::move(unready)},
-                           {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
-                           {"restored", record.was_restored},
-                           {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
-                           {"node_starts", std::move(starts)}};
+    const json::object all{
+        {"unready", std::move(unready)},
+        {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
+        {"restored", record.was_restored},
+        {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
+        {"node_starts", std::move(starts)}};
     return note_change(kServiceNote, json::serialize(all));
 }
 

@@ -54,8 +54,7 @@ Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const 
         auto reply = co_await std::move(sending);
         if (!reply) co_return fail(std::move(reply.error()));
         auto answer = answer_of(reply.value());
-        if (is_over && visible_until)
-            *visible_until = (Shard::here().clock().wall_micros() / kSecond + 1) * kSecond;
+        if (is_over && visible_until) *visible_until = (Shard::here().clock().wall_micros() / kSecond + 1) * kSecond;
         if (answer) co_return ok();
         // That node had not prepared it, or has forgotten: nothing was done. It is prepared there and asked again.
         const bool unprepared = answer.error().code == Errc::server &&

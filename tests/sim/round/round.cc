@@ -172,6 +172,8 @@ void Round::await_replay() {
 void Round::finish_move(const std::string& name) {
     // A rebuilt cluster lacks the tables that no migration had copied, and the operator's backup is not simulated.
     if (world_.is_cluster_rebuilt && std::ranges::any_of(world_.partitions_of(name), &Partition::is_excused)) return;
+    // A migration whose tables are gone has nothing to move.
+    if (world_.partitions_of(name).empty()) return;
     std::string last_advice;
     std::string last_answer;
     for (int count = 0, repeats = 0; !has_failed(); ++count) {

@@ -15,9 +15,12 @@ class KnownFailure:
     kind: str  # A pattern that the violation's kind matches in full.
     runbook: list[str] = field(default_factory=list)  # Patterns that the runbook contains, in this order.
     text: str = ""  # A pattern that the violation's text matches.
+    feature: str = ""  # One that the round has.
 
     def explains(self, report):
         if not re.fullmatch(self.kind, report.kind) or not re.search(self.text, report.text):
+            return False
+        if self.feature and self.feature not in report.features:
             return False
         runbook, position = "\n".join(report.runbook), 0
         for pattern in self.runbook:

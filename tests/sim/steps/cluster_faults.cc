@@ -82,6 +82,7 @@ void lose_power(World& world, Dice& dice, Side side) {
     world.site(side).kill_all();
     world.site(side).cluster().lose_last_writes(Seconds(10));
     world.only_copies.clear();
+    world.has_lost_tombstones = true;
     begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority lost power"); });
 }
 
@@ -92,6 +93,7 @@ void return_from_files(World& world, Dice& dice, Side side) {
     world.site(side).kill_all();
     world.site(side).cluster().restore(files);
     world.only_copies.clear();
+    world.has_lost_tombstones = true;
     begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority has older files"); });
 }
 

@@ -100,8 +100,17 @@ void restore_saved(World& world, Dice& dice) {
     world.is_restoring = true;
     const bool is_done = world.command({"undo", "restore", *name, "--all"}).succeeded();
     world.is_restoring = false;
+    const auto kept = saved_values(world, *name);
+    for (auto* partition : world.partitions_of(*name)) {
+        if (world.has_lost_tombstones && before.find(partition->table().full_name()) != std::string::npos)
+            world.excuse(*partition, "the operator restored a value whose deletion neither cluster remembers");
+    }
     std::erase_if(world.strays, [&](const StrayRow& stray) {
         if (before.find(stray.value) == std::string::npos || stray.partition->is_excused) return false;
+        if (kept.find(stray.value) != std::string::npos && !stray.may_be_deleted()) {
+            world.excuse(*stray.partition, "a restore kept some values of another writer's row");
+            return true;
+        }
         stray.partition->begin(stray.mutation);
         stray.partition->end(is_done && !stray.may_be_deleted() ? Outcome::applied : Outcome::unknown);
         return is_done;

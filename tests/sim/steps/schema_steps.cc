@@ -22,9 +22,14 @@ bool has_plain_columns(World& /*world*/, const AppTable& table) {
     return table.columns == Columns::plain && !table.has_view;
 }
 
+/// A rebuilt cluster serves nothing until it is adopted, also no new table.
+bool awaits_adoption(const World& world) {
+    return world.is_cluster_rebuilt && !world.view.are_both_up();
+}
+
 void create_table(World& world, Dice& dice) {
     auto& table = world.application.tables.add_random(dice);
-    table.is_in_use = world.session.send_ddl(table.definition) == Outcome::applied;
+    table.is_in_use = world.session.send_ddl(table.definition) == Outcome::applied && !awaits_adoption(world);
 }
 
 void add_column(World& world, Dice& /*dice*/, AppTable& table) {
@@ -60,7 +65,7 @@ void recreate_table(World& world, Dice& dice, AppTable& table) {
     world.application.cursors.clear();
     if (!dice.percent(70)) return;
     auto& again = world.application.tables.add(table.keyspace, table.name, table.columns, table.key_form);
-    again.is_in_use = world.session.send_ddl(again.definition) == Outcome::applied;
+    again.is_in_use = world.session.send_ddl(again.definition) == Outcome::applied && !awaits_adoption(world);
 }
 
 /// The application waits for the build, as it would on one cluster.

@@ -79,7 +79,8 @@ class World {
     bool has_backup = false;
     std::optional<routing::Side> retired;
     bool is_cluster_rebuilt = false;
-    bool is_restoring = false;  ///< `undo restore` runs, which may change an authority
+    bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes
+    bool is_restoring = false;         ///< `undo restore` runs, which may change an authority
     std::optional<EtcdStore> etcd_snapshot;
     std::array<Snapshot, 2> older_files;  ///< by Side; taken since the last change of the schema
     std::vector<StrayRow> strays;

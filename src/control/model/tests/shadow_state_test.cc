@@ -35,15 +35,15 @@ struct State {
     /// Equal keys mean equal futures. A text or a time matters only as present or absent.
     std::string key() const {
         const auto& [id, name, scope, phase, epoch, created, since, copy, verify, last, sync] = migration;
-        const bool changed_in_doubt = last && last->at >= sync.doubt_since &&
-                                      routing::primary_of(last->from) != routing::primary_of(last->to);
+        const bool changed_in_doubt =
+            last && last->at >= sync.doubt_since && routing::primary_of(last->from) != routing::primary_of(last->to);
         std::string key = fmt::format("{} {} {} {} ", fmt::underlying(phase), fmt::underlying(copy.state),
                                       fmt::underlying(verify.state), fmt::underlying(sync.cause));
-        for (const bool bit : {copy.outdated.empty(), verify.outdated.empty(), verify.started_at >= copy.finished_at,
-                               sync.is_partial, sync.doubt.empty(), sync.is_promoting, sync.proven_at.has_value(),
-                               sync.differences.empty(), sync.has_only_copy, sync.is_unconfirmed, sync.is_rebuilt,
-                               changed_in_doubt, truth.has_all_rows, truth.may_differ, truth.is_copying,
-                               truth.is_verifying, truth.verify_sees_all})
+        for (const bool bit :
+             {copy.outdated.empty(), verify.outdated.empty(), verify.started_at >= copy.finished_at, sync.is_partial,
+              sync.doubt.empty(), sync.is_promoting, sync.proven_at.has_value(), sync.differences.empty(),
+              sync.has_only_copy, sync.is_unconfirmed, sync.is_rebuilt, changed_in_doubt, truth.has_all_rows,
+              truth.may_differ, truth.is_copying, truth.is_verifying, truth.verify_sees_all})
             key += bit ? '1' : '0';
         return key;
     }
@@ -102,7 +102,8 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"restored", event::StateRestored{"why", false}, stop_jobs},
         {"confirmed", event::PhaseConfirmed{}},
     };
-    for (const auto phase : routing::kPhases) letters.push_back({std::string(to_string(phase)), event::PhaseChanged{phase}});
+    for (const auto phase : routing::kPhases)
+        letters.push_back({std::string(to_string(phase)), event::PhaseChanged{phase}});
     for (const auto side : routing::kSides) {
         letters.push_back({fmt::format("{}_restarted", to_string(side)), event::ClusterRestarted{side}, damage});
         letters.push_back({fmt::format("{}_rebuilt", to_string(side)), event::ClusterRebuilt{side}, stop_jobs});
@@ -174,12 +175,13 @@ TEST(ShadowState, NoSequenceOfFiveEventsProvesAShadowThatMayNotBeWhole) {
 TEST(ShadowState, OnlyTheFirstCopyIntoAnEmptyScopeIsAProof) {
     EXPECT_TRUE(after_letters({"async_into_empty", "copy", "copied"}).migration.sync.proven_at);
     EXPECT_FALSE(after_letters({"shadow_async", "copy", "copied"}).migration.sync.proven_at);
-    EXPECT_FALSE(after_letters({"async_into_empty", "copy", "copy_failed", "copy_resumes", "copied"}).migration.sync.proven_at);
+    EXPECT_FALSE(
+        after_letters({"async_into_empty", "copy", "copy_failed", "copy_resumes", "copied"}).migration.sync.proven_at);
 }
 
 TEST(ShadowState, KnownDifferencesOutlastTheStartOfAnotherJob) {
-    const auto state = after_letters({"async_into_empty", "copy", "copied", "verify", "differences", "verify",
-                                      "verify_failed", "copy", "copied"});
+    const auto state = after_letters(
+        {"async_into_empty", "copy", "copied", "verify", "differences", "verify", "verify_failed", "copy", "copied"});
     EXPECT_FALSE(state.migration.sync.proven_at);
     EXPECT_EQ(state.migration.sync.differences, "the last verify found 1 difference");
 }
