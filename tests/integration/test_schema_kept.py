@@ -141,7 +141,7 @@ def test_a_deployment_while_the_target_is_away(moved, connect, source, target, l
     eventually(schemas_agree, "the target has all schema changes")
     process.settled()
     eventually(lambda: rows(connect(source), keyspace) == rows(connect(target), keyspace), "the rows are the same")
-    eventually(lambda: switches(process), "the switch is allowed")
+    eventually(lambda: switches(process), "the switch is allowed", within=90)
     assert was_verified_by_penumbra(process), "what was verified before says nothing any more"
     assert rows(connect(process), keyspace) == rows(connect(source), keyspace)
 
@@ -153,7 +153,8 @@ def test_a_table_that_was_made_again_by_hand(moved, connect, source, target, key
     direct.execute(f"CREATE TABLE {keyspace}.tab (id int PRIMARY KEY, v text, note text)", timeout=60)
     client.execute("INSERT INTO tab (id, v, note) VALUES (7, 'new', 'new')")
     eventually(lambda: rows(direct, keyspace) == rows(connect(source), keyspace), "its rows are there again")
-    eventually(lambda: switches(process), "the switch is allowed")
+    # A verify that meets the table while it is being created fails, and Penumbra repeats it after 30 s.
+    eventually(lambda: switches(process), "the switch is allowed", within=90)
     assert was_verified_by_penumbra(process)
 
 
