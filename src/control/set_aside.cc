@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "cql/types/token.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -82,13 +84,16 @@ Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
         co_return fail(Errc::unsupported,
                        "the rows of this write are not known; run `penumbra verify --repair`, then drop it");
     for (const auto& row : rows.value()) {
+        // A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
+        sync::OwedResync order{row.keyspace, row.table, {}, row.first_read, row.range};
+        if (!row.partition_key.empty()) order.range = sync::TokenRange::of(cql::murmur3_token(row.partition_key));
         Bytes payload;
-        sync::encode_owed_resync(row, payload);
+        sync::encode_owed_resync(order, payload);
         const OneShot<Status> written;
         journal_.append(entry.entry.stream, entry.entry.scope, payload,
-                        [&journal = journal_, written](Result<journal::EntryId> order) {
-                            if (order) journal.release(order.value());
-                            written.set(order ? ok() : Status(fail(order.error())));
+                        [&journal = journal_, written](Result<journal::EntryId> added) {
+                            if (added) journal.release(added.value());
+                            written.set(added ? ok() : Status(fail(added.error())));
                         });
         auto durable = co_await written;
         // What was ordered before it stays: a resync more does no harm.

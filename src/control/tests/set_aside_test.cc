@@ -134,6 +134,7 @@ TEST_F(SetAsideTest, ResyncOwesTheRowsInstead) {
         EXPECT_THAT(owed, SizeIs(1));
         const auto order = sync::decode_owed(journal_->read(owed.at(0).id).value());
         EXPECT_EQ(std::get<sync::OwedResync>(order.value()).table, "settings");
+        EXPECT_TRUE(std::get<sync::OwedResync>(order.value()).range) << "a failover lists it as at risk";
         EXPECT_EQ(owed.at(0).scope, acme);
     });
 }
