@@ -85,8 +85,8 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
                                       Shard::here().clock().wall_micros() / 1'000'000);
     if (statement.empty()) co_return true;  // it has expired
     // A deletion from before the shadowing left its tombstone on the former primary alone.
-    const bool predates_shadowing = !entry->is_counter && entry->timestamp < migration->shadow_since;
-    if (chosen == Chosen::with_all && entry->cluster == side && predates_shadowing) co_return false;
+    const bool may_predate_shadowing = entry->timestamp < migration->shadow_since;
+    if (chosen == Chosen::with_all && entry->cluster == side && may_predate_shadowing) co_return false;
     const auto primary = primary_of(*migration);
     const auto schema = primary.schema();
     if (!schema) co_return fail(Errc::unavailable, "the schema of the primary is not loaded yet");
