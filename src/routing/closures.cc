@@ -21,8 +21,8 @@ std::string_view Closures::refusal(std::string_view keyspace, std::string_view t
                "`penumbra status`";
     }
     for (const auto& closed : tables) {
-        const bool is_named = (closed.keyspace.empty() || closed.keyspace == keyspace) &&
-                              (closed.table.empty() || closed.table == table);
+        const bool is_named =
+            (closed.keyspace.empty() || closed.keyspace == keyspace) && (closed.table.empty() || closed.table == table);
         const bool is_affected =
             closed.indexed_column.empty() || std::ranges::count(restricted, closed.indexed_column) > 0;
         if (is_named && is_affected && includes(closed.rows, route)) return closed.why;

@@ -10,7 +10,7 @@
 
 namespace penumbra::routing {
 
-/// Rows of a table that no request and no background write may touch, because their authority is not known or not ready.
+/// Rows of a table that no request and no background write may touch, because their authority is unknown or not ready.
 struct ClosedTable {
     enum class Rows : std::uint8_t {
         all,
@@ -24,7 +24,7 @@ struct ClosedTable {
     std::string keyspace;  ///< empty: every keyspace but the system's
     std::string table;     ///< a table or view; empty: all of the keyspace
     Rows rows = Rows::all;
-    std::string why;                 ///< for the client, with the remedy
+    std::string why;                  ///< for the client, with the remedy
     std::string indexed_column = {};  ///< if not empty, only reads that restrict this column are closed
 
     auto operator<=>(const ClosedTable&) const = default;

@@ -1,7 +1,8 @@
 #include "control/model/overlaps.h"
-#include "base/inject.h"
 
 #include <algorithm>
+
+#include "base/inject.h"
 
 namespace penumbra::control {
 

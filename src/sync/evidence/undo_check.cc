@@ -17,6 +17,7 @@ namespace {
 /// A row that is its key alone is saved as an INSERT of that key.
 std::string select_of_insert(const cql::Statement& insert, const cql::Table& table) {
     std::vector<std::string> relations;
+    relations.reserve(insert.assignments.size());
     for (const auto& one : insert.assignments)
         relations.push_back(fmt::format("{} = {}", cql::quote_identifier(one.column), one.value.range.in(insert.text)));
     return fmt::format("SELECT {} FROM {} WHERE {} LIMIT 1", cql::quote_identifier(insert.assignments.front().column),

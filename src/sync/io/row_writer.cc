@@ -254,6 +254,7 @@ Task<Status> RowWriter::write_all(std::shared_ptr<const std::vector<KeyedWrite>>
     const auto at_once =
         together == Together::yes ? options_.writes_in_flight / WriteBatch::kMostPartitions : options_.writes_in_flight;
     const auto count = std::min(std::max<std::size_t>(at_once, 1), lanes->writes->size());
+    tasks.reserve(count);
     for (std::size_t i = 0; i < count; ++i) tasks.push_back(lane(this, lanes));
     auto written = co_await all_succeed(std::move(tasks));
     co_return written;

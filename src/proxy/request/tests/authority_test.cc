@@ -32,10 +32,11 @@ class AuthorityTest : public ::testing::Test {
 TEST_F(AuthorityTest, ClosedRowsAreRefusedAndOthersAreServed) {
     world.closures.tables = {{"app", "rows", Rows::on_target, "closed for the test"}};
     world.set_phase(Phase::target_primary);
+    constexpr const char* kBatch =
+        "BEGIN BATCH DELETE FROM app.settings WHERE name = 'a'; DELETE FROM app.rows WHERE tenant = 'acme'; APPLY "
+        "BATCH";
     for (const auto* text : {kAcmeRead, "SELECT v FROM app.rows", "TRUNCATE app.rows",
-                             "DELETE FROM app.rows WHERE tenant IN ('rest', 'acme')",
-                             "BEGIN BATCH DELETE FROM app.settings WHERE name = 'a'; DELETE FROM app.rows WHERE tenant "
-                             "= 'acme'; APPLY BATCH"}) {
+                             "DELETE FROM app.rows WHERE tenant IN ('rest', 'acme')", kBatch}) {
         const auto answer = client->run(text);
         EXPECT_EQ(Client::error(answer), ErrorCode::overloaded) << text;
         EXPECT_NE(text_of(answer).find("closed for the test"), std::string_view::npos) << text;
