@@ -32,6 +32,7 @@ class Checkers {
 
     World& world_;
     View previous_view_;
+    Nanos supervised_at_{};  ///< an exit may have happened at any time since
     std::vector<Damage> damages_;
 };
 

@@ -132,9 +132,6 @@ bool Round::recover() {
         checkers_.check();
         return false;
     }
-    // A proxy that started during a fault may exit some seconds after it.
-    std::this_thread::sleep_for(Disturbances::kRecovery / 2);
-    checkers_.check();
     world_.disturbances.await_calm();
     checkers_.check();
     if (world_.is_cluster_rebuilt && !adopt_rebuilt()) return false;
