@@ -1,5 +1,7 @@
 #pragma once
 
+#include <unistd.h>
+
 #include <chrono>
 #include <filesystem>
 #include <memory>
@@ -70,8 +72,10 @@ class Replaying : public ::testing::Test {
 
     static constexpr std::uint32_t kScope = 7;
     cluster::testing::Loop loop;
+    // Several processes may run the same test at once.
     std::filesystem::path directory =
-        std::filesystem::path(::testing::TempDir()) / ::testing::UnitTest::GetInstance()->current_test_info()->name();
+        std::filesystem::path(::testing::TempDir()) /
+        (::testing::UnitTest::GetInstance()->current_test_info()->name() + std::to_string(::getpid()));
     std::unique_ptr<journal::Journal> journal;
     FakeSession source, target;
     NoTraffic traffic;

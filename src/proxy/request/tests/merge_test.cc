@@ -52,7 +52,10 @@ class MergeRule : public ::testing::TestWithParam<Case> {};
 /// The table of DESIGN.md: what the client hears, and what the journal owes afterwards.
 TEST_P(MergeRule, OneAnswerAndNothingForgotten) {
     const auto [phase, primary_does, shadow_does] = GetParam();
-    World world(120ms, 40ms);
+    // A busy machine must not turn an answer into a timeout.
+    const auto answers_at_once = [](Does does) { return does == Does::takes || does == Does::refuses; };
+    const bool is_quick = answers_at_once(primary_does) && answers_at_once(shadow_does);
+    World world(is_quick ? 6s : 120ms, is_quick ? 2s : 40ms);
     world.set_phase(phase);
     world.primary().on_request = [does = primary_does](const auto& asked) { act(does, asked); };
     world.shadow().on_request = [does = shadow_does](const auto& asked) { act(does, asked); };
