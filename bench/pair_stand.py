@@ -131,8 +131,13 @@ def show(title: str, figures: Figures) -> None:
     print(f"{title}: {', '.join(numbers)}", flush=True)
 
 
-def run(options: argparse.Namespace, measure: Callable[[argparse.Namespace], Figures], goals: dict[str, float]) -> int:
-    """`goals` has the highest allowed value of some figures. A figure of None misses its goal."""
+def run(
+    options: argparse.Namespace,
+    measure: Callable[[argparse.Namespace], Figures],
+    goals: dict[str, float],
+    least: dict[str, float] | None = None,
+) -> int:
+    """`goals` has the highest allowed value of some figures, and `least` the lowest. A figure of None misses its goal."""
     logging.getLogger("cassandra").setLevel(logging.CRITICAL)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if options.penumbra:
@@ -152,9 +157,10 @@ def run(options: argparse.Namespace, measure: Callable[[argparse.Namespace], Fig
     finally:
         for side in VERSIONS:
             support.run_tool("down", _cluster_name(options, side), check=False)
-    missed = [name for name, most in goals.items() if figures[name] is None or figures[name] > most]
+    missed = {name: f"over {most}" for name, most in goals.items() if figures[name] is None or figures[name] > most}
+    missed |= {name: f"under {goal}" for name, goal in (least or {}).items() if figures[name] < goal}
     if options.json:
-        options.json.write_text(json.dumps(figures | {"falls_short": missed}, indent=2) + "\n")
+        options.json.write_text(json.dumps(figures | {"falls_short": list(missed)}, indent=2) + "\n")
     show("overall", figures)
-    print("; ".join(f"MISSED: {name} is over {goals[name]}" for name in missed) or "all goals met")
+    print("; ".join(f"MISSED: {name} is {how}" for name, how in missed.items()) or "all goals met")
     return 1 if missed else 0

@@ -36,11 +36,12 @@ target: [10.0.2.1:9042,10.0.2.2:9042]
 # Local data centre of the target. Empty: that of the first contact point to respond.
 #target-datacenter: ''
 
-# Compression of frames to and from the source, if its nodes support it. Protocol v5 has no Snappy.
+# Compression of frames to and from the source, if its nodes support it. Protocol v5 has no Snappy. Unless it is
+# set, background work uses lz4 from a round trip of 10 ms.
 # Allowed: one of none, lz4, snappy
 #source-compression: none
 
-# Compression of frames to and from the target, if its nodes support it.
+# Compression of frames to and from the target. See source-compression.
 # Allowed: one of none, lz4, snappy
 #target-compression: none
 
@@ -339,8 +340,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #failover.after: 0s
 
-# Maximum time that a write waits while its lists or counters are copied. Requires about five round trips to the
-# clusters.
+# Maximum time that a write waits while its lists or counters are copied. Unless it is set, it grows to ten
+# round trips to the farther cluster.
 # Allowed: at least 10ms, at most 10s
 #background.max-hold: 100ms
 
@@ -359,7 +360,7 @@ state: /var/lib/penumbra
 # Rate limit for replaying pending writes. 0: no limit.
 #replay.writes-per-second: 0
 
-# Replay lowers its concurrency when writes take longer than this on average.
+# Copy, verify and replay slow down while their requests take this much longer than the round trip, on average.
 # Allowed: at least 1ms, at most 1m
 #replay.slow: 100ms
 
@@ -381,7 +382,8 @@ state: /var/lib/penumbra
 # Allowed: at most 64
 #background.shards: 0
 
-# Copy, verify and replay slow down while a cluster's p99 latency for applications exceeds this.
+# Copy, verify and replay slow down while a cluster's p99 latency for applications exceeds the round trip by
+# this much.
 # Allowed: at least 1ms, at most 1m
 # A reload applies a change.
 #background.allowed-p99: 30ms

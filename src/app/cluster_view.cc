@@ -82,6 +82,12 @@ control::ClusterStatus LiveClusterView::status() const {
     control::ClusterStatus status;
     if (const auto topology = cluster_.topology()) {
         status.name = topology->cluster_name;
+        status.round_trip = cluster_.round_trip();
+        status.datacenter = topology->local_datacenter;
+        for (const auto& node : topology->nodes) {
+            if (node.datacenter == status.datacenter && (status.rack.empty() || node.rack < status.rack))
+                status.rack = node.rack;
+        }
         status.release_version = topology->release_version();
         status.nodes = topology->local_node_count();
         status.scylla_version = topology->scylla_version;

@@ -150,6 +150,11 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.contact_points = contacts;
     options.pool.checks_membership = true;
     options.probe_interval = 500ms;
+    const auto& compression =
+        side == routing::Side::source ? settings_.source_compression : settings_.target_compression;
+    options.pool.compression = cql::compression_named(compression()).value_or(cql::Compression::none);
+    options.far_compression = compression.origin().empty() ? cql::Compression::lz4 : options.pool.compression;
+    for (const auto& shard : background_) options.background_shards.push_back(shard.get());
     options.expects_remote_writers = fleet_ && !settings_.local_reads();
     options.remembered = remembered_handshake(directory_, side, !user.empty());
     options.accept = [this, side](const cluster::Topology& topology) {
@@ -213,15 +218,11 @@ Task<Status> Server::start_clusters() {
     source_options.local_datacenter = settings_.source_datacenter();
     source_options.refuse_certificate_login =
         !settings_.source_tls.certificate().empty() && !settings_.source_shared_role();
-    source_options.pool.compression =
-        cql::compression_named(settings_.source_compression()).value_or(cql::Compression::none);
     auto target_options = cluster_options(routing::Side::target, target, settings_.target_user(),
                                           settings_.target_password(), tls_.target);
     target_options.local_datacenter = settings_.target_datacenter();
     target_options.refuse_certificate_login =
         !settings_.target_tls.certificate().empty() && !settings_.target_shared_role();
-    target_options.pool.compression =
-        cql::compression_named(settings_.target_compression()).value_or(cql::Compression::none);
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);
     clusters_started_ = true;
@@ -270,9 +271,11 @@ cluster::Cluster& Server::primary() const {
 
 void Server::choose_names(proxy::ProxyOptions& options) const {
     const auto first = [](const std::string& said, const std::string& known) { return said.empty() ? known : said; };
-    options.datacenter = first(settings_.datacenter(), identity_->datacenter());
-    options.cluster_name = first(settings_.cluster_name(), identity_->cluster_name());
-    options.rack = first(settings_.rack(), identity_->rack());
+    // A proxy with a new disk has the names from the state, since the source may be gone.
+    const auto& source = cluster_records_[static_cast<std::size_t>(routing::Side::source)];
+    options.datacenter = first(settings_.datacenter(), first(identity_->datacenter(), source.datacenter));
+    options.cluster_name = first(settings_.cluster_name(), first(identity_->cluster_name(), source.name));
+    options.rack = first(settings_.rack(), first(identity_->rack(), source.rack));
 }
 
 Task<void> Server::schema_loaded() {
@@ -332,6 +335,7 @@ Task<Status> Server::start_workers() {
     context_->options.shadow_timeout = settings_.shadow_timeout();
     // The timer fires a little late.
     context_->options.max_hold = settings_.max_hold() * 9 / 10;
+    context_->options.hold_follows_distance = settings_.max_hold.origin().empty();
     context_->login_verifiers = login_verifiers_.get();
     context_->options.shadow_consistency = consistency_named(settings_.shadow_consistency());
     if (settings_.on_shadow_failure() == "strict") context_->options.on_shadow_failure = proxy::OnShadowFailure::strict;

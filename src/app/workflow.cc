@@ -39,8 +39,11 @@ Task<void> Workflow::open_background() {
     }
     const auto make_work = [this] {
         auto made = std::make_unique<Background>();
-        made->scanner = std::make_shared<sync::Scanner>(
-            [times = context_.answer_times](routing::Side side) { return times->sum(side); }, budget_);
+        sync::Pacer::Sources measured;
+        measured.application_latency = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
+        measured.round_trip = [this](routing::Side side) { return context_.cluster(side).round_trip(); };
+        measured.limits = [this, slow = settings_.replay_slow()] { return sync::Window::Limits{allowed_p99_, slow}; };
+        made->scanner = std::make_shared<sync::Scanner>(std::make_shared<sync::Pacer>(std::move(measured)), budget_);
         const auto awaits_schema = [pending = context_.owed_schema](routing::Side side) {
             const auto changes = pending->list(side);
             return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
@@ -133,8 +136,7 @@ control::MakeMover Workflow::movers() {
         sync::WorkOptions options;
         options.evidence = evidence_;
         options.replayed = work_->replayed;
-        const sync::ScanOptions scan{
-            .scanner = work_->scanner, .parallelism = copy_parallelism_, .allowed_p99 = allowed_p99_};
+        const sync::ScanOptions scan{.scanner = work_->scanner, .parallelism = copy_parallelism_};
         order.pace->set_default_rate(copy_rate_);
         std::vector<control::MoverShard> shards;
         shards.reserve(sessions_.size());
@@ -234,9 +236,6 @@ void Workflow::start_replay() {
     sync::ReplayOptions replay;
     replay.schema_patience = 2 * context_.options.schema_timeout + Seconds(30);
     replay.per_second = settings_.replay_rate();
-    replay.slow = settings_.replay_slow();
-    replay.allowed_p99 = settings_.allowed_p99();
-    replay.answers = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
     replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
     replay.is_failing_over = [this](routing::ScopeId scope) { return coordinator_->is_failing_over(scope); };
     if (fleet_) replay.is_suspended = [this](routing::ScopeId scope) { return !fleet_->may_resync(scope); };

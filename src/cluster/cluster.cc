@@ -58,7 +58,10 @@ Task<Status> Cluster::start(Deadline by) {
     ASSERT(control_.is_here());
     for (auto& one : shards_) {
         auto* slot = &one;
-        auto make = [slot, options = options_.pool] {
+        auto options = options_.pool;
+        if (std::ranges::count(options_.background_shards, one.shard) > 0)
+            options.background = options_.far_compression;
+        auto make = [slot, options] {
             slot->pool = std::make_unique<Pool>(options);
             return Unit{};
         };
@@ -206,6 +209,13 @@ void Cluster::on_connection_lost(Connection&, const Error& why) {
     wake_.set(Unit{});
 }
 
+void Cluster::on_silent(Connection& connection) {
+    // A paused node keeps its connection. One that answers the probes has lost it.
+    if (!detector_.has_answered(connection.peer(), connection.options().suspect_after)) return;
+    connection.close({Errc::closed, fmt::format("the connection to {} was silent, and another one works",
+                                                to_string(connection.peer()))});
+}
+
 void Cluster::on_event(const cql::FrameView& frame) {
     const auto event = cql::decode_event(frame);
     if (!event) return;
@@ -296,6 +306,7 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Endpoint to) {
     // Every server we meet speaks v4; what else it speaks it says in its SUPPORTED.
     ConnectionOptions options;
     options.tls = options_.pool.tls;
+    if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);
     auto opened = co_await Connection::open(to, options, nullptr, by);
@@ -379,6 +390,7 @@ Task<Status> Cluster::connect_and_load() {
     if (!connected) co_return fail(connected.error().in(fmt::format("cannot use the {} cluster", name())));
     connection_ = std::move(connected).value();
     connection_->set_owner(this);
+    options_.pool.link->measured(control_.clock().now(), connection_->handshake_time());
 
     auto loaded = co_await check_login();
     if (loaded) {
@@ -617,7 +629,7 @@ cql::SchemaPtr Cluster::schema_if_seen(SteadyTime when) const {
 
 Task<Result<cql::SchemaPtr>> Cluster::schema_as_of(SteadyTime when, Deadline by) {
     if (auto seen = schema_if_seen(when)) co_return seen;
-    UniqueFunction<Task<Result<cql::SchemaPtr>>()> look = [this, when, by] { return look_at_schema(when, by); };
+    UniqueFunction<Task<Result<cql::SchemaPtr>>()> look = [this, when, by] { return look_in_turn(when, by); };
     auto schema = co_await run_on<Result<cql::SchemaPtr>>(control_, std::move(look));
     co_return schema;
 }
@@ -634,6 +646,28 @@ Task<void> Cluster::end_of_load() {
     const OneShot<Unit> over;
     load_watchers_.push_back(over);
     co_await over;
+}
+
+/// A batch of resyncs asks at one moment, and one look answers all of them.
+Task<Result<cql::SchemaPtr>> Cluster::look_in_turn(SteadyTime when, Deadline by) {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return fail(Errc::shutting_down, "stopping");
+    const bool is_first = !look_watchers_;
+    if (is_first) {
+        look_watchers_.emplace();
+    } else {
+        const OneShot<Unit> ended;
+        look_watchers_->push_back(ended);
+        const auto timer = control_.call_at(by.at, [ended] { ended.set(Unit{}); });
+        co_await ended;
+        control_.cancel(timer);
+    }
+    auto schema = co_await look_at_schema(when, by);
+    if (!is_first) co_return schema;
+    const auto watchers = std::move(*look_watchers_);
+    look_watchers_.reset();
+    for (const auto& watcher : watchers) watcher.set(Unit{});
+    co_return schema;
 }
 
 Task<Result<cql::SchemaPtr>> Cluster::look_at_schema(SteadyTime when, Deadline by) {

@@ -46,6 +46,8 @@ struct ClusterOptions {
     Handshake remembered;     ///< holds until the cluster answers
     /// True if other proxies may write through any data centre: see Session::has_remote_writers().
     bool expects_remote_writers = false;
+    std::vector<Shard*> background_shards = {};
+    cql::Compression far_compression = cql::Compression::none;  ///< of these shards: see PoolOptions::background
 };
 
 /// One CQL cluster: knows its nodes and schema through a control connection, and gives each shard its Pool and
@@ -100,6 +102,8 @@ class Cluster final : Connection::Owner {
     /// v4 until the first load.
     cql::ProtocolVersion newest_version() const { return newest_version_; }
     const ClusterOptions& options() const { return options_; }
+    /// Any thread.
+    Nanos round_trip() const { return options_.pool.link->round_trip(); }
     /// The authenticator's class when the nodes ask for authentication.
     std::optional<std::string> authenticator() const;
     const std::string& name() const { return options_.pool.cluster; }
@@ -129,6 +133,7 @@ class Cluster final : Connection::Owner {
 
     void on_connection_lost(Connection& connection, const Error& why) override;
     void on_capacity(Connection&) override {}
+    void on_silent(Connection& connection) override;
     void on_event(const cql::FrameView& frame) override;
 
     static Task<void> watch(Cluster* self);
@@ -165,6 +170,7 @@ class Cluster final : Connection::Owner {
     Task<bool> wait_for_agreement(Deadline by);
     Task<Result<cql::SchemaPtr>> look_at_schema(SteadyTime when, Deadline by);
     Task<void> end_of_load();
+    Task<Result<cql::SchemaPtr>> look_in_turn(SteadyTime when, Deadline by);
     cql::SchemaPtr schema_if_seen(SteadyTime when) const;
     Task<Result<cql::Rows>> read(std::string text);
     Task<void> publish_topology(TopologyPtr topology);
@@ -189,6 +195,7 @@ class Cluster final : Connection::Owner {
     std::vector<OneShot<Status>> refresh_waiters_;
     std::vector<OneShot<Unit>> load_watchers_;  ///< told when the load that is under way has ended
     SteadyTime load_began_{};                   ///< of the schema, the latest one
+    std::optional<std::vector<OneShot<Unit>>> look_watchers_;  ///< set while look_at_schema() reads
     std::vector<Bytes> schema_events_;
     SteadyTime schema_event_at_{};             ///< the latest
     std::optional<cql::Uuid> schema_version_;  ///< of schema_; nothing: it may be of none

@@ -14,6 +14,9 @@ using namespace std::chrono_literals;
 namespace {
 /// What is written for a node that takes nothing grows by steps of its queue's, not by doubling.
 constexpr std::size_t kRoomOfBlocked = 32 * 1024;
+constexpr std::size_t kLargeRequest = 64 * 1024;
+/// On the narrowest link that is allowed for: 100 kB a second.
+constexpr Nanos kByteTime = Micros(10);
 }  // namespace
 
 Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options, Owner* owner)
@@ -27,7 +30,7 @@ Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options
     reader_.ask(this);
     stream_->charge(Shard::here().memory());
     stream_->start(*this);
-    silence_timer_ = Shard::here().call_in(options_.dead_after / 4, [this] { check_silence(); });
+    check_silence_soon();
 }
 
 Connection::~Connection() {
@@ -52,9 +55,19 @@ bool Connection::take_id_and_write(Request& request) {
     request.stream_ = *id;
     request.node_ = node_;
     if (stream_->blocked()) stream_->make_room(kRoomOfBlocked, Stream::Refusal::never);
-    request.write_to(stream_->out(), *id);
+    auto& out = stream_->out();
+    const auto before = out.size();
+    request.write_to(out, *id);
+    if (const auto size = out.size() - before; size > kLargeRequest) [[unlikely]]
+        sending_until_ = std::max(sending_until_, Shard::here().now() + kByteTime * static_cast<Nanos::rep>(size));
     stream_->flush_soon();
     return true;
+}
+
+void Connection::before_flush(Bytes& out, std::size_t from) {
+    const auto frames = out.size() - from;
+    writer_.encode(out, from);
+    if (options_.meter) options_.meter->sent.count(frames, out.size() - from);
 }
 
 std::size_t Connection::on_data(MutableBytes data) {
@@ -64,6 +77,9 @@ std::size_t Connection::on_data(MutableBytes data) {
         std::size_t dealt = 0;
         const auto scan = reader_.next(BytesView(data).subspan(at), dealt);
         at += dealt;
+        if (options_.meter)
+            options_.meter->received.count(scan.verdict == cql::FrameVerdict::complete ? scan.frame.whole.size() : 0,
+                                           dealt);
         if (scan.verdict == cql::FrameVerdict::incomplete) {
             stream_->expect(scan.total);
             break;
@@ -221,14 +237,26 @@ void Connection::check_silence() {
     if (probe_ && probe_->is_pending()) {
         if (now - std::max(last_heard_, probed_at_) > options_.dead_after)
             return gave_up("has not responded to requests or heartbeats", last_heard_);
+        if (owner_ && is_silent()) owner_->on_silent(*this);
+        if (!open_) return;
     } else if (now - std::max(last_heard_, due > 0 ? waiting_since_ : last_heard_) >
-               (due > 0 ? options_.dead_after / 2 : options_.heartbeat)) {
+               (due > 0 ? std::min(options_.dead_after / 2, options_.suspect_after) : options_.heartbeat)) {
         send_probe(now);
     }
     // Alive, but what it was asked is lost to it, and the ids with that: they would run out, and nobody would know why.
     if (ids_.orphans() > options_.max_in_flight / 2 && now - waiting_since_ > options_.dead_after)
         return gave_up("has responded only to heartbeats", waiting_since_);
-    silence_timer_ = Shard::here().call_in(options_.dead_after / 4, [this] { check_silence(); });
+    check_silence_soon();
+}
+
+void Connection::check_silence_soon() {
+    const auto interval = std::min(options_.dead_after / 4, options_.suspect_after / 2);
+    silence_timer_ = Shard::here().call_in(interval, [this] { check_silence(); });
+}
+
+bool Connection::is_silent() const {
+    return probe_ && probe_->is_pending() &&
+           Shard::here().now() - std::max({last_heard_, probed_at_, sending_until_}) >= options_.suspect_after;
 }
 
 void Connection::send_probe(SteadyTime now) {

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "cluster/identity.h"
+#include "cluster/link.h"
 #include "cluster/request.h"
 #include "cluster/supported.h"
 #include "cluster/topology.h"
@@ -38,6 +39,9 @@ struct ConnectionOptions {
     /// Half of it in silence with answers due, and OPTIONS is sent; all of it in silence after that, and the connection
     /// is given up. So a dead peer costs at most twice this, and a peer that is only slow costs nothing.
     Nanos dead_after = std::chrono::seconds(15);
+    /// The same steps in less time, for Owner::on_silent(): OPTIONS after this long, and the call after as long again.
+    Nanos suspect_after = std::chrono::seconds(1);
+    std::shared_ptr<WireMeter> meter = nullptr;
     std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
     TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
     StartupOptions startup = {};
@@ -56,6 +60,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
         virtual void on_event(const cql::FrameView& frame) = 0;
         /// A reply to a request for this table said where a tablet is.
         virtual void on_tablet(TableRoute&, const TabletHint&) {}
+        /// Repeated while is_silent(). The node may be paused, or a firewall may have forgotten this connection.
+        virtual void on_silent(Connection&) {}
 
       protected:
         ~Owner() = default;
@@ -81,6 +87,10 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     bool send(Request& request);
     bool can_send() const { return open_ && in_flight() < options_.max_in_flight && !is_congested(); }
     bool is_open() const { return open_; }
+    /// An OPTIONS is overdue, and nothing else has arrived.
+    bool is_silent() const;
+    /// The quicker of OPTIONS and STARTUP.
+    Nanos handshake_time() const { return handshake_time_; }
     /// Requests that no answer came to yet, also those that nobody waits for any more.
     std::size_t in_flight() const { return ids_.taken() - (probe_ && probe_->is_pending() ? 1 : 0); }
     const Endpoint& peer() const { return stream_->peer(); }
@@ -108,13 +118,14 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     bool is_congested() const { return stream_->blocked() && stream_->unsent() >= options_.max_unsent; }
     bool no_memory_for(const cql::FrameScan& scan);
     void tell_capacity();
-    void before_flush(Bytes& out, std::size_t from) override { writer_.encode(out, from); }
+    void before_flush(Bytes& out, std::size_t from) override;
     bool take_frame(const cql::FrameView& frame);
     void give(Request& request, const cql::FrameView& frame);
     Task<Status> start_up(Deadline by);
     Task<Status> log_in(Deadline by);
     bool take_id_and_write(Request& request);
     void check_silence();
+    void check_silence_soon();
     void send_probe(SteadyTime now);
 
     std::unique_ptr<Stream> stream_;
@@ -136,6 +147,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     TimerId silence_timer_ = 0;
     std::unique_ptr<Request> probe_;  ///< OPTIONS, pending while it is unanswered
     SteadyTime probed_at_;
+    SteadyTime sending_until_;  ///< large requests may be on a narrow link until then, with no answer due
+    Nanos handshake_time_{0};
     cql::FrameEdit edit_;
     Bytes edited_;
 };

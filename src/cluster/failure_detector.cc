@@ -20,9 +20,16 @@ class FailureDetector::Probe final : public Request {
         if (!sent) on_failed(sent.error(), Applied::no);
     }
     void write_to(Bytes& out, std::int16_t stream) override {
+        written_at_ = Shard::here().clock().now();
         cql::encode_options(out, {.version = version_, .stream = stream});
     }
-    void on_reply(const cql::FrameView& /*frame*/) override { detector_.update(*this, true); }
+    void on_reply(const cql::FrameView& /*frame*/) override {
+        const auto now = Shard::here().clock().now();
+        detector_.pool_->options().link->measured(now, now - written_at_);
+        answered_at = now;
+        is_steady = now - written_at_ < detector_.interval_;
+        detector_.update(*this, true);
+    }
     void on_failed(const Error& error, Applied applied) override {
         // A lost connection may come back at once. A node that refuses our login is up.
         if (applied == Applied::no) detector_.update(*this, error.code == Errc::server);
@@ -31,10 +38,13 @@ class FailureDetector::Probe final : public Request {
     const Endpoint endpoint;
     bool is_up = true;
     int silent_intervals = 0;
+    SteadyTime answered_at;
+    bool is_steady = false;  ///< the last answer came within an interval
 
   private:
     FailureDetector& detector_;
     cql::ProtocolVersion version_ = cql::ProtocolVersion::v4;
+    SteadyTime written_at_;
 };
 
 void FailureDetector::start(Pool& pool) {
@@ -95,6 +105,12 @@ Task<void> FailureDetector::check(Nanos patience) {
     });
     co_await answered;
     Shard::here().cancel(timer);
+}
+
+bool FailureDetector::has_answered(const Endpoint& node, Nanos recently) const {
+    return std::ranges::any_of(probes_, [&](const auto& probe) {
+        return probe->endpoint == node && probe->is_steady && Shard::here().now() - probe->answered_at < recently;
+    });
 }
 
 void FailureDetector::mark_down() {

@@ -23,6 +23,9 @@ class FailureDetector {
     void stop();
     /// Probes all nodes now. Unless one answers within `patience`, the cluster is down until one does.
     Task<void> check(Nanos patience);
+    /// True if the node has answered a probe at once, within `recently`. A late answer, as after a pause,
+    /// says nothing about its other connections yet.
+    bool has_answered(const Endpoint& node, Nanos recently) const;
     /// True if no node is up. Any thread.
     bool is_down() const { return is_down_.load(std::memory_order_relaxed); }
 

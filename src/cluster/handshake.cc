@@ -62,7 +62,10 @@ Task<Status> Connection::start_up(Deadline by) {
     head.version = options_.version;
     Bytes asking;
     cql::encode_options(asking, head);
+    const auto& clock = Shard::here().clock();
+    auto began = clock.now();
     auto asked = co_await call(std::move(asking), by);
+    handshake_time_ = clock.now() - began;
     if (!asked) co_return fail(unanswered(asked.error(), options_, peer()));
     CO_TRY(const auto offered, std::move(asked));
     auto viewed_offer = cql::view_frame(offered, cql::Direction::response);
@@ -86,7 +89,9 @@ Task<Status> Connection::start_up(Deadline by) {
     if (!segments) reader_.agree(head.version, agreed);
     Bytes request;
     cql::encode_startup(request, head, startup);
+    began = clock.now();
     auto sent = co_await call(std::move(request), by);
+    handshake_time_ = std::min<Nanos>(handshake_time_, clock.now() - began);
     CO_TRY(const auto reply, std::move(sent));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));

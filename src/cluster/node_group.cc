@@ -362,6 +362,41 @@ void NodeGroup::on_connection_lost(Connection& connection, const Error& why) {
     if (connections_.empty() && opening_ == 0) fail_waiting(why);
 }
 
+void NodeGroup::on_silent(Connection&) {
+    if (closed_to_new_ || pool_.gate().is_closed() || std::exchange(is_replacing_, true)) return;
+    pool_.gate().spawn(replace_silent(this, alive_));
+}
+
+Task<void> NodeGroup::replace_silent(NodeGroup* group, std::shared_ptr<bool> alive) {
+    constexpr int kHandshakeRoundTrips = 8;
+    const auto& settings = group->pool_.options();
+    // A new connection may be lost as the old ones were, so the next attempt must not wait long.
+    const auto patience =
+        std::min<Nanos>(settings.connect_timeout, Seconds(2) + kHandshakeRoundTrips * settings.link->round_trip());
+    auto options = group->pool_.connection_options(group->key_);
+    const auto by = Deadline::in(Shard::here().clock(), patience);
+    auto opened = co_await Connection::open(group->node_, options, nullptr, by);
+    // After a pause, a node answers the old connections and the new one in any order.
+    if (opened && *alive) co_await sleep(options.suspect_after / 4);
+    if (*alive) group->is_replacing_ = false;
+    if (!opened) co_return;  // the failure detector and `dead_after` deal with a node that is down
+    std::vector<Connection*> silent;
+    if (*alive) {
+        for (const auto& one : group->connections_) {
+            if (one->is_silent()) silent.push_back(one.get());
+        }
+    }
+    if (silent.empty()) {
+        Shard::here().dispose(std::move(opened).value());
+        co_return;
+    }
+    const Error why(Errc::closed,
+                    fmt::format("the connection to {} was silent, and a new one works", to_string(group->node_)));
+    group->keep(std::move(opened).value(), -1);
+    // Connections are destroyed at the end of the turn, so these pointers stay valid.
+    for (auto* one : silent) one->close(why);
+}
+
 void NodeGroup::on_capacity(Connection&) {
     drain_waiting();
 }

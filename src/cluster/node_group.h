@@ -58,8 +58,11 @@ class NodeGroup final : Connection::Owner {
     void on_capacity(Connection& connection) override;
     void on_event(const cql::FrameView&) override {}
     void on_tablet(TableRoute& route, const TabletHint& hint) override;
+    void on_silent(Connection& connection) override;
 
     static Task<void> open_one(NodeGroup* group, std::shared_ptr<bool> alive, std::int32_t shard);
+    /// Opens one more connection. If that works, the node is well, and the connections that stay silent are closed.
+    static Task<void> replace_silent(NodeGroup* group, std::shared_ptr<bool> alive);
     void keep(std::unique_ptr<Connection> connection, std::int32_t wanted_shard);
     void attempt_failed(const Error& why, std::int32_t shard);
     void start_opening(std::int32_t shard);
@@ -91,6 +94,7 @@ class NodeGroup final : Connection::Owner {
     Error last_error_;
     bool closed_ = false;
     bool closed_to_new_ = false;
+    bool is_replacing_ = false;
 
     // ScyllaDB: one connection per shard of the node.
     std::optional<Sharding> sharding_;

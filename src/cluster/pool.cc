@@ -55,7 +55,10 @@ ConnectionOptions Pool::connection_options(const GroupKey& key) const {
     options.startup = key.startup;
     options.max_in_flight = options_.max_in_flight;
     options.max_unsent = options_.max_unsent;
-    options.compression = options_.compression;
+    const bool is_far = options_.link->is_far();
+    options.compression = is_far ? options_.background.value_or(options_.compression) : options_.compression;
+    if (is_far) options.heartbeat = Link::kFarHeartbeat;
+    options.meter = meter_;
     options.tls = options_.tls;
     if (options_.checks_membership) options.member_of = topology_;
     options.login = key.login ? key.login : service_login_;

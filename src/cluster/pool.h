@@ -38,6 +38,9 @@ struct PoolOptions {
     Nanos idle_after = std::chrono::minutes(10);       ///< without requests a group other than the default closes
     std::uint64_t seed = 0;                            ///< of the jitter; 0: of the clock
     bool checks_membership = false;                    ///< see ConnectionOptions::member_of
+    std::shared_ptr<Link> link = std::make_shared<Link>();
+    /// Set for the pools of background work. They meter their bytes, and use this compression to a far cluster.
+    std::optional<cql::Compression> background = std::nullopt;
 };
 
 /// One identity, keyspace and protocol version on the nodes of one data centre: where a request's connection comes
@@ -119,6 +122,8 @@ class Pool {
     std::vector<DownNode> nodes_down() const;
     std::size_t groups_open() const { return open_groups_.size(); }
     const PoolOptions& options() const { return options_; }
+    /// Null unless PoolOptions::background is set.
+    const WireMeter* meter() const { return meter_.get(); }
     /// Refuses new requests, closes all connections, waits for what was opening.
     Task<void> stop();
 
@@ -159,6 +164,7 @@ class Pool {
 
     PoolOptions options_;
     LoginPtr service_login_;
+    std::shared_ptr<WireMeter> meter_ = options_.background ? std::make_shared<WireMeter>() : nullptr;
     Gate gate_;
     StopSignal stop_;
     TopologyPtr topology_;

@@ -26,14 +26,25 @@ struct Prepared {
 class StatementRequest : public Request {
   public:
     explicit StatementRequest(cql::ProtocolVersion version) : version_(version) {}
-    const OneShot<CallRequest::Outcome>& begin() { return outcome_ = {}; }
+    const OneShot<CallRequest::Outcome>& begin() {
+        size_ = 0;
+        return outcome_ = {};
+    }
+    /// Of the frame that was sent since begin(); 0 if none was.
+    std::size_t size() const { return size_; }
 
+    void write_to(Bytes& out, std::int16_t stream) final {
+        const auto before = out.size();
+        encode(out, stream);
+        size_ = out.size() - before;
+    }
     void on_reply(const cql::FrameView& frame) final {
         outcome_.set({Bytes(frame.whole.begin(), frame.whole.end()), Applied::yes});
     }
     void on_failed(const Error& error, Applied applied) final { outcome_.set({fail(error), applied}); }
 
   protected:
+    virtual void encode(Bytes& out, std::int16_t stream) = 0;
     cql::RequestHead head(std::int16_t stream) const {
         cql::RequestHead head;
         head.version = version_;
@@ -44,6 +55,7 @@ class StatementRequest : public Request {
   private:
     cql::ProtocolVersion version_;
     OneShot<CallRequest::Outcome> outcome_;
+    std::size_t size_ = 0;
 };
 
 /// One QUERY or EXECUTE.
@@ -53,7 +65,7 @@ class SingleRequest final : public StatementRequest {
                   const cql::Parameters& parameters)
         : StatementRequest(version), text_(text), prepared_(prepared), parameters_(parameters) {}
 
-    void write_to(Bytes& out, std::int16_t stream) override {
+    void encode(Bytes& out, std::int16_t stream) override {
         if (prepared_) {
             const auto& ids = prepared_->on(node());
             cql::encode_execute(out, head(stream), ids.id, ids.result_metadata_id, parameters_);
@@ -80,7 +92,7 @@ class BatchRequest final : public StatementRequest {
           prepared_(prepared),
           parameters_(parameters) {}
 
-    void write_to(Bytes& out, std::int16_t stream) override {
+    void encode(Bytes& out, std::int16_t stream) override {
         std::vector<cql::BatchStatement> statements;
         statements.reserve(statements_.size());
         for (std::size_t i = 0; i < statements_.size(); ++i)
@@ -123,7 +135,7 @@ class PoolSession final : public Session {
             prepared.push_back({std::move(statement), text});
         }
         SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
-        auto answered = co_await ask(request, placement, version, options.datacenter, prepared, by);
+        auto answered = co_await ask(request, placement, version, options, prepared, by);
         CO_TRY(const auto reply, std::move(answered));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
@@ -156,7 +168,7 @@ class PoolSession final : public Session {
         placement.table = known[0].statement->table.get();
         placement.token = token_of(*known[0].statement, statements[0].values);
         BatchRequest request(version, statements, known, prepared, parameters);
-        auto answered = co_await ask(request, placement, version, options.datacenter, known, by);
+        auto answered = co_await ask(request, placement, version, options, known, by);
         CO_TRY(const auto reply, std::move(answered));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
@@ -273,15 +285,24 @@ class PoolSession final : public Session {
         return Deadline::in(Shard::here().clock(), cluster_.options().request_timeout);
     }
 
+    std::uint64_t link_bytes(std::size_t request, const Result<Bytes>& reply) const {
+        const auto response = reply ? reply.value().size() : 0;
+        const auto* meter = pool_.meter();
+        return meter ? meter->sent.on_wire(request) + meter->received.on_wire(response) : request + response;
+    }
+
     /// The answer, whatever it says but UNPREPARED. All arguments are of the caller's frame.
     Task<Result<Bytes>> ask(StatementRequest& request, Pool::Placement placement, cql::ProtocolVersion version,
-                            const std::string& datacenter, const std::vector<Prepared>& statements, Deadline by) {
-        const auto group = pool_.group({.version = version, .login = login_, .datacenter = datacenter});
+                            const QueryOptions& options, const std::vector<Prepared>& statements, Deadline by) {
+        const auto group = pool_.group({.version = version, .login = login_, .datacenter = options.datacenter});
         placement.group = group.get();
         std::optional<Endpoint> node;
         for (int attempt = 1;; ++attempt) {
             placement.node = node ? &*node : nullptr;
+            const auto began = Shard::here().clock().now();
             auto outcome = co_await sent(request, placement, request.begin(), by);
+            if (options.observe && request.size() > 0)
+                options.observe(Shard::here().clock().now() - began, link_bytes(request.size(), outcome.frame));
             if (!outcome.frame) {
                 // Surely not done: another node may do, where this one was only for its knowing the statement.
                 if (outcome.applied == Applied::no && node && attempt < kMostAttempts) {

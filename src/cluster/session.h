@@ -29,6 +29,8 @@ struct QueryOptions {
     std::optional<std::int64_t> timestamp;  ///< default timestamp of writes, microseconds
     Deadline by = Deadline::never();        ///< never: the cluster's own request timeout from now
     std::string datacenter = {};  ///< of the coordinator; empty: the local one
+    /// Called after each request that was sent, with its time and its bytes on the link. May be empty.
+    std::function<void(Nanos took, std::uint64_t link_bytes)> observe = {};
 };
 
 /// One write of a batch. The caller's until the answer.

@@ -210,8 +210,12 @@ Task<void> ClusterLifecycle::poll() {
     for (const auto side : routing::kSides) {
         auto record = book_.cluster(side);
         record.is_rebuilt &= with_shadow(routing::other(side)).empty();
-        if (auto hosts = with.cluster(side).status().hosts; with.cluster(side).is_up() && !hosts.empty())
-            record.known_hosts = std::move(hosts);
+        if (auto status = with.cluster(side).status(); with.cluster(side).is_up() && !status.hosts.empty()) {
+            record.known_hosts = std::move(status.hosts);
+            record.name = std::move(status.name);
+            record.datacenter = std::move(status.datacenter);
+            record.rack = std::move(status.rack);
+        }
         if (record == book_.cluster(side)) continue;
         const auto stored = co_await book_.set_cluster(side, record);
         if (!stored) log_.error("cannot store the state of a cluster", {kv("error", stored.error())});

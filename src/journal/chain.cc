@@ -203,7 +203,11 @@ Result<Segment*> Chain::writable(std::uint64_t bytes, std::uint64_t next_sequenc
     if (writable_) {
         auto& segment = *newest();
         // A record larger than a segment gets one of its own.
-        if (segment.end == kSegmentHeaderBytes || segment.end + bytes <= limits_.segment_bytes) return &segment;
+        if (segment.end == kSegmentHeaderBytes) return &segment;
+        // An outage of the shadow must not fill the directory with small files.
+        constexpr std::size_t kMaxSmallSegments = 64;
+        const bool is_old = clock_->now() - segment.opened_at >= limits_.age && segments_.size() < kMaxSmallSegments;
+        if (!is_old && segment.end + bytes <= limits_.segment_bytes) return &segment;
     }
     return start_segment(next_sequence);
 }

@@ -23,6 +23,7 @@ class Chain {
         std::uint64_t segment_bytes = 0;
         std::uint64_t idle_bytes = 0;  ///< a settled newest segment of this size is replaced by an empty one,
         Nanos idle_age{};              ///< or of this age
+        Nanos age = Nanos::max();      ///< see Options::segment_age
     };
     struct Wants {
         bool small = false;  ///< replace the newest segment as soon as all of it is settled

@@ -25,7 +25,7 @@ using EntryId = Strong<std::uint64_t, struct EntryIdTag>;
 
 /// The caller's classes of an entry, one bit each. The journal keeps them in memory and counts entries by them.
 using Tags = std::uint8_t;
-constexpr std::size_t kTagBits = 5;
+constexpr std::size_t kTagBits = 6;
 
 struct Options {
     std::filesystem::path directory;
@@ -37,6 +37,9 @@ struct Options {
     /// age.
     std::uint64_t idle_segment_bytes = 4 << 20;
     Millis idle_segment_age = Seconds(10);
+    /// A segment takes records for this long. Settling is not stored, so a crash repeats the settled entries of the
+    /// segments that remain.
+    Millis segment_age = Seconds(2);
     Tags (*tags_of)(BytesView payload) = nullptr;
     Tags discarded_tags = 0;  ///< settle() treats an entry with one of these as discard() does
 };

@@ -48,7 +48,8 @@ Writer::~Writer() {
 Chain& Writer::chain(std::uint8_t stream) {
     const auto found = chains_.find(stream);
     if (found != chains_.end()) return found->second;
-    const Chain::Limits limits{options_.segment_bytes, options_.idle_segment_bytes, options_.idle_segment_age};
+    const Chain::Limits limits{options_.segment_bytes, options_.idle_segment_bytes, options_.idle_segment_age,
+                               options_.segment_age};
     return chains_
         .emplace(stream, Chain(files_, clock_, *index_, options_.directory / fmt::format("{}{}", kStreamPrefix, stream),
                                stream, limits))

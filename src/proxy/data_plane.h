@@ -66,11 +66,10 @@ class DataPlane : public sync::LiveTraffic {
     virtual Task<Traffic> traffic() = 0;
     /// Timestamps that are given out run so far ahead of our clock from now on.
     virtual Task<void> lead_timestamps(Nanos lead) = 0;
-    /// Of a scope that the caller holds: one other who asks for it gets it as well, and works under the caller's hold.
-    /// For a fence that waits until nothing is owed, since what is owed may have to be settled with nobody in between.
+    /// Of a scope that the caller holds: repairs get their places under that hold. A switch waits until nothing is
+    /// pending, and a pending list or counter requires such a place.
     virtual void share_hold(routing::ScopeId scope) = 0;
-    /// From now on no other. False while one still works under it; a hold released then stays up until that one
-    /// releases it too.
+    /// No further place is given. False while a repair still has one; it expires when the hold is released.
     virtual bool unshare_hold(routing::ScopeId scope) = 0;
     /// For a failover: new requests of the scopes wait until resume(). Those in flight stop waiting for `lost` after
     /// `grace`. Returns when all have ended, or fails with the scopes still paused.

@@ -283,36 +283,27 @@ Task<std::vector<ScopeOutcomes>> Proxy::outcomes(std::vector<routing::ScopeId> s
     co_return sums;
 }
 
-Proxy::Taken Proxy::take_hold(routing::ScopeId scope) {
+bool Proxy::take_hold(routing::ScopeId scope) {
     const std::lock_guard lock(mutex_);
-    const auto [hold, fresh] = holds_.try_emplace(scope, Hold{Clock::system().now()});
-    if (fresh) return Taken::alone;
-    if (!hold->second.shared || hold->second.borrowed) return Taken::no;
-    hold->second.borrowed = true;
-    return Taken::shared;
+    return holds_.try_emplace(scope, Hold{Clock::system().now()}).second;
 }
 
-bool Proxy::leave_hold(routing::ScopeId scope) {
+void Proxy::end_loans(routing::ScopeId scope) {
     const std::lock_guard lock(mutex_);
     const auto hold = holds_.find(scope);
-    if (hold == holds_.end()) return false;
-    hold->second.shared &= hold->second.borrowed && !hold->second.borrower;
-    const bool was_borrowed = std::exchange(hold->second.borrowed, false);
-    const auto place = std::exchange(hold->second.borrower, nullptr);
-    if (!place) return was_borrowed;
-    // Clients go on. The place still keeps other repairs from its rows until its holder releases it.
-    place->expire();
-    places_[scope].push_back(place);
-    return false;
+    if (hold == holds_.end()) return;
+    hold->second.shared = false;
+    // Clients go on. A place still keeps other repairs from its rows until its holder releases it.
+    for (const auto& place : std::exchange(hold->second.borrowers, {})) {
+        place->expire();
+        places_[scope].push_back(place);
+    }
 }
 
 bool Proxy::return_hold(routing::ScopeId scope, const sync::PlacePtr& place) {
     const std::lock_guard lock(mutex_);
     const auto hold = holds_.find(scope);
-    if (hold == holds_.end() || hold->second.borrower != place) return false;
-    hold->second.borrowed = false;
-    hold->second.borrower = nullptr;
-    return true;
+    return hold != holds_.end() && std::erase(hold->second.borrowers, place) > 0;
 }
 
 void Proxy::share_hold(routing::ScopeId scope) {
@@ -325,21 +316,18 @@ bool Proxy::unshare_hold(routing::ScopeId scope) {
     const auto hold = holds_.find(scope);
     if (hold == holds_.end()) return true;
     hold->second.shared = false;
-    return !hold->second.borrowed;
+    return hold->second.borrowers.empty();
 }
 
 Proxy::Taken Proxy::take_place(routing::ScopeId scope, const sync::PlacePtr& place) {
     const std::lock_guard lock(mutex_);
-    if (const auto whole = holds_.find(scope); whole != holds_.end()) {
-        if (!whole->second.shared || whole->second.borrowed) return Taken::no;
-        whole->second.borrowed = true;
-        whole->second.borrower = place;
-        return Taken::shared;
-    }
-    auto& held = places_[scope];
+    const auto whole = holds_.find(scope);
+    const bool borrows = whole != holds_.end();
+    if (borrows && !whole->second.shared) return Taken::no;
+    auto& held = borrows ? whole->second.borrowers : places_[scope];
     if (std::ranges::any_of(held, [&](const auto& other) { return other->meets(*place); })) return Taken::no;
     held.push_back(place);
-    return Taken::alone;
+    return borrows ? Taken::shared : Taken::alone;
 }
 
 bool Proxy::has_places(routing::ScopeId scope) {
@@ -389,10 +377,7 @@ Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
 }
 
 Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
-    for (;;) {
-        const auto taken = take_hold(scope);
-        if (taken == Taken::shared) co_return ok();
-        if (taken == Taken::alone) break;
+    while (!take_hold(scope)) {
         if (by.passed(Clock::system().now()))
             co_return fail(Errc::timeout, "timed out waiting for another operation to release the migration");
         co_await sleep(kHoldLook);
@@ -418,7 +403,7 @@ Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
 }
 
 Task<void> Proxy::release(routing::ScopeId scope) {
-    if (leave_hold(scope)) co_return;
+    end_loans(scope);
     HoldReport report;
     for (auto& one : shards_) {
         auto* slot = &one;

@@ -70,17 +70,16 @@ class Proxy final : public DataPlane {
 
     struct Hold {
         SteadyTime since;
-        bool shared = false;    ///< one other may join
-        bool borrowed = false;  ///< one has
-        sync::PlacePtr borrower = nullptr;  ///< if that one holds only a place
+        bool shared = false;                         ///< places may join
+        std::vector<sync::PlacePtr> borrowers = {};  ///< the places that have joined
     };
     enum class Taken : std::uint8_t { no, alone, shared };
-    Taken take_hold(routing::ScopeId scope);
+    bool take_hold(routing::ScopeId scope);
     /// A place goes beside other places, under a whole hold that is shared, and never beside another one.
     Taken take_place(routing::ScopeId scope, const sync::PlacePtr& place);
     bool has_places(routing::ScopeId scope);
-    /// True when another one goes on holding the scope. A place that has borrowed the hold expires with it.
-    bool leave_hold(routing::ScopeId scope);
+    /// The places that have borrowed the hold expire with it.
+    void end_loans(routing::ScopeId scope);
     /// True if the place had borrowed the scope's hold.
     bool return_hold(routing::ScopeId scope, const sync::PlacePtr& place);
 

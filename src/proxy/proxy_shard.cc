@@ -339,6 +339,14 @@ void ProxyShard::watch_request(Exchange& exchange) {
     due_requests_.push_back(exchange);
 }
 
+Nanos ProxyShard::max_hold() const {
+    if (!options().hold_follows_distance) return options().max_hold;
+    // A repair waits for the writes in flight, reads, deletes, adds, and reads again.
+    constexpr int kRoundTrips = 10;
+    const auto farther = std::max(context_.clusters[0]->round_trip(), context_.clusters[1]->round_trip());
+    return std::max(options().max_hold, std::min(kRoundTrips * farther, options().request_timeout / 4));
+}
+
 void ProxyShard::watch_shadow(Exchange& exchange) {
     exchange.shadow_due_ = shard_.now() + options().shadow_timeout;
     due_shadows_.push_back(exchange);

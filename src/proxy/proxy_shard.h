@@ -22,6 +22,7 @@
 #include "proxy/plan/prepared.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/request/exchange.h"
+#include "proxy/request/list_writes.h"
 #include "proxy/request/partition_order.h"
 #include "proxy/request/shadow_breaker.h"
 #include "proxy/request/shadow_grace.h"
@@ -74,6 +75,7 @@ struct ProxyOptions {
     Nanos schema_timeout = std::chrono::seconds(60);   ///< of schema changes and TRUNCATE, on each cluster
     Nanos shadow_timeout = std::chrono::seconds(2);    ///< how long a write waits for the shadow before it is owed
     Nanos max_hold = std::chrono::milliseconds(100);   ///< how long a write waits for background work on its partition
+    bool hold_follows_distance = false;  ///< `max_hold` is at least the time of a repair on the farther cluster
     std::uint32_t max_frame_bytes = 16u << 20;
     std::size_t max_in_flight_per_client = 2048;
     std::size_t max_unsent_per_client = 4u << 20;  ///< bytes; past it nothing more is read from that client
@@ -103,6 +105,7 @@ struct ProxyContext {
     std::shared_ptr<ClientFiles> client_files;   ///< null: clients may take every descriptor
     std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
+    std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();
     LoginVerifiers* login_verifiers = nullptr;
     std::shared_ptr<RefusedTexts> refused_texts = std::make_shared<RefusedTexts>();
     std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
@@ -185,6 +188,7 @@ class ProxyShard final : Deferred {
     // For clients and exchanges.
     ProxyContext& context() { return context_; }
     const ProxyOptions& options() const { return context_.options; }
+    Nanos max_hold() const;
     const routing::RouterPtr& router() const { return router_; }
     /// Nothing where there is no fleet.
     const std::optional<FleetPart>& fleet() const { return fleet_; }

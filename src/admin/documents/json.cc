@@ -60,7 +60,8 @@ json::object read_json(const sync::ReadCounts& read) {
     json::object out;
     for (const auto side : routing::kSides) {
         const auto at = static_cast<std::size_t>(side);
-        out[as_json(routing::to_string(side))] = json::object{{"rows", read.rows[at]}, {"bytes", read.bytes[at]}};
+        out[as_json(routing::to_string(side))] =
+            json::object{{"rows", read.rows[at]}, {"bytes", read.bytes[at]}, {"link_bytes", read.link_bytes[at]}};
     }
     return out;
 }
@@ -153,6 +154,7 @@ json::object to_json(const control::Health& health, const control::Migration& mi
                      {"unknown_since", optional_time(health.unknown_since)},
                      {"rpo_seconds", nullptr},
                      {"at_risk", health.at_risk},
+                     {"exposed", health.exposed},
                      {"at_risk_listed", health.at_risk_listed},
                      {"client_errors", health.client_errors},
                      {"failed_over_at", optional_time(migration.sync.failed_over_at)},

@@ -40,7 +40,7 @@ Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<Clu
     const auto started = co_await surveyed.start(by);
     co_await surveyed.stop();
     if (started) {
-        outcome->emplace(ClusterSurvey{surveyed.topology(), surveyed.schema()});
+        outcome->emplace(ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip()});
     } else {
         outcome->emplace(fail(started.error()));
     }

@@ -13,6 +13,7 @@ namespace penumbra::app {
 struct ClusterSurvey {
     cluster::TopologyPtr topology;
     cql::SchemaPtr schema;
+    Nanos round_trip{0};
 };
 
 /// Connects as `penumbra serve` would, reads the system tables and disconnects. Blocks the calling thread.

@@ -18,6 +18,7 @@
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 #include "config/describe.h"
+#include "control/checks/distance.h"
 #include "etcd/options.h"
 #include "storage/whole_file.h"
 
@@ -152,7 +153,9 @@ std::string describe_findings(const ClusterSurvey& source, const ClusterSurvey& 
     cli::Table choices({{"SETTING"}, {"VALUE"}, {"WHY"}});
     for (const auto& one : proposal.choices)
         choices.add({one.setting, cli::printable(one.value), cli::printable(one.why)});
-    auto text = clusters.str() + (proposal.choices.empty() ? "" : "\n" + choices.str());
+    auto text = clusters.str() +
+                fmt::format("\n{}.\n", control::Distance{source.round_trip, target.round_trip}.describe()) +
+                (proposal.choices.empty() ? "" : "\n" + choices.str());
     for (const auto& warning : proposal.warnings) text += fmt::format("\nWarning: {}.\n", cli::printable(warning));
     return text;
 }

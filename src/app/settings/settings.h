@@ -68,16 +68,17 @@ struct Settings {
     config::Setting<std::string> target_datacenter{
         registry, "target-datacenter",
         "Local data centre of the target. Empty: that of the first contact point to respond.", ""};
-    config::Setting<std::string> source_compression{registry,
-                                                    "source-compression",
-                                                    "Compression of frames to and from the source, if its nodes "
-                                                    "support it. Protocol v5 has no Snappy.",
-                                                    "none",
-                                                    {.choices = {"none", "lz4", "snappy"}}};
+    config::Setting<std::string> source_compression{
+        registry,
+        "source-compression",
+        "Compression of frames to and from the source, if its nodes "
+        "support it. Protocol v5 has no Snappy. Unless it is set, background work uses lz4 from a round trip of 10 ms.",
+        "none",
+        {.choices = {"none", "lz4", "snappy"}}};
     config::Setting<std::string> target_compression{
         registry,
         "target-compression",
-        "Compression of frames to and from the target, if its nodes support it.",
+        "Compression of frames to and from the target. See source-compression.",
         "none",
         {.choices = {"none", "lz4", "snappy"}}};
     config::Setting<std::size_t> connections{registry,
@@ -362,8 +363,8 @@ struct Settings {
                                           {.live = true}};
     config::Setting<Nanos> max_hold{registry,
                                     "background.max-hold",
-                                    "Maximum time that a write waits while its lists or counters are copied. Requires "
-                                    "about five round trips to the clusters.",
+                                    "Maximum time that a write waits while its lists or counters are copied. Unless it "
+                                    "is set, it grows to ten round trips to the farther cluster.",
                                     100ms,
                                     {.min = 10ms, .max = 10s}};
     config::Setting<bool> local_reads{
@@ -381,11 +382,12 @@ struct Settings {
         {.choices = {"acked", "intent"}}};
     config::Setting<std::uint64_t> replay_rate{registry, "replay.writes-per-second",
                                                "Rate limit for replaying pending writes. 0: no limit.", 0};
-    config::Setting<Nanos> replay_slow{registry,
-                                       "replay.slow",
-                                       "Replay lowers its concurrency when writes take longer than this on average.",
-                                       100ms,
-                                       {.min = 1ms, .max = 60s}};
+    config::Setting<Nanos> replay_slow{
+        registry,
+        "replay.slow",
+        "Copy, verify and replay slow down while their requests take this much longer than the round trip, on average.",
+        100ms,
+        {.min = 1ms, .max = 60s}};
     config::Setting<Nanos> late_writes{registry,
                                        "late-writes",
                                        "How long a timed-out write may still be applied, by hints or the batch log. "
@@ -412,7 +414,7 @@ struct Settings {
     config::Setting<Nanos> allowed_p99{registry,
                                        "background.allowed-p99",
                                        "Copy, verify and replay slow down while a cluster's p99 latency for "
-                                       "applications exceeds this.",
+                                       "applications exceeds the round trip by this much.",
                                        30ms,
                                        {.min = 1ms, .max = 60s, .live = true}};
     config::Setting<std::uint64_t> copy_rate{

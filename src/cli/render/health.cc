@@ -114,6 +114,9 @@ void add_health(Table& table, const json::value& migration) {
         at_risk +=
             fmt::format("; failovers left {}: penumbra at-risk list {}", grouped(listed), text(migration, "name"));
     table.add({"at risk", at_risk});
+    if (const auto exposed = count(migration, "health/exposed"); exposed > 0)
+        table.add(
+            {"exposed", counted(exposed, "write") + " would be lost with the site of the primary and this proxy"});
     table.add({"client errors", client_errors_of(migration) + " in the last minute"});
     if (const auto at = text_or_empty(migration, "health/failed_over_at"); !at.empty()) table.add({"failed over", at});
 }

@@ -131,6 +131,10 @@ std::string render_other_counts(const json::value& job) {
         std::replace(name.begin(), name.end(), '_', ' ');
         out += fmt::format("{}{}: {}", out.empty() ? "  " : ", ", printable(name), grouped(count(value, "")));
     }
+    for (const std::string side : {"source", "target"}) {
+        if (const auto bytes = count(job, "progress/read/" + side + "/link_bytes"); bytes > 0)
+            out += fmt::format("{}bytes on the link to the {}: {}", out.empty() ? "  " : ", ", side, grouped(bytes));
+    }
     return out.empty() ? out : out + "\n";
 }
 

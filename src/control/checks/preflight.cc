@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/checks/distance.h"
 #include "control/checks/missing_grants.h"
 #include "control/checks/role_grants.h"
 #include "control/checks/schema_notes.h"
@@ -226,6 +227,10 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_gate("schemas", check(MoveGate::schemas_agree, begin, facts)));
     findings.push_back(about_gate("clocks", check(MoveGate::clocks_agree, begin, facts)));
+    if (facts.source_problem.empty() && facts.target_problem.empty()) {
+        const Distance distance{surroundings_.source.status().round_trip, surroundings_.target.status().round_trip};
+        findings.push_back({"distance", distance.is_far() ? Verdict::advice : Verdict::good, distance.describe()});
+    }
     const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
     const auto tables = surroundings_.source.schema();
     const auto moving = tables ? moving_tables(*tables, book_.all(), options_) : Moving();

@@ -74,6 +74,9 @@ void HealthMonitor::collect(metrics::MetricWriter& out) const {
                       *health.rpo_seconds, labels);
         out.gauge("penumbra_migration_at_risk", "Pending writes that a failover cannot apply exactly.",
                   static_cast<double>(health.at_risk), labels);
+        out.gauge("penumbra_migration_exposed",
+                  "Writes that are lost if the primary and the journal are lost together.",
+                  static_cast<double>(health.exposed), labels);
         out.gauge("penumbra_migration_at_risk_listed", "Writes that a failover could not apply exactly.",
                   static_cast<double>(health.at_risk_listed), labels);
         out.counter("penumbra_migration_client_errors_total",

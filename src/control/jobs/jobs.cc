@@ -150,6 +150,7 @@ sync::Progress Jobs::progress(const Running& job) {
     for (std::size_t side = 0; side < progress.read.rows.size(); ++side) {
         progress.read.rows[side] += job.read_before.rows[side];
         progress.read.bytes[side] += job.read_before.bytes[side];
+        progress.read.link_bytes[side] += job.read_before.link_bytes[side];
     }
     if (job.pace->now().paused) {
         progress.waits = fmt::format("paused; run `penumbra job resume {}` to continue", job.record.migration);

@@ -82,6 +82,7 @@ class Assessment {
 void Assessment::assess_shadow() {
     const auto& pending = facts_.pending[static_cast<std::size_t>(shadow_)];
     health_.pending = pending.entries;
+    health_.exposed = pending.entries - std::min(pending.entries, pending.tagged(sync::tag::kCompares));
     health_.is_copied = !sync_.is_partial && migration_.copy.outdated.empty();
     health_.is_in_doubt = !sync_.doubt.empty() || facts_.awaits_journal;
     health_.at_risk = std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside);

@@ -52,6 +52,7 @@ struct Health {
     std::optional<double> rpo_seconds;  ///< age of the oldest acknowledged write that the shadow lacks
     std::uint64_t pending = 0;          ///< for the shadow
     std::uint64_t at_risk = 0;          ///< of these: a failover cannot apply them exactly
+    std::uint64_t exposed = 0;  ///< of these: only the primary and the journal have them, and their site may be one
     std::uint64_t at_risk_listed = 0;
     std::uint64_t client_errors = 0;
 

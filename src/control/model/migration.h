@@ -110,6 +110,8 @@ struct ClusterRecord {
     bool is_rebuilt = false;  ///< adopted, and not a primary since
     std::vector<std::string> adopted_hosts = {};  ///< host ids of the cluster that was adopted
     std::vector<std::string> known_hosts = {};    ///< host ids of its last known nodes, for a proxy with a new disk
+    /// What the cluster calls itself. Applications go on seeing the source's names through such a proxy.
+    std::string name = {}, datacenter = {}, rack = {};
 
     bool operator==(const ClusterRecord&) const = default;
 };

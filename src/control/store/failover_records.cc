@@ -70,7 +70,10 @@ std::string encode_clusters(const ClusterRecords& records) {
         out.push_back(json::object{{"retired", one.is_retired},
                                    {"rebuilt", one.is_rebuilt},
                                    {"hosts", json::array(one.adopted_hosts.begin(), one.adopted_hosts.end())},
-                                   {"known_hosts", json::array(one.known_hosts.begin(), one.known_hosts.end())}});
+                                   {"known_hosts", json::array(one.known_hosts.begin(), one.known_hosts.end())},
+                                   {"name", one.name},
+                                   {"datacenter", one.datacenter},
+                                   {"rack", one.rack}});
     return json::serialize(out);
 }
 
@@ -84,6 +87,10 @@ Result<ClusterRecords> decode_clusters(std::string_view text) {
             if (const auto* known = one.as_object().if_contains("known_hosts")) {
                 for (const auto& host : known->as_array()) records[side].known_hosts.emplace_back(host.as_string());
             }
+            if (!one.as_object().contains("name")) continue;
+            records[side].name = one.at("name").as_string().c_str();
+            records[side].datacenter = one.at("datacenter").as_string().c_str();
+            records[side].rack = one.at("rack").as_string().c_str();
         }
     });
 }

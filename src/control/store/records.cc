@@ -150,6 +150,7 @@ std::string encode_report(const sync::Report& report) {
     object["by_kind"] = json::value_from(report.by_kind);
     object["rows_read"] = json::value_from(report.read.rows);
     object["bytes_read"] = json::value_from(report.read.bytes);
+    object["link_bytes"] = json::value_from(report.read.link_bytes);
     object["sample"] = report.sample;
     json::array samples;
     for (const auto& sample : report.samples) {
@@ -180,6 +181,7 @@ Result<sync::Report> decode_report(std::string_view text) {
     read_counts(*object, "by_kind", report.by_kind);
     read_counts(*object, "rows_read", report.read.rows);
     read_counts(*object, "bytes_read", report.read.bytes);
+    read_counts(*object, "link_bytes", report.read.link_bytes);
     if (const auto* share = object->if_contains("sample"); share && share->is_number())
         report.sample = share->to_number<double>();
     if (const auto* samples = object->if_contains("samples"); samples && samples->is_array()) {

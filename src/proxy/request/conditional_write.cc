@@ -26,12 +26,13 @@ void ConditionalWrite::pass_turn() {
 
 void ConditionalWrite::end_turn(std::optional<std::int64_t> ballot) {
     if (state_ != State::has_turn) return;
-    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(shard_.next_timestamp()));
+    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(before_paxos_.value_or(shard_.next_timestamp())));
     pass_turn();
 }
 
 void ConditionalWrite::forfeit_turn() {
     is_ordered_ = false;
+    before_paxos_.reset();
     end_turn();
 }
 

@@ -23,6 +23,9 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     bool is_waiting() const { return state_ == State::waiting; }
     /// Lets the next write go, and fixes effect_timestamp(). `ballot` is the timestamp on the primary.
     void end_turn(std::optional<std::int64_t> ballot = std::nullopt);
+    /// Call it when the write is sent to the primary. Without a ballot, an effect that goes to the shadow at once gets
+    /// this timestamp. It is below the ballot, so every write that wins on the primary wins on the shadow.
+    void date_before_paxos(std::int64_t timestamp) { before_paxos_ = timestamp; }
     /// The same for a write that has changed nothing.
     void pass_turn();
     /// The primary is slow, and must not block the partition. The order of this write is unknown from now on.
@@ -39,6 +42,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     /// Ends a copy without waiting for a cluster.
     void abort_copy();
     bool is_copying() const { return static_cast<bool>(copy_ended_); }
+    bool has_sent_copy() const { return is_sent_; }
     void cancel();
 
   private:
@@ -55,6 +59,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     bool is_ordered_ = true;
     bool is_sent_ = false;  ///< to the shadow
     std::int64_t effect_timestamp_ = 0;
+    std::optional<std::int64_t> before_paxos_;
     std::function<void(LegOutcome)> copy_ended_;
 };
 

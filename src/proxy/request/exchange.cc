@@ -14,6 +14,7 @@
 #include "proxy/plan/closed_rows.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/conditional_write.h"
+#include "proxy/request/effect_writes.h"
 #include "proxy/request/usage_report.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/schema_read.h"
@@ -203,7 +204,7 @@ bool Exchange::pass_gates() {
                 held_since_ = Shard::here().now();
                 held_for_place_ = !gate.is_closed();
             }
-            gate.wait(*this, held_since_ + shard_.options().max_hold);
+            gate.wait(*this, held_since_ + shard_.max_hold());
             return false;
         }
         entered_.emplace_back(&gate, gate.enter());
@@ -332,6 +333,34 @@ void Exchange::decide_on_row_copy() {
     if (!copies_row_) conditional_->end_turn();
 }
 
+bool Exchange::may_send_effect() const {
+    return mirroring_ == Mirroring::resync && routing::waits_for_shadow(phase_) && !subrequest_ && !meets_repair_ &&
+           !has_strange_piece_ && (conditional_ ? conditional_->is_ordered() : !is_conditional()) &&
+           !has_unrepeatable_values() && !is_backdated() && !is_postdated() &&
+           shard_.context().cluster(routing::other(routing::primary_of(phase_))).is_connected() &&
+           !INJECT("proxy.journal_effect_only");
+}
+
+void Exchange::make_direct_effect() {
+    std::vector<sync::EffectWrite> writes;
+    const auto timestamp = effect_timestamp();
+    for (const auto& piece : pieces_) append_effect_writes(piece, timestamp, writes);
+    direct_effect_ = DirectEffect::make(std::move(writes));
+    compares_lists_ = direct_effect_ != nullptr;
+}
+
+void Exchange::begin_list_write() {
+    for (const auto& piece : pieces_) {
+        if (!piece.plan->orders_lists) continue;
+        for (const auto& part : piece.plan->parts) {
+            const auto token = token_of(part, piece.values, shard_.scratch());
+            if (!token || std::ranges::count(list_partitions_, *token) > 0) continue;
+            list_partitions_.push_back(*token);
+            overlaps_list_write_ |= shard_.context().list_writes->begin(*token);
+        }
+    }
+}
+
 void Exchange::copy_row() {
     shadow_.side = routing::other(primary_.side);
     shadow_.outcome = Outcome::pending;
@@ -344,6 +373,11 @@ void Exchange::copy_row() {
          {level_on(Role::shadow).value_or(cql::Consistency::local_quorum), client_->datacenter(shadow_.side)}},
         [this](Outcome outcome) {
             shadow_.outcome = outcome;
+            if (!conditional_->has_sent_copy() && request_hook_.is_linked() && may_send_effect()) make_direct_effect();
+            if (direct_effect_) {
+                copies_row_ = false;
+                shadow_.outcome = Outcome::unused;
+            }
             advance();
         });
 }
@@ -431,7 +465,9 @@ void Exchange::dispatch() {
         mirroring_ = std::max(mirroring_, Mirroring::once);
     if (mirrored_ && mirroring_ != Mirroring::exact) [[unlikely]] {
         compares_lists_ = adds_to_lists() && (is_old || !overwrites_lists_only());
+        if (compares_lists_ || mirroring_ == Mirroring::resync) begin_list_write();
         if (conditional_) shard_.watch_shadow(*this);  // bounds its turn
+        if (conditional_ && may_send_effect()) conditional_->date_before_paxos(shard_.next_timestamp());
     }
     if (opcode_ == cql::Opcode::prepare && has_two_primaries(*pieces_.front().plan)) shard_.watch_shadow(*this);
     if (mirrored_ && !subrequest_ && append_intents()) return;
@@ -656,6 +692,10 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
     }
     if (mirrored_ && conditional_) [[unlikely]]
         decide_on_row_copy();
+    if (mirroring_ == Mirroring::resync && mirrored_) [[unlikely]] {
+        if (primary_.outcome == Outcome::ok && !nothing_changed_ && !copies_row_ && may_send_effect())
+            make_direct_effect();
+    }
     advance();
 }
 
@@ -723,7 +763,7 @@ MergeState Exchange::merge_state() const {
     state.mirroring = mirroring_;
     state.answered = answered_;
     state.adds_to_lists = compares_lists_;
-    state.copies_row = copies_row_;
+    state.sends_result = copies_row_ || direct_effect_;
     state.nothing_changed = nothing_changed_;
     state.shadow_refuses_text = shadow_refused_text_;
     state.waits_for_shadow = routing::waits_for_shadow(phase_);
@@ -866,7 +906,7 @@ void Exchange::on_shadow_deadline() {
         prepare_on_other_cluster();
         return;
     }
-    if (conditional_) {
+    if (conditional_ && !direct_effect_) {
         if (primary_.is_pending_outcome()) conditional_->forfeit_turn();
         return;
     }
@@ -907,11 +947,14 @@ void Exchange::leave_gates() {
 void Exchange::finish() {
     if (mirrored_ && may_come_late()) [[unlikely]]
         expect_late_writes();
-    if (shadow_refused_text_ && primary_.outcome == Outcome::ok) [[unlikely]]
+    if (shadow_refused_text_ && primary_.outcome == Outcome::ok && !direct_effect_) [[unlikely]]
         note_refused_text();
     if (mirroring_ != Mirroring::exact) [[unlikely]] {
         if (conditional_) std::exchange(conditional_, nullptr)->cancel();
-        compares_lists_ = copies_row_ = false;
+        for (const auto partition : list_partitions_) shard_.context().list_writes->end(partition);
+        list_partitions_.clear();
+        direct_effect_.reset();
+        compares_lists_ = copies_row_ = overlaps_list_write_ = false;
     }
     primary_.reset();
     leave_gates();

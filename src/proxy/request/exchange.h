@@ -19,6 +19,7 @@
 #include "proxy/client/client_connection.h"
 #include "proxy/plan/plan.h"
 #include "proxy/plan/prepared.h"
+#include "proxy/request/direct_effect.h"
 #include "proxy/request/merge_rule.h"
 #include "proxy/request/owed_entries.h"
 #include "proxy/request/subrequest.h"
@@ -195,6 +196,13 @@ class Exchange {
     bool take_turn();
     void decide_on_row_copy();
     void copy_row();
+    /// Whether the client waits for the shadow, and the shadow would compute the same from the write's effect.
+    bool may_send_effect() const;
+    /// Sets direct_effect_, unless a statement has no effect that can be sent.
+    void make_direct_effect();
+    std::int64_t effect_timestamp() const;
+    bool has_unrepeatable_values() const;
+    void begin_list_write();
     /// Whether equal lists follow from both clusters taking the write.
     bool overwrites_lists_only() const;
     void count_failure();
@@ -396,6 +404,9 @@ class Exchange {
     bool compares_lists_ = false;
 
     bool copies_row_ = false;
+    bool overlaps_list_write_ = false;
+    boost::container::small_vector<cql::Token, 1> list_partitions_;  ///< that ListWrites has for this request
+    std::unique_ptr<DirectEffect> direct_effect_;  ///< what the shadow leg sends in place of the request
     std::shared_ptr<ConditionalWrite> conditional_;
     OwedEntries owed_;
     std::size_t intents_under_way_ = 0;

@@ -30,6 +30,9 @@ RequestEncoder Exchange::encoder() const {
 }
 
 void Exchange::write_request(Bytes& out, std::int16_t stream, routing::Side side, Role role) {
+    if (role == Role::shadow && direct_effect_) [[unlikely]]
+        return direct_effect_->encode(out, {.version = version_, .stream = stream},
+                                      level_on(role).value_or(cql::Consistency::local_quorum));
     encoder().encode(out, {side, role, stream, level_on(role), shard_.pool(side).topology().get()}, shard_.edit());
 }
 
@@ -47,7 +50,7 @@ void Exchange::Leg::give_up() {
 }
 
 bool Exchange::Leg::prepare_missing(const Endpoint* node) {
-    if (exchange_.opcode_ == cql::Opcode::prepare) return false;
+    if (exchange_.opcode_ == cql::Opcode::prepare || (!is_primary_ && exchange_.direct_effect_)) return false;
     for (auto& piece : exchange_.pieces_) {
         if (!piece.prepared) continue;
         const auto& there = piece.prepared->on_side(side);

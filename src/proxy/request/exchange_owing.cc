@@ -29,6 +29,7 @@ struct Range {
 }  // namespace
 
 bool Exchange::adds_to_lists() const {
+    if (direct_effect_) return direct_effect_->changes_lists();
     return mirroring_ == Mirroring::once &&
            std::ranges::none_of(pieces_, [](const Piece& piece) { return piece.plan->is_counter; });
 }
@@ -87,7 +88,7 @@ void Exchange::owe(Owed what) {
             OwedOrders orders;
             if (has_effect) {
                 encode_orders_with_effects(share_of(whole, pieces_, scopes, scope), orders);
-                encode_hidden_parts(orders);
+                if (shadow_.outcome != Outcome::ok) encode_hidden_parts(orders);
             } else {
                 encode_orders(orders);
             }
@@ -107,18 +108,27 @@ void Exchange::owe(Owed what) {
     }
 }
 
+std::int64_t Exchange::effect_timestamp() const {
+    if (!is_conditional()) return parameters_.timestamp.value_or(timestamp_.value_or(0));
+    return conditional_ ? conditional_->effect_timestamp() : shard_.next_timestamp();
+}
+
+bool Exchange::has_unrepeatable_values() const {
+    return std::ranges::any_of(pieces_, [](const Piece& piece) { return piece.plan->is_volatile; }) ||
+           (binds_json_ && binds_server_time());
+}
+
 sync::Effect Exchange::effect() const {
     using State = sync::Effect::State;
     sync::Effect made{State::unsent, sync::next_effect_sequence()};
     const bool is_old = is_backdated();
     if (shadow_.outcome == Outcome::ok || primary_.outcome != Outcome::ok) {
         made.state = State::delivered;
-        if (!is_old && primary_.outcome == Outcome::ok) return made;
+        if (!is_old && !overlaps_list_write_ && primary_.outcome == Outcome::ok) return made;
         for (const auto& piece : pieces_) append_effect_rows(piece, made.writes);
         return made;
     }
-    auto timestamp = parameters_.timestamp.value_or(timestamp_.value_or(0));
-    if (is_conditional()) timestamp = conditional_ ? conditional_->effect_timestamp() : shard_.next_timestamp();
+    auto timestamp = effect_timestamp();
     const auto any_plan = [this](bool Plan::*flag) {
         return std::ranges::any_of(pieces_, [flag](const Piece& piece) { return (*piece.plan).*flag; });
     };
@@ -131,8 +141,7 @@ sync::Effect Exchange::effect() const {
         ++timestamp;  // a later overwrite removes the elements of the first attempt
     } else if (may_have_it) {
         made.state = State::in_doubt;
-    } else if (shadow_refused_text_ || any_plan(&Plan::is_volatile) || (binds_json_ && binds_server_time()) ||
-               (conditional_ && !conditional_->is_ordered())) {
+    } else if (shadow_refused_text_ || has_unrepeatable_values() || (conditional_ && !conditional_->is_ordered())) {
         made.state = State::approximate;
     }
     for (const auto& piece : pieces_) append_effect_writes(piece, timestamp, made.writes);
@@ -233,7 +242,8 @@ bool Exchange::may_be_made_sure() const {
 bool Exchange::may_come_late() const {
     if (subrequest_ && subrequest_->is_committed && primary_.outcome != Outcome::ok && !may_be_made_sure()) return true;
     if (primary_.outcome != Outcome::unknown)
-        return shadow_.outcome == Outcome::unknown && (adds_to_lists() || copies_row_ || is_refused_for_good());
+        return shadow_.outcome == Outcome::unknown &&
+               (adds_to_lists() || copies_row_ || direct_effect_ || is_refused_for_good());
     if (may_be_made_sure()) return owed_.are_ranges();
     // Of these the resync knows the end, unless the node that was asked has yet to begin: a serial read is the last
     // word on a condition, and counters are counted when all replicas have answered.
@@ -255,7 +265,7 @@ void Exchange::expect_late_writes() const {
     std::optional<std::int64_t> on_shadow;
     if (shadow_.outcome == Outcome::unknown && adds_to_lists()) {
         const auto& piece = pieces_.front();
-        const auto given = parameters_.timestamp ? parameters_.timestamp : timestamp_;
+        const std::optional given = direct_effect_ ? direct_effect_->timestamp() : effect_timestamp();
         on_shadow = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
     }
     for (const auto& one : orders) {

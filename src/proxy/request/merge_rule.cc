@@ -7,13 +7,13 @@ namespace {
 MergeStep after_success(const MergeState& write) {
     // What counts or appends goes to the shadow when the primary has taken it: the shadow must not count what the
     // primary then refuses. A counter that was deleted, so as to take that back, loses the increments that come later.
-    if ((write.mirroring == Mirroring::once || write.copies_row) && write.shadow == LegOutcome::unused)
+    if ((write.mirroring == Mirroring::once || write.sends_result) && write.shadow == LegOutcome::unused)
         return MergeStep::send_to_shadow;
 
     const bool shadow_has_it = write.shadow == LegOutcome::ok && !write.adds_to_lists;
     const bool shadow_pending = write.shadow == LegOutcome::pending;
     if (write.owing == Owing::no && !shadow_has_it && !write.nothing_changed) {
-        if (write.copies_row && shadow_pending) return MergeStep::wait;
+        if (write.sends_result && shadow_pending) return MergeStep::wait;
         if (write.mirroring == Mirroring::resync) return MergeStep::owe_rows;
         if (!shadow_pending) {
             const bool rows = write.shadow_refuses_text || write.shadow == LegOutcome::ok;

@@ -28,7 +28,7 @@ struct MergeState {
     bool grace_ended = false;          ///< see ShadowGrace
     bool may_be_made_sure = false;     ///< the primary may be sent it again
     bool strict = false;               ///< the client is to hear that the shadow has not got it
-    bool copies_row = false;           ///< the cells of a conditional write go to the shadow before the answer
+    bool sends_result = false;         ///< the shadow gets its cells or its effect before the answer
     bool is_refused_for_good = false;  ///< the client will take it that the write has no effect
     bool is_logged = false;            ///< a part of a batch that the replay completes on both clusters
 };

@@ -20,15 +20,19 @@ Result<Bytes> batch_record(const SplitRequest& request, const WriteParts& parts)
         return fail(Errc::unsupported,
                     "a logged batch cannot be atomic if it calls a user function, has a time without a zone, computes "
                     "a list, or changes a list by index or by value. Use an UNLOGGED batch");
-    std::vector<sync::OwedResync> tables;
+    std::vector<sync::OwedResync> partitions;  // or tables, where the statement does not name one
     for (const auto& piece : request.pieces) {
-        for (const auto& part : piece.plan->parts) tables.push_back({part.keyspace, part.table});
+        for (const auto& part : piece.plan->parts) {
+            sync::OwedResync rows{part.keyspace, part.table};
+            append_partition_key(part, piece.values, rows.partition_key);
+            if (std::ranges::count(partitions, rows) == 0) partitions.push_back(std::move(rows));
+        }
     }
     std::vector<sync::GuardedWrite> list_writes;
     const auto for_source = parts.frame_for(Side::source, list_writes);
     const auto for_target = parts.frame_for(Side::target, list_writes);
     Bytes record;
-    sync::encode_owed_batch(tables, for_source, for_target, list_writes, record);
+    sync::encode_owed_batch(partitions, for_source, for_target, list_writes, record);
     return record;
 }
 

@@ -132,6 +132,21 @@ TEST_F(PlaceHoldTest, AChangeOfPhaseWaitsForPlacesAndLetsNoNewOneIn) {
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
 }
 
+TEST_F(PlaceHoldTest, RepairsOfDifferentRowsShareTheHoldOfASwitch) {
+    ASSERT_TRUE(hold_all());
+    world.proxy->share_hold(kAcme);
+    const auto other = place({partition_of("birch")});
+    ASSERT_TRUE(hold(acme));
+    ASSERT_TRUE(hold(other, 5ms));
+    EXPECT_EQ(hold(place({partition_of("acme")}), 5ms).error().code, Errc::timeout);
+    EXPECT_EQ(hold_all(5ms).error().code, Errc::timeout) << "no second switch";
+    release(acme);
+    EXPECT_FALSE(world.proxy->unshare_hold(kAcme));
+    release(other);
+    EXPECT_TRUE(world.proxy->unshare_hold(kAcme));
+    release_all();
+}
+
 TEST_F(PlaceHoldTest, AChangeOfPhaseThatGivesUpEndsTheHoldOfItsBorrower) {
     ASSERT_TRUE(hold_all());
     world.proxy->share_hold(kAcme);

@@ -1,5 +1,6 @@
 #include "sync/guard/write_guard.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -129,6 +130,26 @@ Result<WritePermit> WriteGuard::permit(const WritePurpose& purpose, std::span<co
                                          routing::to_string(purpose.side()))));
     }
     return WritePermit();
+}
+
+std::vector<std::pair<routing::ScopeId, Side>> WriteGuard::shadows_of(const WrittenRow& row) const {
+    std::vector<std::pair<routing::ScopeId, Side>> shadows;
+    const auto now = router();
+    const auto* table = now && now->schema() ? now->schema()->table(row.keyspace, row.table) : nullptr;
+    if (table == nullptr) return shadows;
+    const auto add = [&shadows](const routing::Route& route) {
+        const std::pair shadow(route.scope, routing::other(routing::primary_of(route.phase)));
+        if (routing::is_shadowed(route.phase) && std::ranges::count(shadows, shadow) == 0) shadows.push_back(shadow);
+    };
+    const auto& routes = now->table(row.keyspace, row.table);
+    if (!routes.depends_on_tenant()) {
+        add(routes.others());
+    } else if (const auto tenant = tenant_in_key(*routes.tenant_column(), table->partition_key().size(), row)) {
+        add(routes.of_tenant(*tenant));
+    } else {
+        routes.for_each(add);
+    }
+    return shadows;
 }
 
 Task<std::optional<WritePurpose>> WriteGuard::expiry(routing::ScopeId scope, std::int64_t read_at_micros) const {

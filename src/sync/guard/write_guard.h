@@ -7,6 +7,8 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -96,6 +98,9 @@ class WriteGuard {
     }
     /// A client's own journalled write may go to either cluster, also if its rows are closed.
     WritePermit permit_client_write() const { return {}; }
+
+    /// The shadowed scopes that may own the row, each with its shadow.
+    std::vector<std::pair<routing::ScopeId, routing::Side>> shadows_of(const WrittenRow& row) const;
 
     /// The purpose of deleting copied row markers on the target in `target_primary`. Nothing if the proof is not
     /// confirmed for rows that were read at that time.

@@ -144,6 +144,15 @@ Result<cql::Rows> Requester::received(Result<cql::Rows> rows) {
     return rows;
 }
 
+cluster::QueryOptions Requester::observed() const {
+    cluster::QueryOptions options;
+    options.observe = [this](Nanos took, std::uint64_t link_bytes) {
+        if (options_.pacer) options_.pacer->record(side_, took);
+        for (const auto& budget : options_.budgets) budget->count_link(side_, link_bytes);
+    };
+    return options;
+}
+
 Nanos Requester::longest_pause() const {
     return options_.under_hold ? kFirstPause : kLongestPause;
 }
@@ -224,7 +233,7 @@ Task<std::optional<Result<cql::Rows>>> Requester::read_at_all(const std::string*
 
 Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                         std::int32_t page_size, std::optional<cql::Consistency> consistency) {
-    cluster::QueryOptions options;
+    auto options = observed();
     options.page_size = page_size;
     options.paging_state = std::move(paging_state);
     if (!consistency) {
@@ -239,7 +248,7 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
 
 Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                              std::int32_t page_size, std::optional<cql::Consistency> consistency) {
-    cluster::QueryOptions options;
+    auto options = observed();
     options.page_size = page_size;
     options.paging_state = std::move(paging_state);
     if (!consistency) {
@@ -264,6 +273,7 @@ Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std:
     const auto timeout = options_.under_hold ? options_.hold_patience : options_.request_timeout;
     auto asking = session_.select_frame(node, std::move(request), Deadline::in(Shard::here().clock(), timeout));
     auto rows = co_await std::move(asking);
+    for (const auto& budget : options_.budgets) budget->count_link(side_, rows ? rows.value().byte_count() : 0);
     co_return received(std::move(rows));
 }
 

@@ -86,6 +86,8 @@ class Requester {
     /// Repeats a request that may be repeated. Without `send` it is a read: a `statement` without a timestamp and TTL.
     Task<Result<cql::Rows>> attempt(Write statement, cluster::QueryOptions options, TooMuch too_much = TooMuch::try_on,
                                     const Send* send = nullptr);
+    /// Options that report each request to the pacer and the budgets.
+    cluster::QueryOptions observed() const;
     /// Between two attempts.
     Nanos longest_pause() const;
 

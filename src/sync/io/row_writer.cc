@@ -82,7 +82,7 @@ Task<Status> RowWriter::write(KeyedWrite one) {
     const Send sending = [this, &one](const Write& statement, cluster::QueryOptions how) {
         return send(one, statement, std::move(how));
     };
-    cluster::QueryOptions options;
+    auto options = observed();
     options.consistency = options_.write_consistency;
     options.timestamp = write.timestamp;
     ++report_.statements;
@@ -101,19 +101,40 @@ Task<Status> RowWriter::write(KeyedWrite one) {
     co_return fail(std::move(done.error()));
 }
 
+Task<Status> RowWriter::send_together(std::span<const KeyedWrite> writes, cluster::QueryOptions options) const {
+    const auto& first = writes.front();
+    if (writes.size() == 1) {
+        auto sent = co_await send(first, first.write, std::move(options));
+        CO_TRY(std::move(sent));
+        co_return ok();
+    }
+    auto permitted = permit(*first.shape, first.key);
+    if (!permitted) co_return fail(std::move(permitted.error()));
+    const WriteBatch batch(writes, wall_seconds());
+    auto sending = session_.batch(std::move(permitted.value()), batch.statements(), std::move(options));
+    auto sent = co_await std::move(sending);
+    co_return sent;
+}
+
 Task<Status> RowWriter::write_once(KeyedWrite one, cql::WriteKind kind) {
-    const auto& write = one.write;
-    cluster::QueryOptions options;
+    auto writing = write_once(std::span(&one, 1), kind);
+    auto done = co_await std::move(writing);
+    co_return done;
+}
+
+Task<Status> RowWriter::write_once(std::span<const KeyedWrite> writes, cql::WriteKind kind) {
+    const auto& one = writes.front();
+    auto options = observed();
     options.consistency = options_.write_consistency;
-    options.timestamp = write.timestamp;
-    ++report_.statements;
+    options.timestamp = one.write.timestamp;
+    report_.statements += writes.size();
     const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
     auto pause = kFirstPause;
     for (std::size_t n = 1;; ++n) {
         auto allowed = co_await await_guard(one.shape, &one.key);
         CO_TRY(std::move(allowed));
         options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
-        auto done = co_await send(one, write, options);
+        auto done = co_await send_together(writes, options);
         if (done) co_return ok();
         if (!surely_not_done(done.error(), kind, session_) || n >= options_.attempts ||
             (options_.under_hold && give_up.passed(Shard::here().clock().now())))
@@ -181,7 +202,7 @@ Task<RowWriter::Fate> RowWriter::write_together(std::span<const KeyedWrite> writ
         co_return Fate::not_done;
     }
     const WriteBatch batch(writes, wall_seconds());
-    cluster::QueryOptions options;
+    auto options = observed();
     options.consistency = options_.write_consistency;
     options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
     auto sending = session_.batch(std::move(permitted.value()), batch.statements(), std::move(options));

@@ -39,6 +39,8 @@ class RowWriter : public Requester {
     Task<Status> write_all(std::shared_ptr<const std::vector<KeyedWrite>> writes, Together together = Together::no);
     /// For what must not happen twice: asked again only where the server says that it did nothing.
     Task<Status> write_once(KeyedWrite one, cql::WriteKind kind);
+    /// The same for writes to one row, as one batch if there are several: see WriteBatch::count_in_partition().
+    Task<Status> write_once(std::span<const KeyedWrite> writes, cql::WriteKind kind);
     enum class Fate : std::uint8_t { done, not_done, unknown };
     /// Several such writes, neighbours as one batch. What became of each.
     Task<std::vector<Fate>> write_all_once(std::shared_ptr<const std::vector<KeyedWrite>> writes);
@@ -54,6 +56,7 @@ class RowWriter : public Requester {
     Result<WritePermit> permit(const TableShape& shape, const RowKey& key) const;
     /// One attempt to write `statement` to the row of `one`.
     Task<Result<cql::Rows>> send(const KeyedWrite& one, const Write& statement, cluster::QueryOptions options) const;
+    Task<Status> send_together(std::span<const KeyedWrite> writes, cluster::QueryOptions options) const;
     /// Whether the table has no longer the columns that a refused statement names.
     Task<bool> has_changed(ShapePtr shape);
     Permits& write_bytes() { return options_.write_bytes ? *options_.write_bytes : bytes_; }

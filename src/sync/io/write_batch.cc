@@ -48,6 +48,20 @@ std::size_t WriteBatch::count(std::span<const KeyedWrite> writes, std::int64_t n
     return std::max<std::size_t>(count, 1);
 }
 
+std::size_t WriteBatch::count_in_partition(std::span<const KeyedWrite> writes, std::int64_t now_micros) {
+    // A quarter of the largest mutation by default, and a batch counts its statements in 16 bits.
+    constexpr std::size_t kMaxBytes = 4 << 20, kMaxStatements = 50'000;
+    std::size_t count = 0, bytes = 0;
+    for (; count < writes.size() && count < kMaxStatements; ++count) {
+        const auto& write = writes[count].write;
+        const bool fits =
+            write.ttl_at ? may_go_together(write, now_micros) : write.timestamp == writes[0].write.timestamp;
+        bytes += bytes_of(write);
+        if (!fits || bytes > kMaxBytes) break;
+    }
+    return std::max<std::size_t>(count, 1);
+}
+
 WriteBatch::WriteBatch(std::span<const KeyedWrite> writes, std::int64_t now_seconds) {
     std::size_t values = 0;
     for (const auto& one : writes) values += one.write.values.size() + 1;
@@ -62,15 +76,16 @@ WriteBatch::WriteBatch(std::span<const KeyedWrite> writes, std::int64_t now_seco
         const auto& write = one.write;
         if (alone == nullptr || *alone != write.text) {
             alone = &write.text;
-            const auto at = write.text.find(kAlone);
-            ASSERT(at != std::string::npos);
-            texts_.emplace_back(write.text).replace(at, kAlone.size(), kTogether);
+            auto& text = texts_.emplace_back(write.text);
+            const auto at = text.find(kAlone);
+            ASSERT(!write.ttl_at || at != std::string::npos);
+            if (write.ttl_at) text.replace(at, kAlone.size(), kTogether);
         }
         auto& time = times_.emplace_back();
         store_be(time.data(), *write.timestamp);
         const auto first = values_.size();
         for (std::size_t i = 0; i < write.values.size(); ++i) {
-            if (i == *write.ttl_at) values_.emplace_back(BytesView(time));
+            if (i == write.ttl_at) values_.emplace_back(BytesView(time));
             values_.push_back(cql::view_of(write.values[i]));
         }
         if (const auto ttl = shortened_ttl(write, now_seconds)) {

@@ -22,6 +22,10 @@ class WriteBatch {
     /// How many writes from the first on go together; 1: the first goes alone.
     static std::size_t count(std::span<const KeyedWrite> writes, std::int64_t now_micros);
 
+    /// The same for writes to one partition, which servers apply as one mutation of any size. Those without a TTL take
+    /// the timestamp of the frame, which is that of the first write.
+    static std::size_t count_in_partition(std::span<const KeyedWrite> writes, std::int64_t now_micros);
+
     /// The writes are the caller's for as long as the batch.
     WriteBatch(std::span<const KeyedWrite> writes, std::int64_t now_seconds);
     WriteBatch(const WriteBatch&) = delete;

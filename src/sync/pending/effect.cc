@@ -31,13 +31,17 @@ Result<journal::Tags> read_tags(BytesView payload) {
     TRY(const auto kind, in.u8());
     if (kind == kPayloadWithEffect) {
         TRY(read_run(in));
-        return in.u8();
+        TRY(const auto stored, in.u8());
+        TRY(const auto state, in.u8());
+        const bool is_missing =
+            (stored & tag::kEffect) != 0 && state != static_cast<std::uint8_t>(Effect::State::delivered);
+        return static_cast<journal::Tags>(stored | (is_missing ? 0 : tag::kCompares));
     }
     if (!is_resync_payload(payload)) return journal::Tags{0};
     // A range stands for writes that the journal had no room for.
     TRY(const auto request, decode_owed(payload));
     const bool is_range = std::get<OwedResync>(request).partition_key.empty();
-    return static_cast<journal::Tags>(tag::kResync | (is_range ? tag::kAtRisk : 0));
+    return static_cast<journal::Tags>(tag::kResync | (is_range ? tag::kAtRisk : tag::kCompares));
 }
 
 Result<EffectWrite> read_effect_write(Reader& in) {

@@ -53,6 +53,7 @@ constexpr journal::Tags kEffect = 2;  ///< has writes that a failover applies
 constexpr journal::Tags kDelta = 4;   ///< one of these must not be applied twice
 constexpr journal::Tags kAtRisk = 8;  ///< a failover cannot apply it exactly
 constexpr journal::Tags kReversed = 16;
+constexpr journal::Tags kCompares = 32;  ///< it stands for no acknowledged write that the shadow lacks
 }  // namespace tag
 
 /// Makes a journal count its entries by these tags.

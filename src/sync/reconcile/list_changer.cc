@@ -4,6 +4,7 @@
 
 #include "cql/types/elements.h"
 #include "cql/types/value.h"
+#include "sync/io/write_batch.h"
 
 namespace penumbra::sync {
 
@@ -40,17 +41,24 @@ ListSteps list_steps(const cql::DataType& element_type, const std::vector<BytesV
     return {0, there.size() - end, 0, wanted.size() - end, ListWrite::prepend};
 }
 
-Task<Status> ListChanger::send(Write write) {
-    if (write.timestamp) newest_sent_ = std::max(newest_sent_, *write.timestamp);
-    KeyedWrite one{shape_, key_, std::move(write)};
-    auto done = co_await work_.to.write_once(one, cql::WriteKind::plain);
-    if (!done && is_too_old_for_cdc(done.error())) {
-        // ScyllaDB orders elements by their timestamps, so each one is later than the one before.
-        one.write.timestamp = newest_sent_ = std::max(newest_sent_ + 1, work_.wall_micros());
-        done = co_await work_.to.write_once(std::move(one), cql::WriteKind::plain);
+Task<Status> ListChanger::send(std::vector<Write> writes) {
+    std::vector<KeyedWrite> keyed;
+    keyed.reserve(writes.size());
+    for (auto& write : writes) keyed.push_back({shape_, key_, std::move(write)});
+    for (auto rest = std::span(keyed); !rest.empty();) {
+        const auto some = rest.first(WriteBatch::count_in_partition(rest, work_.wall_micros()));
+        rest = rest.subspan(some.size());
+        for (const auto& one : some) newest_sent_ = std::max(newest_sent_, one.write.timestamp.value_or(0));
+        auto done = co_await work_.to.write_once(some, cql::WriteKind::plain);
+        if (!done && is_too_old_for_cdc(done.error())) {
+            // ScyllaDB orders elements by their timestamps, so each one is later than the one before.
+            for (auto& one : some) one.write.timestamp = newest_sent_ = std::max(newest_sent_ + 1, work_.wall_micros());
+            done = co_await work_.to.write_once(some, cql::WriteKind::plain);
+        }
+        in_doubt_ |= !done && classify(done.error()) == Failure::passing;
+        CO_TRY(std::move(done));
     }
-    in_doubt_ |= !done && classify(done.error()) == Failure::passing;
-    co_return done;
+    co_return ok();
 }
 
 std::vector<ListChanger::Times> ListChanger::times_of(const std::vector<BytesView>& elements, std::size_t first,
@@ -98,7 +106,7 @@ std::int64_t ListChanger::time_of_deletion(const WholeImage& there) const {
 }
 
 Result<std::vector<Write>> ListChanger::plan(const std::vector<BytesView>& elements, std::vector<Times> times,
-                                             ListWrite how) const {
+                                             ListWrite how, std::int64_t after) const {
     const auto& type = *shape_->column(column_).type;
     WholeImage part;
     part.column = column_;
@@ -110,8 +118,10 @@ Result<std::vector<Write>> ListChanger::plan(const std::vector<BytesView>& eleme
     if (how == ListWrite::prepend) std::ranges::reverse(runs);
     const WriteTimes when{work_.wall_seconds(), work_.pair.unknown_timestamp, {}};
     std::vector<Write> writes;
-    for (const auto& run : runs) {
+    for (auto& run : runs) {
         if (run.expires != 0 && run.expires <= when.now_seconds) continue;
+        // ScyllaDB makes an element's position from its timestamp. Runs of one timestamp would overwrite each other.
+        if (work_.pair.to.is_scylla()) after = run.written = std::max(run.written, after + 1);
         writes.push_back(plan_list_write(*shape_, key_, column_, run, how, when));
         if (how == ListWrite::overwrite) how = ListWrite::append;
     }
@@ -123,14 +133,12 @@ Result<std::vector<Write>> ListChanger::plan_whole() {
     return plan(wanted, times_of(wanted, 0, nullptr), ListWrite::append);
 }
 
-Task<Status> ListChanger::add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how) {
-    auto planned = plan(elements, std::move(times), how);
+Task<Status> ListChanger::add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how,
+                              std::int64_t after) {
+    auto planned = plan(elements, std::move(times), how, after);
     CO_TRY(auto writes, std::move(planned));
-    for (auto& write : writes) {
-        auto done = co_await send(std::move(write));
-        CO_TRY(std::move(done));
-    }
-    co_return ok();
+    auto done = co_await send(std::move(writes));
+    co_return done;
 }
 
 Task<Status> ListChanger::change(const WholeImage* there) {
@@ -149,8 +157,8 @@ Task<Status> ListChanger::change(const WholeImage* there) {
             for (const auto& life : there->times) at = std::max(at, life.written);
         }
         if (primary_ == nullptr) {
-            auto write = plan_column_delete(*shape_, key_, column_, at + 1);
-            auto done = co_await send(std::move(write));
+            std::vector<Write> deletion(1, plan_column_delete(*shape_, key_, column_, at + 1));
+            auto done = co_await send(std::move(deletion));
             co_return done;
         }
         auto times = times_of(wanted, 0, there);
@@ -164,13 +172,11 @@ Task<Status> ListChanger::change(const WholeImage* there) {
         auto deletes =
             plan_list_deletes(*shape_, key_, column_, steps.remove_first, steps.remove_count, time_of_deletion(*there));
         const auto newest_before = newest_sent_;
-        for (auto& one : deletes) {
-            auto done = co_await send(std::move(one));
-            // Later elements must not inherit kAhead: they would survive the client's next overwrite or deletion.
-            if (there->times.empty())
-                newest_sent_ = in_doubt_ ? std::max(newest_before, work_.wall_micros()) : newest_before;
-            CO_TRY(std::move(done));
-        }
+        auto done = co_await send(std::move(deletes));
+        // Later elements must not inherit kAhead: they would survive the client's next overwrite or deletion.
+        if (there->times.empty())
+            newest_sent_ = in_doubt_ ? std::max(newest_before, work_.wall_micros()) : newest_before;
+        CO_TRY(std::move(done));
         has_deleted_ = true;
     }
     if (steps.add_count == 0) co_return ok();
@@ -185,7 +191,12 @@ Task<Status> ListChanger::change(const WholeImage* there) {
         if (tries_ > 4) least = work_.wall_micros();
         for (auto& life : times) life.written = std::max(life.written, least);
     }
-    auto done = co_await add(std::move(missing), std::move(times), steps.how);
+    auto after = INT64_MIN;
+    for (std::size_t i = 0; there != nullptr && i < there->times.size(); ++i) {
+        const bool stays = i < steps.remove_first || i >= steps.remove_first + steps.remove_count;
+        if (stays) after = std::max(after, there->times[i].written);
+    }
+    auto done = co_await add(std::move(missing), std::move(times), steps.how, after);
     co_return done;
 }
 

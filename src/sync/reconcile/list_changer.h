@@ -50,10 +50,13 @@ class ListChanger {
 
   private:
     using Times = WholeImage::Times;
-    Task<Status> send(Write write);
-    Result<std::vector<Write>> plan(const std::vector<BytesView>& elements, std::vector<Times> times,
-                                    ListWrite how) const;
-    Task<Status> add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how);
+    /// In their order, and as one batch where the server takes that.
+    Task<Status> send(std::vector<Write> writes);
+    Result<std::vector<Write>> plan(const std::vector<BytesView>& elements, std::vector<Times> times, ListWrite how,
+                                    std::int64_t after = INT64_MIN) const;
+    /// `after` is the newest timestamp of the elements that stay.
+    Task<Status> add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how,
+                     std::int64_t after = INT64_MIN);
     std::vector<Times> times_of(const std::vector<BytesView>& elements, std::size_t first, const WholeImage* there);
     std::optional<std::int64_t> time_of_write(BytesView element);
     std::int64_t time_of_deletion(const WholeImage& there) const;

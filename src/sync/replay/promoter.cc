@@ -233,7 +233,9 @@ Task<Status> Promoter::Pass::apply_write(const Effect* effect, const EffectWrite
     std::string doubt;
     bool is_applied = false;
     if (effect->state == Effect::State::delivered) {
-        doubt = "the former primary refused the write, or its old timestamp may have had another result there";
+        doubt =
+            "it may have had another result on the former primary: a refusal, an old timestamp, or another order of "
+            "list elements";
     } else if (write->frame.empty()) {
         doubt = "not applied: the statement could not be parsed";
     } else if (verdict == missing) {

@@ -24,6 +24,7 @@ constexpr Nanos kFirstPause = Millis(50);
 constexpr Nanos kSuspendedPause = Millis(250);
 /// Of one entry, as a multiple of the longest pause of all.
 constexpr int kLongestOwnPause = 12;
+constexpr std::size_t kReadsPerYield = 64;
 
 /// The catch-all code of ScyllaDB may mean "later" or "never", and rows that differ after a repair may only have been
 /// written again.
@@ -69,7 +70,7 @@ ReplayCounts Replayer::counts() const {
     counts.set_aside = state_->set_aside;
     counts.stuck = state_->stuck_now;
     counts.paused = state_->paused;
-    counts.at_once = state_->at_once.now();
+    counts.at_once = state_->window;
     counts.per_second = state_->per_second;
     return counts;
 }
@@ -128,7 +129,7 @@ std::vector<journal::EntryInfo> Replayer::State::next_entries() {
     }
     // Thousands of waiting ranges of one scope would fill the batch.
     for (const auto& [scope, count] : range_resyncs) {
-        if (count >= kMaxRangeResyncs) skipped.push_back(scope.value());
+        if (count >= max_range_resyncs()) skipped.push_back(scope.value());
     }
     std::set<journal::EntryId> taken;
     for (const auto& [job, rows] : detached) taken.insert(job->entries.begin(), job->entries.end());
@@ -155,13 +156,14 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
         if ((job->tags & tag::kEffect) == 0 || is_counter(rows)) continue;
         for (const auto id : job->entries) effects[id] = {job->scope, rows};
     }
+    std::size_t read = 0;
     for (const auto& entry : next_entries()) {
         if (options.is_suspended && options.is_suspended(routing::ScopeId(entry.scope))) {
             pauses[routing::ScopeId(entry.scope)].until = now + kSuspendedPause;
             continue;
         }
-        // A batch of these is most of a millisecond. Where clients are served on the same core, they come first.
-        std::this_thread::yield();
+        // Where clients are served on the same core, they come first.
+        if (++read % kReadsPerYield == 0) std::this_thread::yield();
         const auto tried = stuck > 0 ? tries.find(entry.id) : tries.end();
         const bool is_waiting = tried != tries.end() && tried->second.not_before > now;
         const bool has_effect = (entry.tags & tag::kEffect) != 0;
@@ -297,13 +299,18 @@ void Replayer::State::measure() {
     settled_then = settled;
 }
 
-bool Replayer::State::applications_wait() {
-    constexpr Nanos kLook = Millis(250);
-    const auto now = Shard::here().clock().now();
-    if (now - felt_at < kLook) return is_felt;
-    felt_at = now;
-    is_felt = std::ranges::any_of(felt.look(), [this](const auto& of) { return of.is_above(options.allowed_p99); });
-    return is_felt;
+void Replayer::State::adjust_window() {
+    const auto urgency = falls_behind() ? Pacer::Urgency::falling_behind : Pacer::Urgency::replay;
+    window = std::clamp<std::size_t>(pacer().window(urgency), 1, options.parallelism);
+}
+
+void Replayer::State::seal_backlogs() {
+    constexpr std::size_t kBacklog = 1000;
+    for (const auto& [scope, count] : std::exchange(unsealed, {})) {
+        // The seal's own segment stays as long as older entries do, which a rejected one may do for days.
+        if (count >= kBacklog && journal.owed_of(options.stream, scope.value()).set_aside == 0)
+            journal.seal(options.stream, scope.value());
+    }
 }
 
 bool Replayer::State::falls_behind() {
@@ -322,9 +329,13 @@ Task<void> Replayer::State::loop(State* self) {
     while (!self->stop.requested()) {
         self->settle_expired();
         self->options.replayed->notify();
-        if (Shard::here().now() >= self->next_checkpoint) co_await self->store_checkpoints();
+        if (Shard::here().now() >= self->next_checkpoint) {
+            self->seal_backlogs();
+            co_await self->store_checkpoints();
+        }
         self->forget_old_tries();
         co_await self->owe_late_looks();
+        if (self->journal.owed_entries() > 0) self->adjust_window();
         const auto batch = self->next_batch();
         if (batch->jobs.empty() && batch->waiting == 0) {
             const auto pause = self->until_next_turn();
@@ -333,19 +344,12 @@ Task<void> Replayer::State::loop(State* self) {
             co_await sleep(pause == Nanos(0) ? self->options.poll : std::min(pause, self->options.poll), &self->stop);
             continue;
         }
-        std::vector<Task<Unit>> lanes;
-        for (std::size_t i = 0; i < std::min(self->at_once.now(), batch->jobs.size()); ++i)
-            lanes.push_back(lane(self, batch));
-        co_await when_all(std::move(lanes));
+        self->add_lanes(batch);
+        co_await batch->ended;
         self->measure();
         self->waiting = batch->waiting;
         const bool takes = self->pause_after(*batch);
-        if (takes) {
-            const bool felt = self->applications_wait();
-            self->at_once.ended(batch->took, batch->sent, felt && !self->falls_behind());
-        } else {
-            self->at_once.paused();
-        }
+        if (!takes) self->pacer().restart(self->side());
         if (!takes || batch->progress || self->detached.empty()) self->paused = !takes;
         // All that may be sent waits for its time: nothing tells of that but the clock.
         const bool soon = std::ranges::any_of(batch->scopes, [](const auto& of) { return of.second.again; });
@@ -353,8 +357,17 @@ Task<void> Replayer::State::loop(State* self) {
     }
 }
 
-Task<Unit> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
-    while (batch->next < batch->jobs.size() && !self->stop.requested()) {
+void Replayer::State::add_lanes(const std::shared_ptr<Batch>& batch) {
+    // A lane may end at once, and the batch must not end with it.
+    const auto room = window - std::min<std::size_t>(window, batch->lanes);
+    const auto count = std::min(room, batch->jobs.size() - batch->next);
+    batch->lanes += count;
+    if (batch->lanes == 0) batch->ended.set(Unit{});
+    for (std::size_t i = 0; i < count; ++i) gate.spawn(lane(this, batch));
+}
+
+Task<void> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
+    while (batch->next < batch->jobs.size() && !self->stop.requested() && batch->lanes <= self->window) {
         auto& job = batch->jobs[batch->next++];
         auto& of_scope = batch->scopes[job.scope];
         // After the first entry that the cluster does not take the rest would only pile timeouts upon it.
@@ -366,19 +379,21 @@ Task<Unit> Replayer::State::lane(State* self, std::shared_ptr<Batch> batch) {
             continue;
         }
         const auto ranges = self->range_resyncs.find(job.scope);
-        if (is_range(job.work) && ranges != self->range_resyncs.end() && ranges->second >= kMaxRangeResyncs) {
+        if (is_range(job.work) && ranges != self->range_resyncs.end() && ranges->second >= self->max_range_resyncs()) {
             batch->waiting += job.entries.size();
             continue;
         }
         self->gate.spawn(run_and_settle(self, batch, &job));
         co_await job.frees_lane;
         of_scope.has_detached |= self->detached.contains(&job);
+        // Far away a batch takes seconds, so its lanes follow the window.
+        self->adjust_window();
+        if (!self->stop.requested()) self->add_lanes(batch);
     }
-    co_return Unit{};
+    if (--batch->lanes == 0) batch->ended.set(Unit{});
 }
 
 Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> batch, Job* job) {
-    const auto began = Shard::here().clock().now();
     auto& running = self->running[job->scope];
     if (!running) running = std::make_shared<StopSignal>();
     job->stop = running;
@@ -388,11 +403,6 @@ Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> b
     const bool was_detached = self->detached.erase(job) > 0;
     job->frees_lane.set(Unit{});
     if (std::exchange(job->stop, nullptr)->requested() && !self->stop.requested()) co_return;
-    if (std::holds_alternative<OwedStatement>(job->work) && job->lists.empty() && !was_detached) {
-        // A resync is left out: it reads, and may hold.
-        batch->took += Shard::here().clock().now() - began;
-        ++batch->sent;
-    }
     // The batch of a detached job may have ended.
     Batch alone;
     auto& outcomes = was_detached ? alone : *batch;
@@ -409,6 +419,7 @@ Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> b
         if (kept == self->expiring.end() || kept->second.entry != id) self->journal.settle(id);
         self->forget_tries(id);
         ++self->settled;
+        ++self->unsealed[job->scope];
     }
 }
 
@@ -502,7 +513,26 @@ Task<Outcome> Replayer::State::replace_by_resync(const Job* job, const OwedState
     co_return outcome;
 }
 
-Task<Status> Replayer::State::send_guarded(const GuardedWrite* write, std::int64_t appended_at) {
+Task<Status> Replayer::State::append_list_resyncs(const OwedStatement* batch, ListResyncs* orders) {
+    if (orders->has_value() || INJECT("sync.trust_batch_lists")) co_return ok();
+    auto& entries = orders->emplace();
+    for (const auto& rows : batch->rows) {
+        Bytes payload;
+        encode_owed_resync(rows, payload);
+        const auto shadows = options.evidence.guard->shadows_of({rows.keyspace, rows.table, rows.partition_key});
+        for (const auto& [scope, shadow] : shadows) {
+            const OneShot<Result<journal::EntryId>> durable;
+            journal.append(static_cast<std::uint8_t>(shadow), scope.value(), payload,
+                           [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); });
+            const auto entry = co_await durable;
+            if (!entry) co_return fail(Errc::unavailable, entry.error().what);
+            entries.push_back(entry.value());
+        }
+    }
+    co_return ok();
+}
+
+Task<Status> Replayer::State::send_guarded(const Job* job, const GuardedWrite* write, ListResyncs* orders) {
     auto* to = write->is_for_source ? &other : &owed;
     for (const auto& probe : write->probes) {
         auto asking =
@@ -511,8 +541,10 @@ Task<Status> Replayer::State::send_guarded(const GuardedWrite* write, std::int64
         CO_TRY(const auto rows, std::move(decoded));
         if (!rows.empty()) co_return ok();
     }
+    auto appended = co_await append_list_resyncs(&std::get<OwedStatement>(job->work), orders);
+    CO_TRY(std::move(appended));
     const OwedStatement statement{.frame = write->frame};
-    auto sent = co_await send(to, &statement, appended_at);
+    auto sent = co_await send(to, &statement, job->appended_at);
     co_return sent;
 }
 
@@ -537,14 +569,16 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
     // The frames empty the lists that the batch overwrites, so the elements go first. An older element can mislead a
     // probe until then, so the lists are probed again afterwards.
     Status sent = ok();
+    ListResyncs orders;
     for (const auto& write : batch->list_writes) {
-        if (sent) sent = co_await send_guarded(&write, job->appended_at);
+        if (sent) sent = co_await send_guarded(job, &write, &orders);
     }
     if (sent) sent = co_await send(&other, &for_source, job->appended_at);
     if (sent) sent = co_await send(&owed, batch, job->appended_at);
     for (const auto& write : batch->list_writes) {
-        if (sent) sent = co_await send_guarded(&write, job->appended_at);
+        if (sent) sent = co_await send_guarded(job, &write, &orders);
     }
+    for (const auto entry : orders.value_or(std::vector<journal::EntryId>())) journal.release(entry);
     if (!sent && sent.error().code != Errc::unavailable) tries[id].lists_failed_at = clock.wall_micros();
     if (!sent) co_return judge(*job, sent.error());
     journal.discard(id);
@@ -554,17 +588,16 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
 /// An overwrite without its elements is no write of a client: it empties the list, and only a resync fills it again. So
 /// it goes only to a shadow, and the guard is asked for each attempt, since a failover may come in between.
 Task<Status> Replayer::State::send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at) {
-    const auto side = static_cast<routing::Side>(options.stream);
     const AskPermit ask = [&]() -> Result<WritePermit> {
         const auto& guard = *options.evidence.guard;
         if (!emptied->overwrites || INJECT("sync.empty_lists_on_primary")) return guard.permit_client_write();
         const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
         if (job->stop->requested()) return fail(Errc::cancelled, "stopped");
-        if (!scope || scope->primary == side) return fail(Errc::conflict, "the cluster is not a shadow");
+        if (!scope || scope->primary == side()) return fail(Errc::conflict, "the cluster is not a shadow");
         std::vector<WrittenRow> rows;
         for (const auto& row : emptied->statement.rows)
             rows.push_back({row.keyspace, row.table, row.partition_key, row.clustering});
-        return guard.permit(WritePurpose::repair(job->scope, side), rows);
+        return guard.permit(WritePurpose::repair(job->scope, side()), rows);
     };
     auto sent = co_await send_pending(&owed, &ask, &emptied->statement, appended_at, options.request_timeout);
     if (sent) ++statements;
@@ -573,22 +606,29 @@ Task<Status> Replayer::State::send_emptied(const Job* job, const ListsEmptied* e
     co_return sent;
 }
 
+Task<Status> Replayer::State::send_without_elements(const Job* job, const Job::ToLists* write, ListTimes* times) {
+    const auto schema = owed.schema();
+    auto made = without_list_elements(write->statement, schema.get());
+    CO_TRY(const auto emptied, std::move(made));
+    times->merge(emptied.times);
+    times->otherwise(write->appended_at);
+    if (!emptied.complete || outlives_tombstones(write->statement, write->appended_at, options.request_timeout))
+        co_return ok();
+    auto sent = co_await send_emptied(job, &emptied, write->appended_at);
+    if (sent || is_stopping(sent.error()) || is_unclear(sent.error()) || classify(sent.error()) == Failure::passing)
+        co_return sent;
+    co_return ok();  // what the cluster refuses is resynced like the rest
+}
+
 Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
     ListTimes list_times;
-    for (const auto& owed_one : job->lists) {
-        const auto schema = owed.schema();
-        auto emptied = without_list_elements(owed_one.statement, schema.get());
-        if (!emptied) co_return judge(*job, emptied.error());
-        list_times.merge(emptied.value().times);
-        list_times.otherwise(owed_one.appended_at);
-        if (!emptied.value().complete ||
-            outlives_tombstones(owed_one.statement, owed_one.appended_at, options.request_timeout))
-            continue;
-        auto sent = co_await send_emptied(job, &emptied.value(), owed_one.appended_at);
-        // What the cluster refuses is resynced like the rest.
-        if (!sent &&
-            (is_stopping(sent.error()) || is_unclear(sent.error()) || classify(sent.error()) == Failure::passing))
-            co_return judge(*job, sent.error());
+    // Without their elements these writes commute, so they need not wait for each other.
+    for (std::size_t next = 0; next < job->lists.size();) {
+        std::vector<Task<Status>> sends;
+        while (next < job->lists.size() && sends.size() < window)
+            sends.push_back(send_without_elements(job, &job->lists[next++], &list_times));
+        const auto sent = co_await all_succeed(std::move(sends));
+        if (!sent) co_return judge(*job, sent.error());
     }
     const bool scattered = std::ranges::any_of(job->lists, [](const auto& one) { return is_scattered(one.statement); });
     for (auto order : std::get<OwedStatement>(job->work).rows) {
@@ -678,7 +718,10 @@ Task<Outcome> Replayer::State::resync_rows(const Job* job, const OwedStatement* 
 Task<Status> Replayer::State::send(const GuardedSession* to, const OwedStatement* statement, std::int64_t appended_at,
                                    std::int64_t* visible_until) {
     const AskPermit ask = [this] { return options.evidence.guard->permit_client_write(); };
+    const auto began = Shard::here().clock().now();
     auto sent = co_await send_pending(to, &ask, statement, appended_at, options.request_timeout, visible_until);
+    if (sent || is_late(sent.error()))
+        pacer().record(to == &owed ? side() : routing::other(side()), Shard::here().clock().now() - began);
     if (sent) ++statements;
     co_return sent;
 }

@@ -18,7 +18,6 @@
 #include "sync/locks/range_lock.h"
 #include "sync/pending/owed_write.h"
 #include "sync/scan/scanner.h"
-#include "sync/throttle/felt.h"
 #include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
@@ -41,18 +40,12 @@ struct ReplayScope {
 
 struct ReplayOptions {
     std::uint8_t stream = 1;  ///< of the journal: the cluster that is owed (0 source, 1 target)
-    std::size_t parallelism = 32;
+    std::size_t parallelism = Pacer::kMaxWindow;  ///< at most; the scanner's pacer decides
     Nanos poll = Millis(20);           ///< how often the journal is asked for released entries
     Nanos longest_pause = Seconds(5);  ///< between attempts while the cluster does not take them
     Nanos request_timeout = Seconds(10);
     /// Bound on entries per second; 0 is none.
     std::uint64_t per_second = 0;
-    /// Where a write takes longer than this on average, fewer are sent at once: a cluster that comes back has its own
-    /// clients to serve. After a pause it begins with one.
-    Nanos slow = Millis(100);
-    /// Where either cluster takes longer to answer applications, fewer are sent at once too.
-    Nanos allowed_p99 = Millis(30);
-    AnswerTimes answers;
     /// A counter update whose fate is unknown may still come: it lies in a buffer of a node that was frozen, say, or is
     /// under way between nodes. Once both clusters answer again its row is left alone for so long, and then counted.
     /// As long as servers go on trying (Cassandra: counter_write_request_timeout).

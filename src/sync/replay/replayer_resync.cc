@@ -131,6 +131,7 @@ Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedR
 
 Task<Result<Report>> Replayer::State::run_resync(const Job* job, Resync* resync, ShapePtr shape,
                                                  const OwedResync* order) {
+    constexpr int kResyncRoundTrips = 4;
     const bool is_row = !order->partition_key.empty() && order->clustering.size() == shape->clustering().size();
     auto& shard = Shard::here();
     const auto detach = [this, job, order] {
@@ -139,7 +140,7 @@ Task<Result<Report>> Replayer::State::run_resync(const Job* job, Resync* resync,
         job->frees_lane.set(Unit{});
     };
     std::optional<TimerId> timer;
-    if (!is_row) timer = shard.call_in(options.detach_after, detach);
+    if (!is_row) timer = shard.call_in(options.detach_after + kResyncRoundTrips * pacer().round_trip(), detach);
     auto report = co_await resync->run(std::move(shape), *order, *job->stop);
     if (timer) shard.cancel(*timer);
     co_return report;
@@ -307,7 +308,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (order->first_read && !counts) work.all_replicas = &replicas;
     if (counts) work.counted_replicas = &replicas;
     work.request_timeout = options.request_timeout;
-    ScanOptions scan{.scanner = options.scanner, .parallelism = 2};
+    work.pacer = options.scanner->pacer();
+    ScanOptions scan{.scanner = options.scanner};
     if (order->partition_key.empty() && std::holds_alternative<OwedResync>(job->work)) {
         // A newer entry for the same range has no checkpoint, so the scan starts over.
         auto& checkpoint = tries[job->entries.back()].checkpoint;

@@ -25,7 +25,6 @@
 #include "sync/replay/effect_queue.h"
 #include "sync/replay/replayer.h"
 #include "sync/replay/resync_checkpoints.h"
-#include "sync/throttle/at_once.h"
 #include "sync/throttle/rate_limiter.h"
 
 namespace penumbra::sync {
@@ -63,9 +62,7 @@ struct Replayer::State {
           options(std::move(r)),
           lookup(j, options.stream),
           settling(options.late_writes),
-          pace(options.per_second),
-          at_once(options.parallelism, options.slow),
-          felt(options.answers) {}
+          pace(options.per_second) {}
 
     journal::Journal& journal;
     GuardedSession owed;
@@ -114,6 +111,9 @@ struct Replayer::State {
     std::optional<Checkpoint::Tables> progress_of(journal::EntryId id) const;
     void load_checkpoints();
     Task<void> store_checkpoints();
+    std::map<routing::ScopeId, std::size_t> unsealed;  ///< entries that were settled since the last checkpoint
+    /// Stores how far the replay of a backlog has come, so that a crash does not repeat its large segments.
+    void seal_backlogs();
 
     /// Of which the cluster takes nothing now. Others need not wait for it: its keyspace may be what is down.
     struct Pause {
@@ -142,11 +142,10 @@ struct Replayer::State {
     std::atomic<bool> paused{false};
     std::atomic<double> per_second{0};
     RateLimiter pace;
-    AtOnce at_once;
-    Felt felt;
-    bool is_felt = false;  ///< applications waited for a cluster when it was last looked at
-    SteadyTime felt_at{};
-    bool applications_wait();
+    Pacer& pacer() const { return *options.scanner->pacer(); }
+    routing::Side side() const { return static_cast<routing::Side>(options.stream); }
+    std::atomic<std::size_t> window{1};  ///< jobs at once
+    void adjust_window();
     /// Whether more is owed than a second ago. Then applications do not come first: where they write by conditions
     /// faster than that is replayed, the clusters would never be in step.
     bool falls_behind();
@@ -185,8 +184,8 @@ struct Replayer::State {
         };
         std::map<routing::ScopeId, OfScope> scopes;
         std::map<routing::ScopeId, EffectQueue> effects;
-        Nanos took{0};  // of its statements together
-        std::int64_t sent = 0;
+        std::size_t lanes = 0;
+        OneShot<Unit> ended;  ///< set by the last lane
         bool progress = false;
         std::size_t waiting = 0;  // entries whose time has not come
     };
@@ -195,13 +194,13 @@ struct Replayer::State {
     std::map<const Job*, OwedResync> detached;
     std::map<routing::ScopeId, std::size_t> range_resyncs;  ///< that run
     static constexpr std::size_t kMaxDetached = 64;     ///< a range may detach beyond it
-    static constexpr std::size_t kMaxRangeResyncs = 8;  ///< of one scope
+    std::size_t max_range_resyncs() const { return std::clamp<std::size_t>(window / 8, 8, 64); }  ///< of one scope
     /// Statements that a resync waits for. The next batch has them, however far back they are in the journal.
     std::set<journal::EntryId> awaited;
 
     /// Entries that wait are read again with every batch, so that others come through.
     static constexpr std::size_t kMostWaiting = 4096;
-    std::size_t batch_size() const { return at_once.now() * 8 + std::min(waiting + stuck, kMostWaiting); }
+    std::size_t batch_size() const { return window * 8 + std::min(waiting + stuck, kMostWaiting); }
     std::vector<journal::EntryInfo> next_entries();
     std::shared_ptr<Batch> next_batch();
     /// Who was not taken waits. False: the cluster took nothing.
@@ -215,7 +214,8 @@ struct Replayer::State {
     void put_aside(journal::EntryId id, std::string reason);
 
     static Task<void> loop(State* self);
-    static Task<Unit> lane(State* self, std::shared_ptr<Batch> batch);
+    void add_lanes(const std::shared_ptr<Batch>& batch);
+    static Task<void> lane(State* self, std::shared_ptr<Batch> batch);
     static Task<void> run_and_settle(State* self, std::shared_ptr<Batch> batch, Job* job);
     /// Detaches the job if the resync takes long.
     Task<Result<Report>> run_resync(const Job* job, Resync* resync, ShapePtr shape, const OwedResync* order);
@@ -224,7 +224,11 @@ struct Replayer::State {
                       std::int64_t* visible_until = nullptr);
     /// One whose fate on the primary is not known either.
     Task<Outcome> send_to_both(const Job* job, const OwedStatement* statement);
-    Task<Status> send_guarded(const GuardedWrite* write, std::int64_t appended_at);
+    /// Resyncs of a logged batch's partitions. They are pending from before its first list write, and released after
+    /// its last one: the clusters may order the elements differently, or only one of them may take them.
+    using ListResyncs = std::optional<std::vector<journal::EntryId>>;
+    Task<Status> append_list_resyncs(const OwedStatement* batch, ListResyncs* orders);
+    Task<Status> send_guarded(const Job* job, const GuardedWrite* write, ListResyncs* orders);
     /// Sends both parts of a logged batch: see OwedStatement::source_frame.
     Task<Outcome> send_batch(const Job* job, const OwedStatement* batch);
     /// Whether a later deletion of the statement's rows may have lost its tombstone within `margin` from now.
@@ -234,6 +238,7 @@ struct Replayer::State {
     /// See ReplayOptions::was_emptied_since.
     bool is_overtaken(const OwedStatement& statement, std::int64_t appended_at) const;
     Task<Status> send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at);
+    Task<Status> send_without_elements(const Job* job, const Job::ToLists* write, ListTimes* times);
     Task<Outcome> replace_by_resync(const Job* job, const OwedStatement* statement);
     /// Without what they add, which is then read back.
     Task<Outcome> send_to_lists(const Job* job);

@@ -31,6 +31,7 @@ std::string_view to_string(DifferenceKind kind);
 struct ReadCounts {
     std::array<std::uint64_t, 2> rows{};
     std::array<std::uint64_t, 2> bytes{};
+    std::array<std::uint64_t, 2> link_bytes{};  ///< of reads and writes in both directions, after compression
 
     std::uint64_t total_rows() const { return rows[0] + rows[1]; }
     std::uint64_t total_bytes() const { return bytes[0] + bytes[1]; }

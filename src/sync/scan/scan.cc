@@ -38,6 +38,7 @@ Scan::Scan(Work& work, ScanOptions options, Reads reads, Handler handler, Progre
       live_tables_(work) {
     work.options.budgets.push_back(options_.pace->budget());
     work.options.budgets.push_back(options_.scanner->budget());
+    work.options.pacer = options_.scanner->pacer();
     const auto write_bytes = [] { return std::make_shared<Permits>(RowWriter::kMaxWriteBytes); };
     workers_.push_back({{&Shard::here(), work.pair.from, work.pair.to}, nullptr, write_bytes()});
     for (const auto& helper : options_.helpers)
@@ -113,7 +114,7 @@ Task<void> Scan::dispatch() {
 void Scan::set_active(bool is_active) {
     if (std::exchange(is_active_, is_active) == is_active) return;
     if (is_active) {
-        options_.scanner->add_job(options_.allowed_p99);
+        options_.scanner->add_job();
     } else {
         options_.scanner->remove_job();
     }
@@ -122,11 +123,10 @@ void Scan::set_active(bool is_active) {
 std::size_t Scan::allowed_splits() {
     const auto order = options_.pace->now();
     const auto own_limit = is_retrying_ ? 1 : order.parallelism.value_or(options_.parallelism);
-    if (!work_.is_job()) return std::max<std::size_t>(own_limit, 1);
-    set_active(!order.paused);
-    if (order.paused) return 0;
-    const auto share = options_.scanner->splits_per_job();
-    return own_limit == 0 ? share : std::min<std::size_t>(own_limit, share);
+    if (work_.is_job()) set_active(!order.paused);
+    if (work_.is_job() && order.paused) return 0;
+    share_ = work_.is_job() ? options_.scanner->share_of_job() : options_.scanner->share_of_resync();
+    return own_limit == 0 ? share_.splits : std::min<std::size_t>(own_limit, share_.splits);
 }
 
 /// Each table is sampled first, so that there is an estimate early. Then the tables are read one after another, so that
@@ -238,6 +238,7 @@ Task<Scan::Attempt> Scan::attempt(Running* running) {
     auto options = work_.options;
     options.budgets.insert(options.budgets.begin(), running->budget);
     options.write_bytes = worker.write_bytes;
+    options.writes_in_flight *= share_.writes;
     auto* const stop = worker.stop ? worker.stop.get() : &work_.stop;
     const auto patience = work_.patience_for_ends;
     Attempt given;
@@ -326,7 +327,7 @@ void Scan::publish() {
     }
     meter_->update(Shard::here().clock().now(), options_.pace->now().paused, std::move(tables),
                    options_.pace->budget()->counts());
-    if (work_.is_job()) work_.options.note->pace(is_active_ ? options_.scanner->why_limited() : std::string());
+    if (work_.is_job()) work_.options.note->pace(is_active_ ? options_.scanner->pacer()->why() : std::string());
 }
 
 }  // namespace penumbra::sync

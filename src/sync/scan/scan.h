@@ -106,6 +106,7 @@ class Scan {
     std::list<Running> running_;
     std::size_t key_reads_ = 0;
     std::deque<Retry> retries_;
+    Scanner::Share share_;
     bool is_retrying_ = false;
     bool is_active_ = false;  ///< counted as a job by the scanner
     Status status_ = ok();

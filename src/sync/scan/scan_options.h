@@ -24,8 +24,7 @@ struct ScanOptions {
     std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
     std::shared_ptr<JobPace> pace = std::make_shared<JobPace>();
     std::shared_ptr<Checkpoint> checkpoint = nullptr;
-    std::size_t parallelism = 0;     ///< most splits at once, unless `pace` names a number; 0 is no limit of its own
-    Nanos allowed_p99 = Millis(30);  ///< of answers to applications; jobs slow down above it
+    std::size_t parallelism = 0;  ///< most splits at once, unless `pace` names a number; 0 is no limit of its own
     std::vector<Helper> helpers = {};
     TokenRange range = {};
     double sample = 1;  ///< the share of each table's partitions that is read, chosen at random

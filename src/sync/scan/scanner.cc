@@ -83,26 +83,18 @@ Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
     co_return ok();
 }
 
-void Scanner::add_job(Nanos allowed_p99) {
-    if (jobs_++ > 0) return;
-    Parallelism::Options options;
-    options.allowed = allowed_p99;
-    parallelism_.emplace(options);
-    felt_.look();
-    sample(Shard::here().clock().now());
+Scanner::Share Scanner::share_of_job() {
+    // Each split has a page in memory. A wider window therefore goes to the writes of each split.
+    constexpr std::size_t kMaxSplits = 64, kMaxWrites = 8;
+    const auto window = pacer_->window();
+    const auto jobs = std::max<std::size_t>(jobs_, 1);
+    return {(std::min(window, kMaxSplits) + jobs - 1) / jobs,
+            std::clamp<std::size_t>(window / kMaxSplits, 1, kMaxWrites)};
 }
 
-double Scanner::sample(SteadyTime now) {
-    const auto rows = budget_->counts().total_rows();
-    const auto seconds = std::chrono::duration<double>(now - std::exchange(sampled_at_, now)).count();
-    return static_cast<double>(rows - std::exchange(sampled_rows_, rows)) / std::max(seconds, 1e-9);
-}
-
-std::size_t Scanner::splits_per_job() {
-    constexpr Nanos kSampleInterval = Millis(250);
-    const auto now = Shard::here().clock().now();
-    if (now - sampled_at_ >= kSampleInterval) parallelism_->look(felt_.look(), sample(now));
-    return (parallelism_->now() + jobs_ - 1) / jobs_;
+Scanner::Share Scanner::share_of_resync() {
+    constexpr std::size_t kParts = 32, kMaxSplits = 8;
+    return {std::clamp<std::size_t>(pacer_->window() / kParts, 1, kMaxSplits)};
 }
 
 }  // namespace penumbra::sync

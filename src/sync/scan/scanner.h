@@ -3,20 +3,18 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "sync/scan/table_scan.h"
-#include "sync/throttle/felt.h"
 #include "sync/throttle/notifier.h"
-#include "sync/throttle/parallelism.h"
+#include "sync/throttle/pacer.h"
 #include "sync/throttle/read_budget.h"
 
 namespace penumbra::sync {
 
-/// What all scans of a process share: the budget of each cluster, the concurrency limit, and the reads of partition
+/// What all scans of a process share: the budget of each cluster, the pacer, and the reads of partition
 /// keys. Lives on the first background shard.
 ///
 /// A page of keys goes to every scan that was waiting for it when the read began. Each scan then reads its own
@@ -33,9 +31,11 @@ class Scanner {
     };
     using SubscriptionPtr = std::shared_ptr<Subscription>;
 
-    explicit Scanner(AnswerTimes answers = {}, std::shared_ptr<ReadBudget> budget = std::make_shared<ReadBudget>())
-        : felt_(std::move(answers)), budget_(std::move(budget)) {}
+    explicit Scanner(std::shared_ptr<Pacer> pacer = std::make_shared<Pacer>(),
+                     std::shared_ptr<ReadBudget> budget = std::make_shared<ReadBudget>())
+        : pacer_(std::move(pacer)), budget_(std::move(budget)) {}
 
+    const std::shared_ptr<Pacer>& pacer() const { return pacer_; }
     const std::shared_ptr<ReadBudget>& budget() const { return budget_; }
 
     void subscribe(const SubscriptionPtr& subscription);
@@ -43,25 +43,22 @@ class Scanner {
     /// Reads the next page of keys for `own` and for the other scans of its table.
     Task<Status> share_keys(Work* work, SubscriptionPtr own);
 
-    /// Jobs that run and are not paused divide the concurrency limit among them.
-    void add_job(Nanos allowed_p99);
+    /// Jobs that run and are not paused divide the pacer's window among them.
+    void add_job() { ++jobs_; }
     void remove_job() { --jobs_; }
-    /// The splits that one job may run at once, at least one. Also adjusts the limit, four times a second.
-    std::size_t splits_per_job();
-    /// Why the limit is not higher. Empty if applications are not the reason.
-    std::string why_limited() const { return parallelism_ ? parallelism_->why() : std::string(); }
+    struct Share {
+        std::size_t splits = 1;  ///< at once
+        std::size_t writes = 1;  ///< of each split, as a multiple of WorkOptions::writes_in_flight
+    };
+    Share share_of_job();
+    /// Several resyncs run at once, and each gets a small part of the window.
+    Share share_of_resync();
 
   private:
-    /// Returns the rows read per second since the last call.
-    double sample(SteadyTime now);
-
-    Felt felt_;
+    const std::shared_ptr<Pacer> pacer_;
     const std::shared_ptr<ReadBudget> budget_;
     std::map<std::string, std::set<SubscriptionPtr>> subscriptions_;  ///< by table
     std::size_t jobs_ = 0;
-    std::optional<Parallelism> parallelism_;
-    SteadyTime sampled_at_{};
-    std::uint64_t sampled_rows_ = 0;
 };
 
 }  // namespace penumbra::sync

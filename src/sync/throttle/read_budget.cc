@@ -37,6 +37,7 @@ ReadCounts ReadBudget::counts() const {
     for (std::size_t side = 0; side < clusters_.size(); ++side) {
         counts.rows[side] = clusters_[side].rows_read;
         counts.bytes[side] = clusters_[side].bytes_read;
+        counts.link_bytes[side] = clusters_[side].link_bytes;
     }
     return counts;
 }

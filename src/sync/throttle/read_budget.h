@@ -25,12 +25,13 @@ class ReadBudget {
     void release(routing::Side side, std::uint64_t rows);
     /// An empty response costs as much as one row.
     void count(routing::Side side, std::uint64_t rows, std::uint64_t bytes);
+    void count_link(routing::Side side, std::uint64_t bytes) { of(side).link_bytes += bytes; }
     ReadCounts counts() const;
 
   private:
     struct Cluster {
         RateLimiter rows, bytes;
-        std::atomic<std::uint64_t> rows_read{0}, bytes_read{0};
+        std::atomic<std::uint64_t> rows_read{0}, bytes_read{0}, link_bytes{0};
     };
     Cluster& of(routing::Side side) { return clusters_[static_cast<std::size_t>(side)]; }
 

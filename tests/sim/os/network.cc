@@ -53,6 +53,10 @@ void reset(Host a, Host b) {
     links().reset(a.machine(), b.machine());
 }
 
+void forget(Host a, Host b) {
+    links().mute(a.machine(), b.machine());
+}
+
 std::optional<Origin> origin_of(const Endpoint& client) {
     if (client.raw()->sa_family != AF_INET) return std::nullopt;
     const auto ip = ntohl(reinterpret_cast<const sockaddr_in*>(client.raw())->sin_addr.s_addr);

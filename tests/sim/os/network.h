@@ -25,6 +25,8 @@ void blackhole_one_way(Host from, Host to);
 void open(Host a, Host b);
 /// Resets the present connections between the hosts. Data in flight is lost. The state of the link does not change.
 void reset(Host a, Host b);
+/// The present connections between the hosts stay silent for ever, as behind a firewall that has forgotten them.
+void forget(Host a, Host b);
 
 struct Origin {
     Process process;

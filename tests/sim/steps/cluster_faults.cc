@@ -114,6 +114,13 @@ void reset_links(World& world, Dice& dice, Side side) {
     world.change_links(side, network::reset);
 }
 
+void forget_links(World& world, Dice& dice, Side side) {
+    std::this_thread::sleep_for(dice.between(Millis(0), Millis(30)));
+    world.history.note(fmt::format("a firewall forgets the connections to the {}", to_string(side)));
+    world.change_links(side, network::forget);
+    world.disturbances.begin({name_of(side), 0, [] { std::this_thread::sleep_for(kNoticed); }});
+}
+
 void begin_trouble(World& world, Dice& dice, Side side, const std::string& what) {
     world.history.note(fmt::format("the {}: {}", to_string(side), what));
     const auto end = [&world, side] {
@@ -194,6 +201,7 @@ Steps cluster_faults() {
         fault("cluster_older_files", 100, 8, return_from_files, has_files),
         fault("cluster_rebuilt", 8, 6, rebuild, is_healthy),
         fault("link_reset", 30, 6, reset_links),
+        fault("link_forgotten", 15, 6, forget_links),
         fault("writes_fail", 30, 8, fail_writes),
         fault("writes_refused", 15, 8, fill_disks),
         {"outage_swaps", 50, 25, [](World& world) { return only_disturbed_side(world).has_value(); }, swap_outage},

@@ -60,14 +60,7 @@ World::World(const Features& chosen, Dice& dice, History& notes)
       session(application, deployment.contact_points()) {
     const auto far_side = dice.pick(routing::kSides);
     const auto distance = dice.between(Millis(1), Millis(150));
-    if (features.has(Feature::distance)) {
-        round_trip = distance;
-        history.note(fmt::format("the {} is {} ms away", to_string(far_side), round_trip / Millis(1)));
-        for (const auto& proxy : deployment.proxies()) {
-            for (const auto host : site(far_side).hosts())
-                network::set_delay(proxy.host, host, round_trip / 2, round_trip / 20);
-        }
-    }
+    if (features.has(Feature::distance)) set_distance(far_side, distance);
     application.was_calm = [this](Nanos began) { return disturbances.was_calm_since(began); };
     application.longest_wait = [this](Nanos began) {
         if (disturbances.was_proxy_stalled_since(began)) return Nanos::max();
@@ -149,6 +142,15 @@ CommandResult World::command(const Words& words, Nanos patience) {
     if (!is_dry_run) history.count(fmt::format("command {}: {}", verb_of(words), verdict));
     if (result.status == 2) throw std::logic_error(fmt::format("wrong usage: {}: {}", fmt::join(words, " "), said));
     return result;
+}
+
+void World::set_distance(Side side, Nanos distance) {
+    round_trip = distance;
+    history.note(fmt::format("the {} is {} ms away", to_string(side), round_trip / Millis(1)));
+    for (const auto& proxy : deployment.proxies()) {
+        for (const auto host : site(side).hosts())
+            network::set_delay(proxy.host, host, round_trip / 2, round_trip / 20);
+    }
 }
 
 void World::change_links(Side side, void (*change)(Host, Host)) {

@@ -45,6 +45,8 @@ class World {
     bool refresh();
     /// Runs a command of the operator, notes it and counts it.
     CommandResult command(const Words& words, Nanos patience = Seconds(40));
+    /// Puts that round trip between all proxies and a cluster.
+    void set_distance(routing::Side side, Nanos distance);
     /// Applies a function of sim/os/network.h to the links between all proxies and a cluster.
     void change_links(routing::Side side, void (*change)(Host proxy, Host node));
     /// Writes a row past Penumbra. The model follows if that cluster is the row's authority.

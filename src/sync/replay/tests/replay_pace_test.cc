@@ -1,4 +1,4 @@
-// How fast owed statements are sent: never above the bound, one at a time to a cluster that is slow.
+// How fast owed statements are sent: never above the bound, and as many at once as the pacer allows.
 #include <gtest/gtest.h>
 
 #include "cql/protocol/requests.h"
@@ -44,21 +44,30 @@ TEST_F(ReplayPace, NeverFasterThanAllowed) {
 }
 
 TEST_F(ReplayPace, OneAtATimeToAClusterThatIsSlow) {
-    options.slow = 2ms;
-    target.takes = 10ms;
-    owe(30);
-    pay();
-    // It begins with one, hears how slow that was, and stays with it.
-    EXPECT_EQ(target.most_at_once, 1U);
+    options.scanner = std::make_shared<Scanner>(
+        std::make_shared<Pacer>(Pacer::Sources{{}, {}, [] { return Window::Limits{.background_mean = 2ms}; }}));
+    target.takes = 20ms;
+    owe(1000);
+    start();
+    loop.until([this] { return !target.sent_at.empty() && replayer->counts().at_once == 1; });
+    EXPECT_EQ(target.most_at_once, Window::kFirstLoad);
 }
 
-TEST_F(ReplayPace, MoreAndMoreToAClusterThatIsQuick) {
-    options.slow = 10s;
-    options.parallelism = 8;
+TEST_F(ReplayPace, DistanceWidensTheWindow) {
+    options.scanner = std::make_shared<Scanner>(
+        std::make_shared<Pacer>(Pacer::Sources{{}, [](routing::Side) { return Nanos(150ms); }, {}}));
+    target.takes = 150ms;
+    owe(2000);
+    pay();
+    EXPECT_GT(target.most_at_once, 2 * Window::kMaxLoad);
+}
+
+TEST_F(ReplayPace, NoMoreAtOnceThanAllowed) {
+    options.parallelism = 4;
     target.takes = 5ms;
     owe(200);
     pay();
-    EXPECT_EQ(target.most_at_once, 8U) << "and no more than allowed";
+    EXPECT_EQ(target.most_at_once, 4U);
 }
 
 }  // namespace

@@ -39,6 +39,12 @@ void Network::reset(const Machine& a, const Machine& b) {
     }
 }
 
+void Network::mute(const Machine& a, const Machine& b) {
+    for (const auto& [number, socket] : sockets_) {
+        if (socket->connects(a, b) || socket->connects(b, a)) socket->mute();
+    }
+}
+
 void Network::silence(const Machine& machine) {
     for (const auto& [number, socket] : sockets_) {
         if (&socket->machine() == &machine) socket->on_reset();

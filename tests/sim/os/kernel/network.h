@@ -55,6 +55,8 @@ class Network {
     Time transmit(Route& route, Time not_before, Route::Packet packet);
     /// Resets both ends of each connection between the machines.
     void reset(const Machine& a, const Machine& b);
+    /// Both ends of each connection between the machines send nothing any more.
+    void mute(const Machine& a, const Machine& b);
     /// The sockets of the machine end without a packet to their peers.
     void silence(const Machine& machine);
 

@@ -194,6 +194,7 @@ void Socket::end_with(int error) {
 }
 
 void Socket::transmit(Route::Packet packet) {
+    if (is_muted_) return;
     last_arrival_ = network_.transmit(network_.route(machine(), *remote_machine_), last_arrival_, std::move(packet));
 }
 

@@ -50,6 +50,8 @@ class Socket final : public Descriptor {
 
     /// Ends the connection at this end. Sends nothing.
     void on_reset();
+    /// Its packets are lost from now on.
+    void mute() { is_muted_ = true; }
 
   private:
     enum class State { fresh, listening, connecting, connected, ended };
@@ -82,6 +84,7 @@ class Socket final : public Descriptor {
     Time last_arrival_{};        // of the packets sent, which keeps their order
     std::size_t in_window_ = 0;  // bytes sent that the peer has not read
     bool has_sent_end_ = false;
+    bool is_muted_ = false;
 
     std::string received_;
     std::size_t consumed_ = 0;  // of `received_`

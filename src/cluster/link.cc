@@ -1,0 +1,32 @@
+#include "cluster/link.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace penumbra::cluster {
+
+void Link::measured(SteadyTime now, Nanos took) {
+    const std::int64_t interval = now.time_since_epoch() / kInterval;
+    auto& slot = recent_[static_cast<std::size_t>(interval) % recent_.size()];
+    slot = {interval, slot.interval == interval ? std::min(slot.took, took) : took};
+    for (const auto& one : recent_) {
+        if (one.interval >= 0 && interval - one.interval < std::ssize(recent_)) took = std::min(took, one.took);
+    }
+    round_trip_.store(took, std::memory_order_relaxed);
+}
+
+void WireRatio::count(std::size_t frames, std::size_t wire) {
+    constexpr double kRemembered = 4 << 20;
+    if (frames_ > kRemembered) {
+        frames_ /= 2;
+        wire_ /= 2;
+    }
+    frames_ += static_cast<double>(frames);
+    wire_ += static_cast<double>(wire);
+}
+
+std::uint64_t WireRatio::on_wire(std::size_t frames) const {
+    return static_cast<std::uint64_t>(std::llround(static_cast<double>(frames) * wire_ / frames_));
+}
+
+}  // namespace penumbra::cluster

@@ -1,0 +1,125 @@
+// One cluster is far from the proxy. Each story runs for both clusters, at several distances.
+
+#include <future>
+#include <thread>
+#include <tuple>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "cli/text/json_view.h"
+#include "sim/os/network.h"
+#include "sim/os/simulation.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+class Distance : public testing::TestWithParam<std::tuple<Side, int>> {
+  protected:
+    static Side far_side() { return std::get<Side>(GetParam()); }
+    static Millis round_trip() { return Millis(std::get<int>(GetParam())); }
+
+    static void play(const std::function<void(Scenario&)>& story) {
+        Scenario::play({}, [&story](Scenario& scenario) {
+            scenario.world().set_distance(far_side(), round_trip());
+            std::this_thread::sleep_for(Seconds(4));
+            story(scenario);
+        });
+    }
+};
+
+void run_command(World& world, const Words& words) {
+    EXPECT_TRUE(world.command(words).succeeded()) << fmt::format("{}", fmt::join(words, " "));
+}
+
+/// The proxy, its disk and the primary go at the moment of the last acknowledgement.
+void lose_site_and_recover(Scenario& scenario, Side lost) {
+    auto& world = scenario.world();
+    auto& deployment = scenario.deployment();
+    auto& proxy = deployment.proxies().front();
+    const std::string backup = Host::current().directory() / "state.backup";
+    scenario.begin("acme", lost == Side::source ? Phase::shadow_sync : Phase::target_primary);
+    run_command(world, {"state", "backup", "--state", Deployment::directory_of(proxy), "--to", backup});
+    scenario.write("acme");
+
+    scenario.set_links(other(lost), network::reset);  // what is on the link is lost, too
+    deployment.kill(proxy);
+    proxy.host.lose_disk();
+    world.site(lost).abandon();
+
+    run_command(world, {"state", "restore", "--state", Deployment::directory_of(proxy), "--from", backup});
+    deployment.start_all();
+    std::this_thread::sleep_for(Seconds(5));
+    run_command(world, {"failover", "--all", "--to", std::string(to_string(other(lost)))});
+    for (auto* partition : world.partitions_of("acme")) {
+        Dice dice(1);
+        EXPECT_TRUE(world.session.read(*partition, dice)) << partition->name();
+    }
+}
+
+TEST_P(Distance, TheSiteOfTheSourceIsLostWithItsProxy) {
+    play([](Scenario& scenario) { lose_site_and_recover(scenario, Side::source); });
+}
+
+TEST_P(Distance, TheSiteOfTheTargetIsLostWithItsProxy) {
+    play([](Scenario& scenario) { lose_site_and_recover(scenario, Side::target); });
+}
+
+TEST_P(Distance, ATenantMovesThereAndBackWhileItWrites) {
+    play([](Scenario& scenario) {
+        scenario.write("acme");
+        bool is_moving = true;
+        auto writer = std::async(std::launch::async, [&] {
+            while (is_moving) scenario.write("acme");
+        });
+        run_command(scenario.world(), {"migration", "create", "acme", "--tenant", "acme"});
+        run_command(scenario.world(), {"run", "acme", "--until", "shadow_sync"});
+        run_command(scenario.world(), {"verify", "acme"});
+        scenario.change_primary("acme");
+        scenario.change_primary("acme");
+        is_moving = false;
+        writer.get();
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST_P(Distance, ForgottenConnectionsAreReplacedWithinFiveSeconds) {
+    play([](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", far_side() == Side::source ? Phase::shadow_sync : Phase::target_primary);
+        scenario.expect_nothing_lost("acme");
+        scenario.set_links(far_side(), network::forget);
+        const auto began = elapsed();
+        Dice dice(1);
+        Scenario::await("a read", Seconds(30), [&] { return world.session.read(scenario.partition("acme"), dice); });
+        EXPECT_LT(elapsed() - began, Seconds(5));
+    });
+}
+
+TEST_P(Distance, CheckTellsTheRoundTrip) {
+    play([](Scenario& scenario) {
+        const auto document = scenario.get("/v1/check");
+        const auto& checks = cli::list(document, "checks");
+        const auto found =
+            std::ranges::find(checks, "distance", [](const auto& one) { return cli::text(one, "check"); });
+        ASSERT_NE(found, checks.end());
+        const auto detail = cli::text(*found, "detail");
+        const auto side = fmt::format("{} ", to_string(far_side()));
+        const auto told = std::stod(detail.substr(detail.find(side) + side.size()));
+        EXPECT_NEAR(told, static_cast<double>(round_trip().count()), 1 + 0.1 * told) << detail;
+    });
+}
+
+INSTANTIATE_TEST_SUITE_P(Far, Distance,
+                         testing::Combine(testing::Values(Side::source, Side::target), testing::Values(0, 80, 150)),
+                         [](const auto& test) {
+                             return fmt::format("{}_{}ms", to_string(std::get<Side>(test.param)),
+                                                std::get<int>(test.param));
+                         });
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
