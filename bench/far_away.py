@@ -74,7 +74,8 @@ class Trial:
         best = 0
         for rate in HARD_RATES:
             tenant = self.tenant("shadow_sync")
-            append = f"UPDATE {self.stand.keyspace}.items SET l = l + [1] WHERE tenant = '{tenant}' AND id = ? AND c = 0"
+            row = f"tenant = '{tenant}' AND id = ? AND c = 0"
+            append = f"UPDATE {self.stand.keyspace}.items SET l = l + [1] WHERE {row}"
             text = append if kind == "append" else self.insert(tenant, " IF NOT EXISTS")
             writer = PacedWriter(self.proxy.contact_point, text, rate=rate, count=rate * HARD_SECONDS)
             states = set()
@@ -106,7 +107,8 @@ def measure_at(options: argparse.Namespace, round_trip: float) -> Figures:
         stand.proxy.kill9()
         source, target = (cluster.contact_point for cluster in stand.clusters.values())
         with far_link(f"{options.network}.12:9042", target, round_trip) as link:
-            proxy = Penumbra(Path(home, "a"), source, link.listen, ("--tenant-column", "tenant"), f"{options.network}.9")
+            flags = ("--tenant-column", "tenant")
+            proxy = Penumbra(Path(home, "a"), source, link.listen, flags, f"{options.network}.9")
             try:
                 trial = Trial(stand, proxy.start(), link, round_trip, itertools.count())
                 time.sleep(LINK_SETTLES)
@@ -136,7 +138,7 @@ def measure(options: argparse.Namespace) -> Figures:
 def main() -> None:
     parser = new_parser("bench/distance", __doc__)
     parser.add_argument("--round-trip", type=positive, default=80, metavar="MS", help="default: 80")
-    parser.add_argument("--backlog", type=positive, default=100_000, metavar="N", help="writes to replay; default: 100000")
+    parser.add_argument("--backlog", type=positive, default=100_000, metavar="N", help="to replay; default: 100000")
     parser.add_argument("--rows", type=positive, default=200_000, metavar="N", help="to copy; default: 200000")
     sys.exit(run(parser.parse_args(), measure, GOALS, LEAST))
 

@@ -137,7 +137,7 @@ def run(
     goals: dict[str, float],
     least: dict[str, float] | None = None,
 ) -> int:
-    """`goals` has the highest allowed value of some figures, and `least` the lowest. A figure of None misses its goal."""
+    """`goals` has the highest allowed value of some figures, and `least` the lowest. None misses its goal."""
     logging.getLogger("cassandra").setLevel(logging.CRITICAL)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if options.penumbra:

@@ -1,4 +1,4 @@
-"""A TCP forwarder that puts a cluster far away. It runs as a process of its own, so that a busy test does not delay it."""
+"""A TCP forwarder that puts a cluster far away. It has its own process, so that a busy test does not delay it."""
 
 from __future__ import annotations
 

@@ -194,6 +194,20 @@ TEST_F(JournalTest, SettledSegmentsAreDeleted) {
     EXPECT_THAT(owed(), IsEmpty());
 }
 
+TEST_F(JournalTest, ACrashRepeatsOnlyTheLastSecondsOfSteadyWrites) {
+    options.segment_bytes = 1 << 20;
+    restart();
+    auto in_flight = append("0");
+    for (int second = 1; second < 60; ++second) {
+        clock.advance(Seconds(1));
+        journal->settle(std::exchange(in_flight, append(std::to_string(second))));
+    }
+    await([&] { return segments().size() == 1; });
+    crash(Loses::everything);
+    open();
+    EXPECT_THAT(owed(), ElementsAre("58", "59"));
+}
+
 TEST_F(JournalTest, AnIdleJournalShrinksByAge) {
     options.idle_segment_age = Millis(20);
     restart();

@@ -65,6 +65,44 @@ TEST_F(EffectsTest, AnOverwrittenListNeedsNoResyncButAnAppendDoes) {
     EXPECT_EQ(effects().at(0).state, sync::Effect::State::delivered);
 }
 
+TEST_F(EffectsTest, AShadowThatIsWaitedForHasTheEffectBeforeTheResponse) {
+    world.set_phase(Phase::shadow_sync);
+    const auto exposed = [this] {
+        world.settle();
+        const auto pending = world.journal->owed_of(1, kAcme.value());
+        return pending.entries - pending.tagged(sync::tag::kCompares);
+    };
+    std::size_t writes = 0;
+    for (const auto* write :
+         {kDelete, "UPDATE app.rows SET tags = tags + ['a'] WHERE tenant = 'acme' AND id = 1 IF EXISTS",
+          "UPDATE app.rows SET tags[0] = 'b' WHERE tenant = 'acme' AND id = 1"}) {
+        EXPECT_TRUE(Client::is_result(client->run(write)));
+        EXPECT_EQ(world.target->applied.size(), ++writes) << write;
+    }
+    EXPECT_EQ(exposed(), 0U);
+    world.target->on_request = [](const auto& asked) { asked.server->error(asked, cql::ErrorCode::overloaded); };
+    EXPECT_TRUE(Client::is_result(client->run(kDelete)));
+    EXPECT_GT(exposed(), 0U);
+    EXPECT_FALSE(effects().back().writes.at(0).frame.empty()) << "the journal has it for a failover";
+}
+
+TEST_F(EffectsTest, AppendsThatAreInFlightTogetherAreAtRisk) {
+    world.set_phase(Phase::shadow_sync);
+    const auto at_risk_after = [this](const std::string& one, const std::string& other) {
+        const auto append = [this](const std::string& tenant) {
+            return client->query("UPDATE app.rows SET tags = tags + ['a'] WHERE id = 1 AND tenant = " + tenant);
+        };
+        const auto first = append(one);
+        const auto second = append(other);
+        client->wait(first);
+        client->wait(second);
+        world.settle();
+        return world.journal->owed_of(1, kAcme.value()).tagged(sync::tag::kAtRisk);
+    };
+    EXPECT_EQ(at_risk_after("'acme'", "'birch'"), 0U);
+    EXPECT_EQ(at_risk_after("'acme'", "'acme'"), 1U);
+}
+
 TEST_F(EffectsTest, ConditionalWritesTakeTurnsAndAFailoverAcknowledgesNoneInFlight) {
     world.source->on_request = [](const auto& asked) {
         if (!asked.is_write()) asked.server->obey(asked);

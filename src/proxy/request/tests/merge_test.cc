@@ -485,12 +485,13 @@ TEST_F(MergeTest, AConditionIsDecidedByThePrimaryAlone) {
     const auto* text = "INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x') IF NOT EXISTS";
     EXPECT_TRUE(Client::is_result(client->run(text)));
     world.settle();
-    EXPECT_TRUE(world.target->asked.empty());
+    EXPECT_EQ(world.target->applied.size(), 1U) << "its effect";
     EXPECT_EQ(world.owed(Side::target).size(), 1U);
     world.source->on_request = [](const auto& asked) { asked.server->not_applied(asked); };
     EXPECT_TRUE(Client::is_result(client->run(text)));
     world.settle();
     EXPECT_EQ(world.owed(Side::target).size(), 1U) << "it did not hold, nothing changed";
+    EXPECT_EQ(world.target->applied.size(), 1U);
     world.source->on_request = [](const auto& asked) { asked.server->error(asked, ErrorCode::unavailable); };
     EXPECT_EQ(Client::error(client->run(text)), ErrorCode::unavailable);
     world.settle();
@@ -498,7 +499,7 @@ TEST_F(MergeTest, AConditionIsDecidedByThePrimaryAlone) {
 }
 
 TEST_F(MergeTest, ALockIsOwedWithItsLifetime) {
-    world.set_phase(Phase::shadow_sync);
+    world.set_phase(Phase::shadow_async);
     auto client = world.client();
     const auto* lock = "INSERT INTO app.rows (tenant, id) VALUES ('acme', 1) IF NOT EXISTS USING TTL 30";
     EXPECT_TRUE(Client::is_result(client->run(lock)));
@@ -533,7 +534,7 @@ TEST_F(MergeTest, ALockIsOwedWithItsLifetime) {
 }
 
 TEST_F(MergeTest, AConditionalDeletionOfARowIsOwedAsADeletion) {
-    world.set_phase(Phase::shadow_sync);
+    world.set_phase(Phase::shadow_async);
     auto client = world.client();
     const auto* release = "DELETE FROM app.rows WHERE tenant = 'acme' AND id = 1 IF v = 'a'";
     EXPECT_TRUE(Client::is_result(client->run(release)));

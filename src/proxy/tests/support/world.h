@@ -59,6 +59,7 @@ class World {
         });
         journal::Options options;
         options.directory = directory_;
+        sync::tag_entries(options);
         journal = journal::Journal::open(options, Clock::system()).value();
         context_.options.listen = Endpoint::parse("127.0.0.1:0").value();
         context_.options.request_timeout = request_timeout;

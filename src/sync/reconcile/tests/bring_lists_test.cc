@@ -164,6 +164,14 @@ TEST_F(BringListsTest, MostRequestsAreForManyRows) {
     EXPECT_LE(to.asked.size(), kRows + 10U) << "each append of a batch counts as one";
 }
 
+TEST_F(BringListsTest, ALongChangeOfAListIsOneRequest) {
+    target.lists = source.lists;
+    target.lists[7].resize(target.lists[7].size() + 5000, 1);
+    bring();
+    EXPECT_EQ(target.lists, source.lists);
+    EXPECT_EQ(to.batches, std::vector<std::size_t>{100}) << "statements of 50 deletions";
+}
+
 TEST_F(BringListsTest, WhatIsThereStaysAsItIs) {
     target.lists = source.lists;
     target.lists[7] = {7};
