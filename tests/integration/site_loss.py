@@ -10,9 +10,9 @@ from pathlib import Path
 
 import support
 from cassandra.cluster import Session
+from cassandra.connection import ConnectionException
 from far_link import far_link
 from ledger import FULL_ROUNDS, SCRIPTS, Ledger, Loss, writing
-from outage import wait_for_writes
 from support import Penumbra, eventually
 
 
@@ -46,12 +46,15 @@ def lose_site(home: Path, clusters: tuple[str, str], keyspace: str, network: str
         proxy.cli("run", "standby", "--until", "shadow_sync")
         backup = home / "state.backup"
         proxy.cli("state", "backup", "--state", str(proxy.state), "--to", str(backup))
-        with writing(session, ledgers, pause=0.005):
-            wait_for_writes(ledgers, 2 * FULL_ROUNDS * len(SCRIPTS))
+        # A write whose connection ends with the proxy stays in doubt.
+        with contextlib.suppress(ConnectionException), writing(session, ledgers, pause=0.005):
+            enough = 2 * FULL_ROUNDS * len(SCRIPTS)
+            eventually(lambda: all(len(each.acknowledged_at) >= enough for each in ledgers), "all kinds of write", 120)
             proxy.freeze()
             far.set(None)
             near.set(None)
             proxy.kill9()
+        assert not proxy.running(), "a connection ended before the site was lost"
         session.cluster.shutdown()
         shutil.rmtree(proxy.state)
 

@@ -317,10 +317,9 @@ bool Replayer::State::falls_behind() {
     constexpr Nanos kLook = Seconds(1);
     const auto now = Shard::here().clock().now();
     if (now - counted_at < kLook) return is_behind;
-    const auto entries = journal.owed_entries();
-    is_behind = counted_at != SteadyTime{} && entries > counted;
+    const auto oldest = journal.owed_total().oldest_appended_at;
+    is_behind = oldest != 0 && Micros(Shard::here().clock().wall_micros() - oldest) > kLook;
     counted_at = now;
-    counted = entries;
     return is_behind;
 }
 

@@ -146,11 +146,9 @@ struct Replayer::State {
     routing::Side side() const { return static_cast<routing::Side>(options.stream); }
     std::atomic<std::size_t> window{1};  ///< jobs at once
     void adjust_window();
-    /// Whether more is owed than a second ago. Then applications do not come first: where they write by conditions
-    /// faster than that is replayed, the clusters would never be in step.
+    /// Whether a write has been pending for more than a second. The replay then gives less way to applications.
     bool falls_behind();
     bool is_behind = false;
-    std::uint64_t counted = 0;
     SteadyTime counted_at{};
     SteadyTime measured_at{};
     std::uint64_t settled_then = 0;

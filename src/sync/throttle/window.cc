@@ -28,7 +28,9 @@ void Window::update(const Measurement& measured, const Limits& limits) {
     const auto service = has_work ? std::max(measured.background_mean - measured.round_trip, Nanos(0)) : Nanos(0);
     if (has_work) {
         const auto on_link = std::chrono::duration<double>(measured.round_trip) / std::max(service, kLeastServiceTime);
-        stretch_ = std::min(1 + on_link, stretch_ * 4);
+        // It shrinks to what was on the link, the rate times the round trip. A jump to the ratio would oscillate.
+        stretch_ =
+            1 + on_link > stretch_ ? std::min(1 + on_link, stretch_ * 4) : 1 + stretch_ * on_link / (1 + on_link);
     }
     // A histogram's bucket is an eighth of its value wide.
     const auto allowed_p99 = std::max(measured.round_trip * 9 / 8 + limits.application_p99, inherent_.application_p99);

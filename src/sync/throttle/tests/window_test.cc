@@ -44,8 +44,8 @@ TEST(Window, GivesWayToApplicationsAtAnyDistance) {
         cluster.run(12);
         cluster.capacity = 1000;
         cluster.application_extra = 10ms;
-        cluster.run(2);
-        EXPECT_LE(cluster.window.load(), Window::kMaxLoad / 2);
+        for (int i = 0; i < 2 && cluster.window.load() == Window::kMaxLoad; ++i) cluster.run(1);
+        EXPECT_EQ(cluster.window.load(), Window::kMaxLoad / 2);
         EXPECT_TRUE(cluster.window.why().starts_with("p99 is ")) << cluster.window.why();
         cluster.run(20);
         EXPECT_LT(cluster.latency(), round_trip * 9 / 8 + 60ms);
