@@ -71,12 +71,13 @@ TEST_P(Distance, TheSiteOfTheTargetIsLostWithItsProxy) {
 
 TEST_P(Distance, ATenantMovesThereAndBackWhileItWrites) {
     play([](Scenario& scenario) {
+        run_command(scenario.world(), {"migration", "create", "acme", "--tenant", "acme"});
+        scenario.world().refresh();
         scenario.write("acme");
         bool is_moving = true;
         auto writer = std::async(std::launch::async, [&] {
             while (is_moving) scenario.write("acme");
         });
-        run_command(scenario.world(), {"migration", "create", "acme", "--tenant", "acme"});
         run_command(scenario.world(), {"run", "acme", "--until", "shadow_sync"});
         run_command(scenario.world(), {"verify", "acme"});
         scenario.change_primary("acme");
