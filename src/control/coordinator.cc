@@ -187,13 +187,12 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
         queue_.gate.spawn(routes_.publish(scope));
 }
 
-void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count,
-                                   std::string_view finder) {
+void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count) {
     const auto* migration = book_.find(scope);
     if (!migration) return;
-    log_.warn(fmt::format("{} found differences; `penumbra verify` lists them", finder),
+    log_.warn("the continuous verify found differences; `penumbra verify` lists them",
               {kv("migration", migration->name), kv("table", table), kv("differences", count)});
-    book_.note(scope, event::DifferencesSeen{fmt::format("{} found differences in {}", finder, table)});
+    book_.note(scope, event::DifferencesSeen{"the continuous verify found differences in " + table});
 }
 
 Task<bool> Coordinator::confirm_proof(routing::ScopeId scope, WallMicros read_at) {

@@ -78,8 +78,7 @@ std::string prefix_end(std::string prefix);
 
 struct Health {
     bool is_full = false;
-    /// The size of the answering member's database, which counts against the quota. Empty if etcd hides its status.
-    std::optional<std::uint64_t> bytes = std::nullopt;
+    std::uint64_t bytes = 0;  ///< size of the answering member's database, which counts against the quota
 };
 
 /// The typed etcd API. Blocks; one thread at a time. After a failed write, see may_have_applied().
@@ -101,9 +100,8 @@ class Client {
                                         std::optional<Nanos> page_timeout = {});
     /// Errc::not_found if the revision is compacted or in the future.
     Result<ScanResult> scan(const Scan& keys);
-    /// Asks one member for its status. Some releases show that only to root. The user must then be allowed to write
-    /// `own_key`, which tells whether etcd is full. No key changes.
-    Result<Health> health(const std::string& own_key);
+    /// Asks one member for its status. Writes nothing.
+    Result<Health> health();
 
     Result<LeaseId> grant_lease(Seconds ttl);
     /// Errc::not_found if the lease has expired.
@@ -114,7 +112,6 @@ class Client {
 
   private:
     Gateway gateway_;
-    bool hides_status_ = false;
 };
 
 }  // namespace penumbra::etcd

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
 
 #include "base/result.h"
@@ -25,7 +24,7 @@ using Addresses = std::map<fleet::MemberId, Address>;
 struct StoreAnswer {
     fleet::Stored stored;
     fleet::Room room = fleet::Room::free;
-    std::optional<std::uint64_t> bytes = std::nullopt;
+    std::uint64_t bytes = 0;
 };
 
 /// The fleet's own keys, as a proxy keeps them on its disk.

@@ -10,11 +10,8 @@ namespace penumbra::admin {
 /// In /v1/events and /v1/overview.
 inline constexpr std::size_t kEndedRolloutsShown = 5;
 
-http::Response list_rollouts(const control::Rollouts& rollouts);
-Result<http::Response> show_rollout(const control::Rollouts& rollouts, const http::Request& request);
-Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::Request request);
-Task<Result<http::Response>> order_rollout(control::Rollouts* rollouts, control::Rollouts::Order order,
-                                           http::Request request);
+/// Serves /v1/rollouts and the routes below it.
+Task<Result<http::Response>> handle_rollouts(control::Rollouts* rollouts, http::Request request);
 
 /// All active rollouts and the `ended` latest others, newest first, without their plans and events.
 boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t ended);

@@ -1,10 +1,13 @@
 #pragma once
 
-#include "cli/commands/session.h"
+#include <iosfwd>
+
+#include "cli/args/command_line.h"
+#include "cli/commands/ask.h"
 
 namespace penumbra::cli {
 
 /// Runs `penumbra undo list`, `export`, `restore` or `drop`, page by page.
-Exit run_undo(Session& session);
+Exit run_undo(const Command& command, const Ask& ask, std::ostream& out);
 
 }  // namespace penumbra::cli

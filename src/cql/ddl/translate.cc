@@ -591,7 +591,6 @@ Translation Work::run() {
             } else if (change.verb == Verb::alter) {
                 alter();
             } else if (change.verb == Verb::create) {
-                refuse(why_scylla_refuses(s_, to_, options_));
                 switch (change.object) {
                     case Object::keyspace:
                         create_keyspace();

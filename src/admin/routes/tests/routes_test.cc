@@ -1,4 +1,4 @@
-#include "admin/handlers/route_table.h"
+#include "admin/routes/routes.h"
 
 #include <set>
 
