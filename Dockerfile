@@ -15,8 +15,10 @@ FROM scratch AS files
 COPY --from=build /src/build/ship/penumbra_*.deb /src/build/ship/penumbra-*.tar.gz /
 
 FROM debian:12-slim
+# The certificates verify an HTTPS rollout-webhook.
 RUN --mount=type=bind,from=build,source=/src/build/ship,target=/package \
-    apt-get update && apt-get install --yes --no-install-recommends /package/penumbra_*.deb && rm -rf /var/lib/apt/lists/*
+    apt-get update && apt-get install --yes --no-install-recommends ca-certificates /package/penumbra_*.deb && \
+    rm -rf /var/lib/apt/lists/*
 USER penumbra
 VOLUME /var/lib/penumbra
 EXPOSE 9042 8080

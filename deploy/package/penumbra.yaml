@@ -314,7 +314,7 @@ state: /var/lib/penumbra
 # in a keyspace's replication.
 #map-datacenter: []
 
-# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption or =row-ttl; during a copy =cdc or
+# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl or =index; during a copy =cdc or
 # =vector-index. * is a wildcard.
 # A reload applies a change.
 #accept-schema-loss: []

@@ -83,9 +83,8 @@ control::ClusterStatus LiveClusterView::status() const {
     if (const auto topology = cluster_.topology()) {
         status.name = topology->cluster_name;
         status.round_trip = cluster_.round_trip();
-        status.datacenter = topology->local_datacenter;
         for (const auto& node : topology->nodes) {
-            if (node.datacenter == status.datacenter && (status.rack.empty() || node.rack < status.rack))
+            if (node.datacenter == topology->local_datacenter && (status.rack.empty() || node.rack < status.rack))
                 status.rack = node.rack;
         }
         status.release_version = topology->release_version();
@@ -93,6 +92,10 @@ control::ClusterStatus LiveClusterView::status() const {
         status.scylla_version = topology->scylla_version;
         for (const auto& node : topology->nodes) status.hosts.push_back(to_string(node.host_id));
         std::ranges::sort(status.hosts);
+        status.local_datacenter = topology->local_datacenter;
+        for (const auto& node : topology->nodes) {
+            if (node.datacenter == topology->local_datacenter) status.local_nodes.push_back(to_string(node.endpoint));
+        }
         // Reading system.versions takes a GRANT, which may come after the topology was loaded.
         if (topology->is_scylla && status.scylla_version.empty()) status.scylla_version = scylla_version_;
         for (const auto& one : cluster_.pool().nodes_down()) status.down.push_back({to_string(one.node), one.why});

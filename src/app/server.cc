@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "app/live_settings.h"
+#include "app/process/exit_status.h"
 #include "app/process/machine.h"
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
@@ -608,7 +609,7 @@ Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_sta
         }
     } else {
         std::fprintf(stderr, "penumbra: %s\n", started.error().what.c_str());
-        *exit_status = 1;
+        *exit_status = exit_status_of(started.error());
     }
     co_await server->stop();
     *ended = true;

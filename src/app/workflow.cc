@@ -4,6 +4,7 @@
 
 #include "member/leased_session.h"
 #include "schema/schema_there.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::app {
 
@@ -183,6 +184,7 @@ Task<Status> Workflow::start() {
     readiness_ = std::make_unique<control::Readiness>(
         *context_.usage, control::probe_of(context_.cluster(routing::Side::source)),
         control::probe_of(context_.cluster(routing::Side::target)), context_.options.logins);
+    readiness_->set_samples(context_.write_samples);
     surroundings.budget = budget_;
     surroundings.whole_shadows = context_.whole_shadows;
     surroundings.is_changing = [owed = context_.owed_schema](const control::TableName& table) {
@@ -201,6 +203,12 @@ Task<Status> Workflow::start_upkeep() {
     usage_keeper_ = std::make_unique<control::UsageKeeper>(*context_.usage, coordinator_->book());
     auto remembered = co_await usage_keeper_->start();
     CO_TRY(std::move(remembered));
+    const auto record = context_.usage->changes_after(0);
+    for (const auto& incident : record.incidents) {
+        const bool is_recent = Shard::here().now() - incident.seen_at < settings_.usage_window();
+        if (incident.kind == proxy::Incident::Kind::differs && is_recent)
+            context_.write_samples->mark_differing(incident.shape);
+    }
     schema::SchemaKeeper::Options keeping;
     keeping.continues = fleet_ == nullptr;
     keeping.router = [this] { return with_.proxy.router(); };
@@ -213,6 +221,7 @@ Task<Status> Workflow::start_upkeep() {
     const auto start = [this] {
         start_replay();
         start_watch();
+        start_audit();
         return Unit{};
     };
     co_await call_on(*with_.background[0], start);
@@ -292,6 +301,45 @@ void Workflow::start_watch() {
     work_->watch->start();
 }
 
+void Workflow::start_audit() {
+    sync::WriteAuditOptions audit;
+    audit.samples = context_.write_samples;
+    audit.whole_scope = [this](routing::ScopeId id) {
+        auto scope = coordinator_->replay_scope(id);
+        const bool is_whole = context_.whole_shadows->contains(id) && (!fleet_ || fleet_->may_resync(id));
+        if (scope && !(is_whole && scope->is_shadowed)) scope.reset();
+        return scope;
+    };
+    audit.ask_journal = [this](routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
+        control::ask_journal(with_.owed, scope, shadow, options);
+        options.replayed = work_->replayed;
+    };
+    audit.differs = [this](const sync::WriteSample& sample, const std::string& example) {
+        // The way back stays open, because the application is used to the source's result.
+        context_.usage->add_incident({proxy::Incident::Kind::differs,
+                                      routing::Side::target,
+                                      sample.shape,
+                                      {sample.row.keyspace, sample.row.table},
+                                      sample.statement,
+                                      example,
+                                      Shard::here().now()});
+        // Other writes of this shape were not sampled, and only a verify finds their rows.
+        control_.post([this, scope = sample.scope, table = sample.row.keyspace + "." + sample.row.table] {
+            coordinator_->note_differences(scope, table, 1, "the comparison of a write");
+        });
+    };
+    audit.resync = [this](const sync::WriteSample& sample) {
+        Bytes order;
+        sync::encode_owed_resync(sample.row, order);
+        return sync::append_released(context_.journal, control::stream_of(routing::other(sample.primary)),
+                                     sample.scope.value(), std::move(order));
+    };
+    audit.budget = budget_;
+    const sync::WatchedClusters clusters{*sessions_[0].source, *sessions_[0].target, with_.proxy, work_->range_lock};
+    work_->audit = std::make_unique<sync::WriteAudit>(clusters, std::move(audit));
+    work_->audit->start();
+}
+
 void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     api.schema_changes = context_.schema_changes.get();
     schema_copy_ = std::make_unique<schema::SchemaCopy>(
@@ -354,6 +402,10 @@ void Workflow::collect(metrics::MetricWriter& out) const {
     }
     out.counter("penumbra_continuous_verify_differences_total", "Differences that the continuous verify has found.",
                 continuous_differences_);
+    out.counter("penumbra_write_samples_compared_total", "Sampled writes whose rows were compared on both clusters.",
+                context_.write_samples->compared());
+    out.counter("penumbra_write_samples_dropped_total", "Sampled writes whose rows could not be compared in time.",
+                context_.write_samples->dropped());
 }
 
 Task<void> Workflow::stop_commands() {
@@ -377,6 +429,7 @@ Task<void> Workflow::stop_commands() {
 }
 
 Task<Unit> Workflow::stop_replay() {
+    if (work_->audit) co_await work_->audit->stop();
     if (work_->watch) co_await work_->watch->stop();
     for (auto* replayer : {work_->to_target.get(), work_->to_source.get()}) {
         if (replayer) co_await replayer->stop();

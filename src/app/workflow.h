@@ -18,6 +18,7 @@
 #include "schema/schema_copy.h"
 #include "schema/schema_keeper.h"
 #include "sync/jobs/row_watch.h"
+#include "sync/jobs/write_audit.h"
 #include "sync/locks/range_lock.h"
 #include "sync/replay/replayer.h"
 
@@ -85,12 +86,14 @@ class Workflow {
         std::shared_ptr<sync::Notifier> replayed = std::make_shared<sync::Notifier>();
         std::unique_ptr<sync::Replayer> to_source, to_target;
         std::unique_ptr<sync::RowWatch> watch;
+        std::unique_ptr<sync::WriteAudit> audit;
         std::unique_ptr<sync::Promoter> promoter;
     };
 
     Task<void> open_background();
     void start_replay();
     void start_watch();
+    void start_audit();
     Task<Unit> stop_replay();
     control::MakeMover movers();
     /// See control::Surroundings.

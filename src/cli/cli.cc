@@ -9,6 +9,7 @@
 #include "cli/args/completion.h"
 #include "cli/client/admin_client.h"
 #include "cli/commands/dispatch.h"
+#include "cli/commands/verb_table.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -32,12 +33,12 @@ std::vector<std::string> names_for(DeclaredVerb::Names which, const Surroundings
 
 Exit run_verb(std::span<const std::string> args, const Surroundings& around, std::ostream& out, std::ostream& err) {
     if (args.size() > 1 && args[0] == "completion" && args[1] == "words") {
-        out << complete(args.subspan(2), declared_verbs(around), [&](DeclaredVerb::Names which) {
+        out << complete(args.subspan(2), declared_verbs(verb_table(), around), [&](DeclaredVerb::Names which) {
             return names_for(which, around);
         }) << std::flush;
         return Exit::done;
     }
-    auto parsed = parse_command_line(args, around);
+    auto parsed = parse_command_line(args, verb_table(), around);
     if (const auto* say = std::get_if<Say>(&parsed)) {
         (say->exit == Exit::done ? out : err) << say->text << std::flush;
         return say->exit;

@@ -1,12 +1,13 @@
 #include "cluster/cluster.h"
 
 #include <algorithm>
-#include <sstream>
 #include <set>
+#include <sstream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cluster/described_options.h"
 #include "cluster/rights.h"
 #include "cql/protocol/requests.h"
 
@@ -837,6 +838,11 @@ Task<Result<Cluster::LoadedSchema>> Cluster::load_schema() {
     auto built = build_schema(keyspaces, answers[1].value(), answers[2].value(), answers[3].value(), answers[4].value(),
                               further);
     CO_TRY(auto schema, std::move(built));
+    if (known && !scylla && !version_less(known->release_version(), "6.0")) {
+        auto described = co_await read("DESCRIBE SCHEMA");
+        CO_TRY(const auto statements, std::move(described));
+        CO_TRY(schema, with_described_options(*schema, statements));
+    }
     co_return LoadedSchema{std::move(schema), version};
 }
 

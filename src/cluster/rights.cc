@@ -41,12 +41,22 @@ std::string listed_signature(std::string_view stored) {
 
 }  // namespace
 
+Listed kind_of_listed(const cql::Row& row) {
+    const auto restricted = row.boolean("restricted");
+    if (restricted && restricted.value()) return Listed::restriction;
+    const auto granted = row.boolean("granted");
+    if (granted && !granted.value()) return Listed::grantable;
+    return text_of(row["resource"].bytes()).starts_with("<rows ") ? Listed::restriction : Listed::grant;
+}
+
 Result<Rights> Rights::from(const cql::Rows& listed) {
     Rights rights;
     for (const auto& row : listed) {
         TRY(auto right, row.text("permission"));
         TRY(auto resource, row.text("resource"));
-        rights.add(std::move(right), std::move(resource));
+        const auto kind = kind_of_listed(row);
+        if (kind == Listed::restriction) rights.restrict(fmt::format("{} on {}", right, resource));
+        if (kind == Listed::grant) rights.add(std::move(right), std::move(resource));
     }
     return rights;
 }

@@ -14,6 +14,14 @@
 
 namespace penumbra::cluster {
 
+/// What one row of LIST PERMISSIONS means. Only DataStax Enterprise has the other kinds.
+enum class Listed : std::uint8_t {
+    grant,
+    grantable,    ///< the role may pass the permission on, but does not have it
+    restriction,  ///< a RESTRICT, or a grant on some rows of a table
+};
+Listed kind_of_listed(const cql::Row& row);
+
 /// What LIST ALL PERMISSIONS OF a user says, the rights of its roles included.
 class Rights {
   public:
@@ -33,10 +41,14 @@ class Rights {
     bool has(std::string_view right, std::string resource) const {
         return given_.contains({std::string(right), std::move(resource)});
     }
-    bool empty() const { return given_.empty(); }
+    bool empty() const { return given_.empty() && restrictions_.empty(); }
+    /// See Listed::restriction. The other members ignore them.
+    void restrict(std::string what) { restrictions_.insert(std::move(what)); }
+    const std::set<std::string>& restrictions() const { return restrictions_; }
 
   private:
     std::set<std::pair<std::string, std::string>> given_;  ///< right and resource
+    std::set<std::string> restrictions_;
 };
 
 /// What a cluster lets our own user do.

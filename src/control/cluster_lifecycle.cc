@@ -140,7 +140,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
         co_return fail(Errc::conflict,
                        fmt::format("--phase {} uses both clusters: restart with --phase {} first",
                                    routing::to_string(default_phase), routing::to_string(routing::only(survivor))));
-    const bool serves_rest = routing::primary_of(default_phase) == side;
+    const bool serves_rest = routing::primary_of(default_phase) == side && !book_.has_moved_everything();
     const auto lost = with_primary(side);
     if (with.cluster(side).is_up() && (serves_rest || !lost.empty()))
         co_return fail(
@@ -213,7 +213,7 @@ Task<void> ClusterLifecycle::poll() {
         if (auto status = with.cluster(side).status(); with.cluster(side).is_up() && !status.hosts.empty()) {
             record.known_hosts = std::move(status.hosts);
             record.name = std::move(status.name);
-            record.datacenter = std::move(status.datacenter);
+            record.datacenter = std::move(status.local_datacenter);
             record.rack = std::move(status.rack);
         }
         if (record == book_.cluster(side)) continue;

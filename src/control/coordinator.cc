@@ -187,12 +187,13 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
         queue_.gate.spawn(routes_.publish(scope));
 }
 
-void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count) {
+void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count,
+                                   std::string_view finder) {
     const auto* migration = book_.find(scope);
     if (!migration) return;
-    log_.warn("the continuous verify found differences; `penumbra verify` lists them",
+    log_.warn(fmt::format("{} found differences; `penumbra verify` lists them", finder),
               {kv("migration", migration->name), kv("table", table), kv("differences", count)});
-    book_.note(scope, event::DifferencesSeen{"the continuous verify found differences in " + table});
+    book_.note(scope, event::DifferencesSeen{fmt::format("{} found differences in {}", finder, table)});
 }
 
 Task<bool> Coordinator::confirm_proof(routing::ScopeId scope, WallMicros read_at) {

@@ -49,6 +49,9 @@ class Coordinator {
     Task<Result<Draft>> edit(std::string name, ScopeEdit edit, bool dry_run, std::string by = {}) {
         return scopes_.edit(std::move(name), std::move(edit), dry_run, std::move(by));
     }
+    Task<Result<Migration>> set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by = {}) {
+        return scopes_.set_purpose(std::move(name), purpose, dry_run, std::move(by));
+    }
     Status check_removal(const Migration& migration) const { return scopes_.check_removal(migration); }
     Task<Result<Migration>> remove(std::string name, std::string by = {}) {
         return scopes_.remove(std::move(name), std::move(by));
@@ -63,6 +66,9 @@ class Coordinator {
                                     VerifyExtent extent = {}) {
         return job_commands_.start(std::move(migration), kind, repair, pace, std::move(by), newer, extent);
     }
+    Status check_job(const Migration& migration, JobKind kind, bool repair) const {
+        return job_commands_.check_start(migration, kind, repair);
+    }
     Task<Result<JobView>> change_pace(JobId id, PaceChange change, std::string by = {}) {
         return job_commands_.change_pace(id, change, std::move(by));
     }
@@ -71,8 +77,9 @@ class Coordinator {
     Task<Result<std::vector<JobView>>> jobs(std::size_t limit) { return jobs_.latest(limit); }
     std::optional<JobView> job_of(const Migration& migration) const { return jobs_.at_work(migration.id); }
 
-    /// The continuous verify has found differences.
-    void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count);
+    /// A comparison outside a job has found differences.
+    void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count,
+                          std::string_view finder = "the continuous verify");
     /// Whether the source of a migration in target_primary has been whole since before `read_at`. Asks its nodes.
     Task<bool> confirm_proof(routing::ScopeId scope, WallMicros read_at);
 
@@ -92,11 +99,13 @@ class Coordinator {
 
     Result<Migration> find(std::string_view name_or_tenant) const { return book_.lookup(name_or_tenant); }
     std::vector<Migration> list() const;
+    const Migration* catch_all() const { return book_.catch_all(); }
     routing::Epoch epoch() const { return book_.epoch; }
     /// What the migration's shadow (or, after a forced switch, its primary) is owed.
     journal::Owed owed(const Migration& migration) const;
     Book& book() { return book_; }
     const HealthMonitor& health() const { return health_; }
+    void watch_soaks(HealthMonitor::SoakOf soak_of) { health_.watch_soaks(std::move(soak_of)); }
     SchemaAdjuster& schema_adjuster() { return adjuster_; }
     CleanupCommand& cleanup() { return cleanup_; }
     TenantDiscovery& discovery() { return discovery_; }
@@ -167,7 +176,9 @@ class Coordinator {
     SchemaAdjuster adjuster_{book_, surroundings_, options_.default_phase, options_.tenant_column};
     TableCloser closer_{options_, surroundings_, book_, adjuster_};
     ClusterLifecycle lifecycle_{*this, book_, jobs_, queue_.turns};
-    GateFacts facts_{options_, surroundings_, book_, jobs_, health_, adjuster_, ended_rows_, {restarts_, tables_, lifecycle_}};
+    GateFacts facts_{options_,    surroundings_, book_,
+                     jobs_,       health_,       adjuster_,
+                     ended_rows_, routes_,       {restarts_, tables_, lifecycle_}};
     Preflight preflight_{options_, surroundings_, book_, adjuster_, facts_, state_watch_};
     SourceCheck source_check_{options_, surroundings_, book_, adjuster_, audit_};
     ScopeService scopes_{options_, surroundings_, book_, queue_, audit_, routes_, jobs_, cleanups_};

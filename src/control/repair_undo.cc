@@ -38,6 +38,37 @@ Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string m
     co_return outcome;
 }
 
+Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::named(const Migration* migration,
+                                                             std::vector<std::uint64_t> ids) {
+    std::vector<sync::UndoEntry> entries;
+    const std::set<std::uint64_t> distinct(ids.begin(), ids.end());
+    for (const auto id : distinct) {
+        auto read = co_await log_.list(migration->id, static_cast<std::int64_t>(id - 1), 1);
+        CO_TRY(auto one, std::move(read));
+        if (one.empty() || std::cmp_not_equal(one.front().id, id))
+            co_return fail(Errc::not_found, fmt::format("{} has no undo entry {}", migration->name, id));
+        entries.push_back(std::move(one.front()));
+    }
+    co_return entries;
+}
+
+Task<Result<std::uint64_t>> RepairUndo::count(std::string migration, Selection selection) {
+    auto found = coordinator_.find(migration);
+    CO_TRY(const auto known, std::move(found));
+    if (!selection.ids.empty()) {
+        auto read = co_await named(&known, selection.ids);
+        CO_TRY(const auto entries, std::move(read));
+        co_return std::uint64_t{entries.size()};
+    }
+    for (std::uint64_t total = 0;;) {
+        auto read = co_await log_.list(known.id, selection.after, kPageSize);
+        CO_TRY(const auto page, std::move(read));
+        if (page.empty()) co_return total;
+        total += page.size();
+        selection.after = page.back().id;
+    }
+}
+
 Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection selection, Outcome* outcome) {
     const auto& ids = selection.ids;
     if (ids.empty() && action == Action::drop) {
@@ -45,19 +76,9 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
         CO_TRY(outcome->done, std::move(removed));
         co_return ok();
     }
-    std::vector<sync::UndoEntry> entries;
-    if (ids.empty()) {
-        auto page = co_await log_.list(migration.id, selection.after, kPageSize);
-        CO_TRY(entries, std::move(page));
-    }
-    const std::set<std::uint64_t> distinct(ids.begin(), ids.end());
-    for (const auto id : distinct) {
-        auto read = co_await log_.list(migration.id, static_cast<std::int64_t>(id - 1), 1);
-        CO_TRY(auto one, std::move(read));
-        if (one.empty() || std::cmp_not_equal(one.front().id, id))
-            co_return fail(Errc::not_found, fmt::format("{} has no undo entry {}", migration.name, id));
-        entries.push_back(std::move(one.front()));
-    }
+    auto reading = ids.empty() ? log_.list(migration.id, selection.after, kPageSize) : named(&migration, ids);
+    auto read = co_await std::move(reading);
+    CO_TRY(const auto entries, std::move(read));
     for (const auto& entry : entries) {
         if (action == Action::restore) {
             auto restored = co_await restore(&migration, &entry, ids.empty() ? Chosen::with_all : Chosen::by_id);

@@ -41,10 +41,13 @@ class RepairUndo {
     Task<Result<std::vector<sync::UndoEntry>>> list(std::string migration, std::int64_t after);
     /// Records the action in the audit log. A restored entry leaves the log only if the primary shows its value.
     Task<Result<Outcome>> apply(Action action, std::string migration, Selection selection, std::string by);
+    /// How many entries apply() would take, over all pages. It refuses the same selections.
+    Task<Result<std::uint64_t>> count(std::string migration, Selection selection);
 
   private:
     enum class Chosen : std::uint8_t { by_id, with_all };
 
+    Task<Result<std::vector<sync::UndoEntry>>> named(const Migration* migration, std::vector<std::uint64_t> ids);
     Task<Status> apply_to(Action action, Migration migration, Selection selection, Outcome* outcome);
     /// Returns whether the entry may leave the log.
     Task<Result<bool>> restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen);

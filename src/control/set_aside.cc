@@ -142,6 +142,11 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
             entries.push_back(std::move(*entry));
         }
     }
+    if (order.dry_run) {
+        for (const auto& entry : entries) report.done.push_back(entry.entry.id.value());
+        report.left = journal_.set_aside_entries(number, kAll).size();
+        co_return report;
+    }
     // Before anything happens: what an operator gives up must not be gone without a trace.
     AuditEntry audit;
     audit.at = Shard::here().clock().wall_micros();

@@ -25,6 +25,7 @@ struct SetAsideOrder {
     std::vector<std::uint64_t> entries;  ///< empty: all
     std::string reason;                  ///< for the audit log
     std::string by = {};                 ///< who orders it; empty: not known
+    bool dry_run = false;
 };
 
 struct SetAsideReport {

@@ -134,8 +134,17 @@ Result<ScanResult> Client::scan(const Scan& keys) {
     }
 }
 
-Result<Health> Client::health() {
-    TRY(const json::value status, gateway_.call("/v3/maintenance/status", {}));
+Result<Health> Client::health(const std::string& own_key) {
+    if (hides_status_) {
+        // No key has this revision, so the Put never runs. A full etcd refuses the transaction all the same.
+        const auto tried = commit({.conditions = {{own_key, INT64_MAX}}, .then = {Put{own_key, {}}}});
+        if (!tried && !is_full(tried.error())) return fail(tried.error());
+        return Health{!tried};
+    }
+    auto answer = gateway_.call("/v3/maintenance/status", {});
+    hides_status_ = !answer && is_denied(answer.error());
+    if (hides_status_) return health(own_key);
+    TRY(const json::value status, std::move(answer));
     if (text(status, "leader").empty())
         return fail(Errc::unavailable, "etcd has no leader. Start a majority of its members");
     const bool has_alarm = std::ranges::any_of(list(status, "errors"), [](const json::value& error) {

@@ -78,7 +78,8 @@ std::string prefix_end(std::string prefix);
 
 struct Health {
     bool is_full = false;
-    std::uint64_t bytes = 0;  ///< size of the answering member's database, which counts against the quota
+    /// The size of the answering member's database, which counts against the quota. Empty if etcd hides its status.
+    std::optional<std::uint64_t> bytes = std::nullopt;
 };
 
 /// The typed etcd API. Blocks; one thread at a time. After a failed write, see may_have_applied().
@@ -100,8 +101,9 @@ class Client {
                                         std::optional<Nanos> page_timeout = {});
     /// Errc::not_found if the revision is compacted or in the future.
     Result<ScanResult> scan(const Scan& keys);
-    /// Asks one member for its status. Writes nothing.
-    Result<Health> health();
+    /// Asks one member for its status. Some releases show that only to root. The user must then be allowed to write
+    /// `own_key`, which tells whether etcd is full. No key changes.
+    Result<Health> health(const std::string& own_key);
 
     Result<LeaseId> grant_lease(Seconds ttl);
     /// Errc::not_found if the lease has expired.
@@ -112,6 +114,7 @@ class Client {
 
   private:
     Gateway gateway_;
+    bool hides_status_ = false;
 };
 
 }  // namespace penumbra::etcd

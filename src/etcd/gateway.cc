@@ -60,6 +60,10 @@ bool is_full(const Error& error) {
     return error.code == Errc::overloaded && error.detail == Code::resource_exhausted;
 }
 
+bool is_denied(const Error& error) {
+    return error.code == Errc::invalid_argument && error.detail == Code::permission_denied;
+}
+
 bool may_have_applied(const Error& error) {
     return error.code == Errc::timeout || error.code == Errc::unavailable || is_full(error);
 }

@@ -22,6 +22,8 @@ Result<std::vector<Endpoint>> look_up(const Options& options);
 
 /// True if etcd has reached its quota (alarm NOSPACE). The error's text names the remedy.
 bool is_full(const Error& error);
+/// The user's roles do not allow the request.
+bool is_denied(const Error& error);
 /// True if a write that failed with this error may have been applied, or may still be applied. That includes a full
 /// etcd: it applies the write that crosses the quota and reports NOSPACE for it.
 bool may_have_applied(const Error& error);

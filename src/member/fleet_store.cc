@@ -102,7 +102,7 @@ Result<fleet::Stored> FleetStore::write(fleet::Revision compared, const fleet::R
 Result<StoreAnswer> FleetStore::ask(const fleet::Ask& ask) {
     if (!ask.record) {
         TRY(auto stored, read());
-        TRY(const auto health, client_.health());
+        TRY(const auto health, client_.health(key("probe")));
         return StoreAnswer{std::move(stored), health.is_full ? fleet::Room::full : fleet::Room::free, health.bytes};
     }
     auto written = write(ask.compared, *ask.record);

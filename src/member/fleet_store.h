@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include "base/result.h"
@@ -24,7 +25,7 @@ using Addresses = std::map<fleet::MemberId, Address>;
 struct StoreAnswer {
     fleet::Stored stored;
     fleet::Room room = fleet::Room::free;
-    std::uint64_t bytes = 0;
+    std::optional<std::uint64_t> bytes = std::nullopt;
 };
 
 /// The fleet's own keys, as a proxy keeps them on its disk.

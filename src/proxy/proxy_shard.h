@@ -33,6 +33,7 @@
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/served.h"
 #include "proxy/stats/usage.h"
+#include "proxy/stats/write_sampler.h"
 #include "proxy/topology/peer_watch.h"
 #include "proxy/topology/shown_names.h"
 #include "proxy/topology/virtual_tables.h"
@@ -42,6 +43,7 @@
 #include "schema/owed_schema.h"
 #include "schema/schema_changes.h"
 #include "schema/schema_turns.h"
+#include "sync/jobs/write_samples.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/late_writes.h"
 
@@ -115,6 +117,7 @@ struct ProxyContext {
     std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();
     std::shared_ptr<Usage> usage = std::make_shared<Usage>();
+    std::shared_ptr<sync::WriteSamples> write_samples = std::make_shared<sync::WriteSamples>();
     std::shared_ptr<sync::Observations> observations = std::make_shared<sync::Observations>();
     /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
     std::atomic<bool> allows_stale_reads{false};
@@ -262,6 +265,7 @@ class ProxyShard final : Deferred {
     AnswerTimes::OfShard& answer_times() { return answer_times_; }
     Served::OfShard& served() { return served_; }
     UsageFilter& usage_filter() { return usage_filter_; }
+    WriteSampler& write_sampler() { return write_sampler_; }
     TenantTraffic& tenant_traffic() { return tenant_traffic_; }
     /// Of a million reads, so many are asked of both clusters.
     std::uint32_t read_share() const { return read_share_.load(std::memory_order_relaxed); }
@@ -306,6 +310,7 @@ class ProxyShard final : Deferred {
     TextCache texts_;
     sync::Observations::Seen observed_;
     UsageFilter usage_filter_;
+    WriteSampler write_sampler_;
     TenantTraffic tenant_traffic_;
     VirtualTables virtual_tables_;
     cql::FrameEdit edit_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "routing/own_tables.h"
+
 namespace penumbra::routing {
 
 namespace {
@@ -67,7 +69,7 @@ void SchemaCombiner::compare(const Input& input) {
     auto differing = std::make_shared<cql::Schema>();
     std::set<std::string> with_new_tables;
     for (const auto* table : other_->tables()) {
-        if (is_system_keyspace(table->keyspace) || other_->is_servers_own(*table)) continue;
+        if (belongs_to_server(*other_, *table)) continue;
         const auto* own = metadata_->table(table->keyspace, table->name);
         const auto* base = table->is_view ? other_->table(table->keyspace, table->base) : table;
         if (!base || (own && serves_alike(*own, *table))) continue;

@@ -6,12 +6,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cql/ddl/index_match.h"
 #include "cql/ddl/losses.h"
 
 namespace penumbra::schema {
 
 Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
-    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kCdc, kVectorIndex};
+    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kIndex, kCdc, kVectorIndex};
     AcceptedLosses accepted;
     for (const std::string_view text : texts) {
         const auto equals = text.rfind('=');
@@ -48,6 +49,9 @@ std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::T
             if (!contains(*table, kind))
                 found.push_back(fmt::format("{}: {}. {}", table->cql_name(), loss.what, remedy(*table, kind)));
         }
+        if (contains(*table, kIndex)) continue;
+        for (const auto& mismatch : cql::ddl::index_mismatches(*table, *twin))
+            found.push_back(fmt::format("{}: {}. {}", table->cql_name(), mismatch, remedy(*table, kIndex)));
     }
     return found;
 }

@@ -16,7 +16,7 @@ namespace penumbra::schema {
 class AcceptedLosses {
   public:
     static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
-                                      kVectorIndex = "vector-index";
+                                      kVectorIndex = "vector-index", kIndex = "index";
 
     /// From texts such as "shop.*=masks".
     static Result<AcceptedLosses> parse(std::span<const std::string> texts);
@@ -24,7 +24,8 @@ class AcceptedLosses {
     /// The sentence that tells the operator how to accept a loss.
     static std::string remedy(const cql::Table& table, std::string_view kind);
 
-    /// A sentence for each protection or expiry of these tables that `to` lacks and that is not accepted.
+    /// A sentence for each protection, expiry or kind of index of these tables that `to` lacks and that is not
+    /// accepted.
     std::vector<std::string> problems(const std::vector<const cql::Table*>& tables, const cql::Schema& to) const;
 
   private:

@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "cql/ddl/losses.h"
+#include "routing/own_tables.h"
 #include "routing/scope.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
@@ -125,7 +126,7 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     found.problems = problems(schemas);
     found.not_carried = not_carried(schemas);
     for (const auto* table : schemas.to->tables()) {
-        if (routing::is_system_keyspace(table->keyspace) || schemas.to->is_servers_own(*table)) continue;
+        if (routing::belongs_to_server(*schemas.to, *table)) continue;
         if (schemas.from->table(table->keyspace, table->name) == nullptr) found.surplus.push_back(table->cql_name());
     }
     co_return found;
@@ -172,9 +173,9 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
     auto back = statements_back(schemas);
     if (dry_run == DryRun::yes) {
-        plan_all(to_, statements, schemas.from, report);
-        plan_all(from_, back, schemas.to, report);
         report.not_carried = not_carried(schemas);
+        co_await plan_all(to_, std::move(statements), schemas.from, &report);
+        co_await plan_all(from_, std::move(back), schemas.to, &report);
         co_return report;
     }
     co_await make_all(to_, std::move(statements), schemas.from, &report);
@@ -207,10 +208,21 @@ std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas) con
     return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
 }
 
-void SchemaCopy::plan_all(routing::Side side, const std::vector<std::string>& statements, const cql::SchemaPtr& tables,
-                          Report& report) const {
+Task<void> SchemaCopy::plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables,
+                                Report* report) {
     auto options = context_.ddl[static_cast<std::size_t>(side)];
-    options.tables = tables;
+    options.tables = std::move(tables);
+    const auto is_keyspace = [](const std::string& text) { return text.starts_with("CREATE KEYSPACE"); };
+    if (std::ranges::any_of(statements, is_keyspace)) {
+        const auto by = Deadline::in(Shard::here().clock(), context_.request_timeout);
+        const auto enforced = co_await enforces_tablets(&session(side), by);
+        options.tablets_enforced = enforced && enforced.value();
+        if (!enforced)
+            report->not_carried.push_back(
+                fmt::format("this dry run assumes that the {} does not enforce tablets, because system.config cannot "
+                            "be read: {}",
+                            routing::to_string(side), enforced.error().what));
+    }
     for (const auto& text : statements) {
         auto translation = translate_for(session(side), options, text, {});
         SchemaChangeRecord step;
@@ -222,7 +234,7 @@ void SchemaCopy::plan_all(routing::Side side, const std::vector<std::string>& st
         step.error = std::move(translation.refusal);
         step.changes = std::move(translation.changes);
         for (const auto& one : translation.steps) step.sent.push_back(one.text);
-        add_step(side, std::move(step), report);
+        add_step(side, std::move(step), *report);
     }
 }
 
@@ -279,7 +291,7 @@ std::vector<std::string> SchemaCopy::not_carried(const Schemas& schemas) const {
         }
     }
     for (const auto* table : schemas.from->tables()) {
-        if (routing::is_system_keyspace(table->keyspace) || schemas.from->is_servers_own(*table)) continue;
+        if (routing::belongs_to_server(*schemas.from, *table)) continue;
         for (const auto& loss : cql::ddl::losses_of(*table, *schemas.from, *schemas.to, dialect))
             owners[loss.what].push_back(table->cql_name());
     }

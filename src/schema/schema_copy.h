@@ -58,8 +58,7 @@ class SchemaCopy {
     /// The statements for the tables that only `to_` has, and whose shadow is `from_`.
     std::vector<std::string> statements_back(const Schemas& schemas) const;
     /// Adds the steps that make_all() would take.
-    void plan_all(routing::Side side, const std::vector<std::string>& statements, const cql::SchemaPtr& tables,
-                  Report& report) const;
+    Task<void> plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);
     /// Sends all statements to one node, which therefore knows what each depends on. They describe `tables`.
     Task<void> make_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);
     void add_step(routing::Side side, SchemaChangeRecord step, Report& report) const;

@@ -7,6 +7,7 @@
 
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
+#include "routing/own_tables.h"
 #include "schema/column_drop.h"
 #include "schema/schema_there.h"
 
@@ -288,7 +289,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
 SchemaKeeper::Identities SchemaKeeper::identities(const cql::Schema& schema) {
     Identities found;
     for (const auto* table : schema.tables()) {
-        if (table->is_view || routing::is_system_keyspace(table->keyspace) || schema.is_servers_own(*table)) continue;
+        if (!routing::is_application_table(schema, *table)) continue;
         found[{table->keyspace, table->name}] = identity_of(*table);
     }
     return found;

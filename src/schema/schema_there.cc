@@ -6,6 +6,7 @@
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
+#include "runtime/async.h"
 #include "runtime/shard.h"
 #include "schema/schema_agreement.h"
 
@@ -31,13 +32,36 @@ bool found_impossible(const Result<Bytes>& reply) {
            code == cql::ErrorCode::already_exists;
 }
 
+bool is_error_about(const Result<Bytes>& reply, std::string_view words) {
+    return error_code(reply) && cluster::error_text(reply).find(words) != std::string::npos;
+}
+
+/// ScyllaDB gives up a schema change after a few conflicts in its Raft group, as with a slow node. Nothing has changed.
+bool lost_raft_race(const Result<Bytes>& reply) {
+    return is_error_about(reply, "due to concurrent modification");
+}
+
+/// Without `node` any node gets the statement.
+Task<Result<Bytes>> send_change(cluster::Session* session, std::optional<Endpoint>* node, std::string text,
+                                std::string keyspace, Deadline by) {
+    for (Nanos pause = Millis(50);; pause = std::min<Nanos>(2 * pause, Seconds(2))) {
+        auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
+        auto sending = node ? session->send_to(node, std::move(frame), keyspace, by)
+                            : session->send(std::move(frame), keyspace, by);
+        auto reply = co_await std::move(sending);
+        if (!lost_raft_race(reply) || by.passed(Shard::here().clock().now() + pause)) co_return reply;
+        co_await sleep(pause);
+    }
+}
+
 /// It said nothing about the statement itself.
 bool is_not_taken(const Result<Bytes>& reply) {
     const auto code = error_code(reply);
-    return !code || code == cql::ErrorCode::unavailable || code == cql::ErrorCode::overloaded ||
-           code == cql::ErrorCode::is_bootstrapping || code == cql::ErrorCode::write_timeout ||
-           code == cql::ErrorCode::read_timeout || code == cql::ErrorCode::write_failure ||
-           code == cql::ErrorCode::read_failure || code == cql::ErrorCode::truncate_error;
+    return !code || lost_raft_race(reply) || code == cql::ErrorCode::unavailable ||
+           code == cql::ErrorCode::overloaded || code == cql::ErrorCode::is_bootstrapping ||
+           code == cql::ErrorCode::write_timeout || code == cql::ErrorCode::read_timeout ||
+           code == cql::ErrorCode::write_failure || code == cql::ErrorCode::read_failure ||
+           code == cql::ErrorCode::truncate_error;
 }
 
 }  // namespace
@@ -57,13 +81,27 @@ cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Opt
     return cql::ddl::translate(text, dialect_of(there), options);
 }
 
+Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
+    if (!dialect_of(*session).has(cql::feature::kTablets)) co_return false;
+    cluster::QueryOptions options;
+    options.consistency = cql::Consistency::one;
+    options.by = by;
+    auto reading =
+        session->execute("SELECT value FROM system.config WHERE name = 'tablets_mode_for_new_keyspaces'", {}, options);
+    auto read = co_await std::move(reading);
+    CO_TRY(const auto rows, std::move(read));
+    // The value is JSON. The mode has a name and a number.
+    const auto mode = rows.empty() ? std::string_view() : text_of(rows[0][0].bytes());
+    const bool is_enforced = mode == "\"enforced\"" || mode == "\"2\"";
+    co_return is_enforced;
+}
+
 Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout) {
     constexpr Nanos kAgreementPatience = Seconds(5);
     const auto& clock = Shard::here().clock();
     std::optional<Endpoint> node;
-    auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
     const std::string no_keyspace;
-    const auto reply = co_await session->send_to(&node, std::move(frame), no_keyspace, Deadline::in(clock, timeout));
+    const auto reply = co_await send_change(session, &node, std::move(text), no_keyspace, Deadline::in(clock, timeout));
     if (!cluster::is_result(reply)) co_return fail(Errc::conflict, cluster::error_text(reply));
     // A node that is down never agrees. It gets the schema when it returns.
     co_await await_agreement(session, *node, Deadline::in(clock, kAgreementPatience));
@@ -75,7 +113,7 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
     MadeThere made;
     auto& record = made.record;
     record.statement = text;
-    auto translation = translate_for(*there, std::move(options), text, keyspace);
+    auto translation = translate_for(*there, options, text, keyspace);
     record.changes = std::move(translation.changes);
     if (translation.refused()) {
         record.outcome = Outcome::refused;
@@ -88,11 +126,13 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
     for (const auto& step : translation.steps) {
         const auto by = Deadline::in(Shard::here().clock(), timeout);
         record.sent.push_back(step.text);
-        auto frame = cluster::text_request(cql::ProtocolVersion::v4, step.text);
-        auto sending =
-            node ? there->send_to(node, std::move(frame), keyspace, by) : there->send(std::move(frame), keyspace, by);
-        auto reply = co_await std::move(sending);
+        auto reply = co_await send_change(there, node, step.text, keyspace, by);
         if (cluster::is_result(reply)) continue;
+        if (!options.tablets_enforced && is_error_about(reply, "tablets are enforced")) {
+            options.tablets_enforced = true;
+            auto again = co_await make_there(there, std::move(options), text, keyspace, timeout, node);
+            co_return again;
+        }
         if (step.refusal_may_be_fine && found_impossible(reply)) {
             record.changes.push_back({step.text + " was refused: " + cluster::error_text(reply),
                                       "ignored, because the original statement has IF EXISTS or IF NOT EXISTS"});

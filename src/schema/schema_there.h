@@ -35,4 +35,8 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
 /// Runs a statement as it is written, and waits a few seconds at most until the nodes agree.
 Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout);
 
+/// Whether the cluster refuses keyspaces without tablets. It requires SELECT on system.config. make_there() does not:
+/// it learns the same from the refusal.
+Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by);
+
 }  // namespace penumbra::schema

@@ -117,7 +117,7 @@ def both(source: CassandraCluster, target: CassandraCluster, keyspace: str,
     sessions = (connect(source), connect(target))
     for session in sessions:
         session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                        f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                        f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
         session.set_keyspace(keyspace)
     return sessions
 

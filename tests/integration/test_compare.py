@@ -77,7 +77,7 @@ def shared(source, target) -> Iterator[tuple]:
     name = "t_" + uuid.uuid4().hex[:12]
     for session in sessions:
         session.execute(f"CREATE KEYSPACE {name} WITH replication = "
-                        f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                        f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
         session.set_keyspace(name)
     Pair(source, target, sessions, name).make()
     yield sessions, name

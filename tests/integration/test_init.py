@@ -22,6 +22,13 @@ def test_init_keeps_a_password_out_of_the_settings(penumbra, source, target, tmp
     shown = cli("config", "show", str(file))
     assert "shadow-consistency: local_quorum" in shown and "journal.quota: 20GiB" in shown
 
+    linked = tmp_path / "linked.yaml"
+    file.rename(linked)
+    linked.chmod(0o644)
+    file.symlink_to(linked)
+    cli(*init, target.contact_point, "--overwrite")
+    assert file.is_symlink() and "20GiB" not in linked.read_text() and linked.stat().st_mode & 0o077 == 0
+
 
 def test_a_wrong_tenant_column_is_corrected_until_a_migration_begins(penumbra, both, keyspace) -> None:
     for session in both:

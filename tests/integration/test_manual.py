@@ -1,19 +1,20 @@
 """The README's commands, as written but for their addresses. They take a source with passwords, its own tenant column
-and a shared table to an empty target in another data centre."""
+and a shared table to an empty target in another data centre, or keep that as a standby."""
 
 from __future__ import annotations
 
 import contextlib
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 import support
 from cassandra.auth import PlainTextAuthProvider
-from support import CassandraCluster, CommandFailed, Penumbra
+from cassandra.cluster import Session
+from support import CassandraCluster, CommandFailed, Penumbra, eventually
 
 SOURCE, TARGET = f"{support.NET}.23", f"{support.NET}.24"
 ADDRESSES = {"10.0.0.1": support.PENUMBRA_ADDRESS, "10.0.1.1": SOURCE, "10.0.2.1": TARGET}
@@ -40,9 +41,9 @@ class Server(Penumbra):
         return list(self.flags)
 
 
-def commands_of_the_readme() -> list[list[str]]:
+def commands_of_the_readme(heading: str) -> list[list[str]]:
     text = (support.ROOT / "README.md").read_text().replace("\\\n", " ")
-    section = text.split("## Your own clusters", 1)[1].split("\n## ", 1)[0]
+    section = text.split(f"## {heading}\n", 1)[1].split("\n##", 1)[0]
     lines = "".join(re.findall(r"^```sh\n(.*?)^```", section, re.DOTALL | re.MULTILINE)).splitlines()
     commands = [[ADDRESSES.get(word, word) for word in shlex.split(line, comments=True)] for line in lines]
     assert all(command[0] == "penumbra" for command in commands)
@@ -82,39 +83,81 @@ def server(tmp_path: Path) -> Iterator[Server]:
     print(process.log_tail())
 
 
-def serve(server: Server, *flags: str) -> None:
-    server.flags = flags
-    server.restart()
+class Shop:
+    """An application that has begun as the README says. It writes between the operator's commands, and fails the test at
+    its first error."""
 
+    def __init__(self, server: Server, connect: Callable[..., Session]) -> None:
+        init, serve = commands_of_the_readme("Your own clusters")
+        print(server.cli(*init, "--admin", server.admin))
+        assert "secret" not in Path("penumbra.yaml").read_text()
+        with pytest.raises(CommandFailed, match="exists; give --overwrite"):
+            server.cli(*init)
+        server.flags = tuple(serve[1:])
+        server.start()
+        self._server = server
+        self._writes = 0
+        self.session = connect(server, auth_provider=APPLICATION)
+        self.write()
 
-def test_the_readme_takes_a_shop_to_a_new_cluster(old_cluster, server, connect) -> None:
-    init, *commands = commands_of_the_readme()
-    print(server.cli(*init, "--admin", server.admin))
-    assert "secret" not in Path("penumbra.yaml").read_text()
-    with pytest.raises(CommandFailed, match="exists; give --overwrite"):
-        server.cli(*init)
-
-    application, writes = None, 0
-    for command in commands:
-        if command[0] == "serve":
-            if application:
-                application.cluster.shutdown()
-            serve(server, *command[1:])
-            application = connect(server, auth_provider=APPLICATION)
-        else:
-            print("$ penumbra", *command, "\n" + server.cli(*command))
-        writes += 1
+    def write(self) -> None:
+        self._writes += 1
         for tenant in TENANTS:
-            application.execute("INSERT INTO shop.orders (account, id) VALUES (%s, %s)", (tenant, writes))
-            application.execute("UPDATE shop.visits SET total = total + 1 WHERE account = %s", (tenant,))
+            self.session.execute("INSERT INTO shop.orders (account, id) VALUES (%s, %s)", (tenant, self._writes))
+            self.session.execute("UPDATE shop.visits SET total = total + 1 WHERE account = %s", (tenant,))
+
+    def run(self, command: list[str]) -> str:
+        printed = self._server.cli(*command)
+        print("$ penumbra", *command, "\n" + printed)
+        self.write()
+        return printed
+
+    def assert_whole(self, session: Session) -> None:
+        orders = {tuple(row) for row in session.execute("SELECT account, id FROM shop.orders")}
+        assert orders == {(tenant, number) for tenant in TENANTS for number in range(self._writes + 1)}
+        visits = dict(session.execute("SELECT account, total FROM shop.visits").all())
+        assert visits == dict.fromkeys(TENANTS, self._writes)
+        assert session.execute("SELECT code, name FROM shop.currencies").all() == [("EUR", "euro")]
+
+
+def test_the_readme_moves_everyone(old_cluster, server, connect) -> None:
+    commands = commands_of_the_readme("Move everyone")
+    assert len(commands) <= 4, "six with init and serve"
+    shop = Shop(server, connect)
+    printed = [shop.run(command) for command in commands]
+    assert f"{TARGET}:9042" in printed[-1] and "eu-west; a driver that keeps frankfurt" in printed[-1]
 
     old_cluster.do("kill")
+    shop.write()
+    assert server.cli("status").startswith("All tenants are served by the target\n")
     # Drivers of the proxy keep the data centre that they are configured with.
     for where, datacenter in ((server, "frankfurt"), (f"{TARGET}:9042", "eu-west")):
         session = connect(where, auth_provider=APPLICATION)
-        orders = {tuple(row) for row in session.execute("SELECT account, id FROM shop.orders")}
-        assert orders == {(tenant, number) for tenant in TENANTS for number in range(writes + 1)}
-        assert dict(session.execute("SELECT account, total FROM shop.visits").all()) == dict.fromkeys(TENANTS, writes)
-        assert session.execute("SELECT code, name FROM shop.currencies").all() == [("EUR", "euro")]
+        shop.assert_whole(session)
         replication = session.cluster.metadata.keyspaces["shop"].replication_strategy
         assert list(replication.dc_replication_factors) == [datacenter]
+
+
+def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
+    keep, fail_over, come_back = commands_of_the_readme("Keep a standby, lose a cluster, come back")
+    shop = Shop(server, connect)
+    assert "complete" not in shop.run(keep) + server.cli("status")
+
+    def source_is(state: str) -> bool:
+        return bool(server.cli("status", "-o", "json")["clusters"]["source"]["state"] == state)
+
+    def is_in_step() -> bool:
+        migration = server.cli("migration", "show", "everyone", "-o", "json")
+        return source_is("up") and migration["health"]["sync"] == "in_step"
+
+    old_cluster.do("pause")
+    eventually(lambda: source_is("down"), "the source is seen to be down", within=60)
+    shop.run(fail_over)
+    shop.assert_whole(connect(server, auth_provider=APPLICATION))
+    status = server.cli("status")
+    assert re.match(r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on one", status)
+    old_cluster.do("resume")
+    eventually(is_in_step, "the source has caught up", within=120)
+    shop.run(come_back)
+    assert server.cli("status").startswith("All tenants are served by the source\n")
+    shop.assert_whole(connect(f"{SOURCE}:9042", auth_provider=APPLICATION))

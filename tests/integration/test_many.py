@@ -23,7 +23,7 @@ def shop(penumbra, connect, keyspace):
     process = penumbra()
     session = connect(process)
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                    f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                    f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
     session.execute(f"CREATE TABLE {keyspace}.t (system_domain_id uuid PRIMARY KEY, v text)", timeout=60)
     for tenant in TENANTS:
         session.execute(f"INSERT INTO {keyspace}.t (system_domain_id, v) VALUES (%s, 'before')", (tenant,))

@@ -20,7 +20,7 @@ def filled(penumbra, connect, keyspace):
     process = penumbra("--background.shards", "3")
     session = connect(process)
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                    f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                    f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
     schemas.create(session, keyspace)
     schemas.fill(session, keyspace, TENANT)
     schemas.fill(session, keyspace, NEIGHBOUR, seed=2)

@@ -21,7 +21,7 @@ import compare as comparer
 import support
 from support import Penumbra, eventually
 
-REPLICATION = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+REPLICATION = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
 
 
 @pytest.fixture(scope="module")
@@ -158,7 +158,7 @@ WRONG = [
     "DELETE FROM {room}.items WHERE a = 1",
     "CREATE TABLE {room}.items (a int PRIMARY KEY)",
     "CREATE TABLE {room}.broken (a int)",
-    "CREATE KEYSPACE {room} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+    "CREATE KEYSPACE {room} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
     "DROP TABLE {room}.no_such_table",
     "ALTER TABLE {room}.items ADD a int",
     "TRUNCATE {room}.no_such_table",

@@ -19,7 +19,7 @@ def moved(penumbra, connect, keyspace):
     process = penumbra()
     session = connect(process)
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                    f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                    f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
     session.set_keyspace(keyspace)
 
     def move(to: str = "target_primary") -> None:

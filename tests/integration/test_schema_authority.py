@@ -25,18 +25,19 @@ def application(connect, process, keyspace):
     return session
 
 
-def test_a_cursor_ends_when_its_cluster_is_left(penumbra, connect, both, keyspace) -> None:
+def test_a_cursor_passes_between_proxied_and_direct_clients(penumbra, connect, both, keyspace) -> None:
     create_tables(both, ITEMS)
     both[0].execute(FILL)
     process = penumbra(*FLAGS)
     app = application(connect, process, keyspace)
     listing = SimpleStatement("SELECT id FROM items WHERE tenant = 'acme'", fetch_size=2)
     cursor = app.execute(listing).paging_state
+    assert [row.id for row in both[0].execute(listing, paging_state=cursor)] == [3, 4]
     move(process, keyspace, "acme", "target_primary")
     assert [row.id for row in app.execute(listing, paging_state=cursor)] == [3, 4]
     process.cli("complete", "acme")
-    with pytest.raises(InvalidRequest, match="must start again"):
-        app.execute(listing, paging_state=cursor)
+    cursor = app.execute(listing).paging_state
+    assert [row.id for row in both[1].execute(listing, paging_state=cursor)] == [3, 4]
 
 
 def test_a_rename_cannot_give_rows_another_owner(penumbra, connect, both, keyspace) -> None:

@@ -307,3 +307,48 @@ def test_a_dry_run_finds_an_unmapped_data_centre(source, target, keyspace, penum
     process = penumbra("--map-datacenter", f"{datacenter}=elsewhere")
     with pytest.raises(CommandFailed, match="the cluster has no data centre 'elsewhere'"):
         process.cli("schema", "copy", "--dry-run")
+
+
+@MOVES_WITH_CASSANDRA
+def test_schema_copy_fits_limits_and_enforced_tablets(source, target, keyspace, penumbra, connect):
+    old = connect(source)
+    create_keyspace(old, keyspace, "SimpleStrategy")
+    old.execute(
+        f"CREATE TABLE {keyspace}.a ({KEY}, {PRIMARY_KEY}) WITH memtable_flush_period_in_ms = 30000 AND "
+        "compression = {'class': 'LZ4Compressor', 'chunk_length_in_kb': 256}",
+        timeout=60,
+    )
+    with support.scylla_shim(target, support.SPARE_SHIM_ADDRESS, "--profile", "2026", "--enforce-tablets") as shown:
+        process = penumbra(target=shown)
+        assert "tablets require NetworkTopologyStrategy" in process.cli("schema", "copy", "--dry-run")
+        process.cli("schema", "copy")
+        copied = options(connect(shown), keyspace, "a")
+        assert copied["memtable_flush_period_in_ms"] == 60000
+        assert copied["compression"]["chunk_length_in_kb"] == "128"
+
+
+@MOVES_WITH_CASSANDRA
+def test_json_with_statics_is_resynced_and_closes_the_gate(source, target, keyspace, scylla, penumbra, connect):
+    shown = scylla(target)
+    old, new = connect(source), connect(shown)
+    create_keyspace(old, keyspace)
+    old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, s int static, {PRIMARY_KEY})", timeout=60)
+    process = penumbra(target=shown)
+    process.cli("schema", "copy")
+
+    def insert(session, tenant):
+        document = f'{{"system_domain_id": "{tenant}", "k": 1, "s": 8}}'
+        session.execute(session.prepare(f"INSERT INTO {keyspace}.a JSON ?"), (document,))
+
+    def static_on_target(tenant):
+        return [row.s for row in new.execute(f"SELECT s FROM {keyspace}.a WHERE system_domain_id = {tenant}")]
+
+    insert(new, NEIGHBOUR)
+    assert static_on_target(NEIGHBOUR) == [None]
+    process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*")
+    process.cli("run", "acme", "--until", "shadow_sync")
+    insert(connect(process), TENANT)
+    eventually(lambda: static_on_target(TENANT) == [8], "the static column is on the target")
+    process.cli("verify", "acme")
+    with pytest.raises(CommandFailed, match="ignores static columns"):
+        process.cli("switch", "acme", "--to", "target_primary")

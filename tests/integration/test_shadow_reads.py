@@ -28,7 +28,7 @@ def test_equal_in_both_directions_and_a_change_behind_our_back_is_mended(
     process = penumbra("--config", str(settings))
     session = connect(process)
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                    f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                    f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
     session.set_keyspace(keyspace)
     session.execute("CREATE TABLE rows (id int, seq int, v text, n decimal, tags set<text>, at map<text, timestamp>, "
                     "PRIMARY KEY (id, seq)) WITH CLUSTERING ORDER BY (seq DESC)", timeout=60)

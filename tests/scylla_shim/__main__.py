@@ -29,7 +29,8 @@ async def _run(arguments: argparse.Namespace) -> None:
     shim = Shim(Manners(arguments.backend, arguments.shards, arguments.shard_aware_port, arguments.page_rows,
                         arguments.empty_pages, not arguments.in_order, arguments.seed,
                         {arguments.backend[0]: host, **dict(arguments.peer)},
-                        profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature)))
+                        profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature),
+                        enforces_tablets=arguments.enforce_tablets))
     await shim.listen(host, port)
     if arguments.shard_aware_port is not None and not arguments.closed_shard_port:
         await shim.listen(host, arguments.shard_aware_port)
@@ -48,6 +49,7 @@ def main() -> None:
     parser.add_argument("--profile", choices=("5.2", "2026"), default="5.2", help="the release of ScyllaDB")
     parser.add_argument("--disable-feature", action="append", default=[], metavar="NAME",
                         help="a feature that the profile 2026 does not announce")
+    parser.add_argument("--enforce-tablets", action="store_true", help="the profile 2026 refuses keyspaces with vnodes")
     parser.add_argument("--shards", type=int, default=1)
     parser.add_argument("--shard-aware-port", type=int, help="a port where the source port chooses the shard")
     parser.add_argument("--closed-shard-port", action="store_true",

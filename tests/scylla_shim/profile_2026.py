@@ -126,6 +126,16 @@ def _check_compaction(options: dict[str, list[Token]]) -> None:
             raise Refused(CONFIG_ERROR, f"{count} windows are more than allowed by twcs_max_window_count")
 
 
+def _check_limits(options: dict[str, list[Token]]) -> None:
+    """sstables/compressor.cc, cql3/statements/cf_prop_defs.cc"""
+    compression = ddl.text_map(options.get("compression", [])) or {}
+    if int(compression.get("chunk_length_in_kb", 4)) > 128:
+        raise Refused(CONFIG_ERROR, "chunk_length_in_kb/chunk_length_kb must be 128 or less.")
+    period = options.get("memtable_flush_period_in_ms")
+    if period and 0 < int(period[0].text) < 60000:
+        raise Refused(CONFIG_ERROR, "memtable_flush_period_in_ms must be 0 or greater than 60000")
+
+
 async def _create_log(backend: Backend, keyspace: str, table: str) -> None:
     """cdc/log.cc: create_log_schema. It gets no rows here."""
     await backend.query(
@@ -137,7 +147,8 @@ async def _create_log(backend: Backend, keyspace: str, table: str) -> None:
 class Profile2026:
     """One for each node."""
 
-    def __init__(self, catalog: Catalog, disabled: frozenset[str]) -> None:
+    def __init__(self, catalog: Catalog, disabled: frozenset[str], enforces_tablets: bool = False) -> None:
+        self._enforces_tablets = enforces_tablets
         self.features = FEATURES - disabled
         self._catalog = catalog
         self._tablets: set[str] = set()
@@ -183,6 +194,7 @@ class Profile2026:
             return f"ALTER TABLE {quoted(where)}.{quoted(table)} WITH {own.option()}"
         head, options = ddl.split_options(statement)
         _check_compaction(options)
+        _check_limits(options)
         had_cdc = own.has_cdc
         for name in _EXTENSION_DEFAULTS.keys() & options.keys():
             own.extensions[name] = {**_EXTENSION_DEFAULTS[name], **(ddl.text_map(options.pop(name)) or {})}
@@ -220,6 +232,8 @@ class Profile2026:
         head, options = ddl.split_options(statement)
         has_tablets = (ddl.text_map(options.pop("tablets", [])) or {}).get("enabled") != "false"
         replication = " ".join(token.text for token in options["replication"])
+        if self._enforces_tablets and not has_tablets:
+            raise Refused(CONFIG_ERROR, "Cannot disable tablets for keyspace since tablets are enforced")
         if has_tablets and "SimpleStrategy" in replication:
             raise Refused(CONFIG_ERROR, "SimpleStrategy doesn't support tablet replication")
         # prepare_options, in the same file
@@ -254,6 +268,12 @@ class Profile2026:
 
         if name == "system.versions":
             return fixed(f"SELECT id FROM {_STAND_INS[name]} LIMIT 1", {"version": "text"}, [[VERSION.encode()]])
+        if name == "system.config":
+            # Penumbra asks for the value of tablets_mode_for_new_keyspaces, or for all names with their values.
+            mode = b'"enforced"' if self._enforces_tablets else b'"enabled"'
+            row = {"name": b"tablets_mode_for_new_keyspaces", "value": mode}
+            wanted = [selector[0].name for selector in statement.selectors if selector[0].name in row] or list(row)
+            return fixed("SELECT key FROM system.local", dict.fromkeys(wanted, "text"), [[row[one] for one in wanted]])
         if name == "system.truncated":
             text = f"SELECT cf_id FROM {_STAND_INS[name]} WHERE cf_id = ? LIMIT 1 ALLOW FILTERING"
             return fixed(text, {"truncated_at": "timestamp"}, [])

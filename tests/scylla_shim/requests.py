@@ -8,7 +8,7 @@ import struct
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from . import counters, ddl, fragments, lwt, permissions, profile_2026, system, wire
+from . import counters, ddl, fragments, json_statics, lwt, permissions, profile_2026, system, wire
 from .backend import Answer, Backend
 from .cql import Mutation, Statement, Term, Token, parse
 from .elements import ElementSelect
@@ -49,6 +49,7 @@ class Prepared:
     system: Shown | None = None
     names: list[str] = field(default_factory=list)
     shards: list[int] = field(default_factory=list)
+    json: json_statics.JsonInsert | None = None
 
     @property
     def plain_slots(self) -> bool:
@@ -65,6 +66,11 @@ def _state_from(state: bytes) -> tuple[int, bytes]:
         raise Refused(PROTOCOL_ERROR, "Invalid value for the paging state")
     body = In(state, len(_STATE_MARK))
     return body.u8(), body.short_bytes()
+
+
+def _edit_document(inserted: json_statics.JsonInsert, options: Options) -> None:
+    if inserted.is_bound and options.values and isinstance(given := options.values[0], bytes):
+        options.values = [inserted.document(given.decode()).encode(), *options.values[1:]]
 
 
 class Session:
@@ -223,6 +229,13 @@ class Session:
             return ddl.behind(statement)
         return await self._shim.profile.schema_change(self._backend, statement, self.keyspace)
 
+    async def _json_plan(self, statement: Statement) -> json_statics.JsonInsert | None:
+        if self._shim.profile is None or statement.batch or not any(one.json for one in statement.mutations):
+            return None
+        (one,) = statement.mutations
+        table = await self._shim.catalog.table(self._backend, one.keyspace or self.keyspace, one.table)
+        return json_statics.plan(statement, {column.name: column.kind for column in table.columns}) if table else None
+
     # --- QUERY ---
 
     async def _query(self, text: str, options: Options, flags: int) -> Answer:
@@ -260,6 +273,9 @@ class Session:
         await self._refuse_timestamp(statement, keyspace, values, options)
         if statement.timeout_marker is not None and options.names is None:
             options.values = [v for i, v in enumerate(values) if i != statement.timeout_marker]
+        if inserted := await self._json_plan(statement):
+            behind = inserted.text
+            _edit_document(inserted, options)
         shown = None
         if statement.verb == "select":
             if options.consistency == _EACH_QUORUM:
@@ -384,7 +400,8 @@ class Session:
         if shown is not None:
             behind = shown.text
         plan = await self._lwt_plan(statement, keyspace) if statement.conditional else None
-        behind, shards = counters.behind(behind)
+        inserted = await self._json_plan(statement)
+        behind, shards = counters.behind(inserted.text if inserted else behind)
         answer = await self._backend.ask(PREPARE, wire.long_string(behind))
         if answer.error is not None:
             read = In(answer.message)
@@ -412,6 +429,7 @@ class Session:
         got.result = shown.columns if shown is not None else plan.columns if plan is not None else got.result
         got.id = hashlib.md5(((keyspace or "") + text).encode()).digest()
         made = Prepared(got.id, statement, keyspace, id_behind, got, slots, plan, shown, [c.name for c in got.binds], shards)
+        made.json = inserted
         self._shim.remember(made)
         return made
 
@@ -446,6 +464,8 @@ class Session:
         values = self._by_name(options, one.names)
         options.names = None
         options.values = self._spread(one, values)
+        if one.json:
+            _edit_document(one.json, options)
         await self._refuse_timestamp(one.statement, one.keyspace, [values[s] for s in one.slots], options)
         shown = one.system
         if isinstance(shown, ElementSelect):

@@ -37,6 +37,7 @@ class Manners:
     clock: Callable[[], float] = time.time                   # seconds
     profile: str = "5.2"
     disabled_features: frozenset[str] = frozenset()          # of the profile 2026
+    enforces_tablets: bool = False                           # the same
 
 
 class Shim:
@@ -45,7 +46,8 @@ class Shim:
     def __init__(self, manners: Manners) -> None:
         self.manners = manners
         self.catalog = Catalog()
-        self.profile = Profile2026(self.catalog, manners.disabled_features) if manners.profile == "2026" else None
+        self.profile = (Profile2026(self.catalog, manners.disabled_features, manners.enforces_tablets)
+                        if manners.profile == "2026" else None)
         self.prepared: OrderedDict[bytes, Prepared] = OrderedDict()
         self.partitions: dict[tuple[object, ...], asyncio.Lock] = {}
         self.random = random.Random(manners.seed)

@@ -201,18 +201,30 @@ class Scan:
         statement.fetch_size = self._page
         asked = time.time()
         result = self._side.raw.execute(statement, execution_profile=RAW)
+        previous: Row | None = None
         while True:
             # TTLs were counted somewhere between asking and the answer.
             read_at = (asked + time.time()) / 2
             self.types = result.column_types
             for raw in result.current_rows:
                 row = self._row(raw, read_at)
+                before, previous = previous, row
                 if not self._tenants or row.key[self._plan.tenant_at] in self._tenants:
-                    yield row
+                    yield self._without_borrowed_key(row, before)
             if not result.has_more_pages:   # A page may be short, or empty, and not the last.
                 return
             asked = time.time()
             result.fetch_next_page()
+
+    def _without_borrowed_key(self, row: Row, previous: Row | None) -> Row:
+        """ScyllaDB 2026.2 shows the previous row's clustering key for a partition that has only static columns."""
+        plan = self._plan
+        size = len(plan.partition)
+        kinds = {column.kind for column, cell in zip(plan.cells, row.cells) if cell.raw is not None}
+        is_suspect = previous is not None and kinds == {"static"} and row.key[size:] == previous.key[size:]
+        if not is_suspect or row.only_static(plan) or self.one(row.key) is not None:
+            return row
+        return Row(row.token, row.partition(plan) + (None,) * len(plan.clustering), row.cells)
 
     def one(self, key: tuple[bytes | None, ...]) -> Row | None:
         """A row by its whole key, or by its partition key alone any row, for the static columns."""

@@ -41,10 +41,21 @@ test("a stopped rollout is a problem until the next one starts", () => {
   assert.equal(headline([], { rollouts: [rollout({ id: 5, state: "done" }), stopped] }), "No problems");
 });
 
+test("after a failover the headline says who serves, and nothing is red", () => {
+  const serving = { summary: "Failed over at 21:18 UTC; all tenants are served by the target",
+    exposure: "1 migration on one cluster only", failed_over_at: "2026-11-22T21:18:00Z" };
+  const after = overview([rated("trouble")], { errors: { total: 9, migrations: 1, worst: [] },
+    status: { ...away("source"), rest_served: false, rest_migration: "acme", serving } });
+  const at = (seconds) => Date.parse(serving.failed_over_at) + 1000 * seconds;
+  assert.deepEqual(headlineOf(after, at(5)), { severity: "ok", text: serving.summary });
+  assert.deepEqual(problemsOf(after, at(5)).map(({ severity }) => severity), ["trouble", "trouble", "trouble"]);
+  assert.equal(headlineOf(after, at(300)).severity, "down", "errors that go on are not explained by the failover");
+});
+
 test("a retired cluster raises no alarm", () => {
   const lost = { ...away("source"), rest_served: false };
   assert.deepEqual(problemsOf(overview([], { status: lost })).map(({ text }) => text),
-    ["The source is unreachable", "Tenants and tables outside migrations have no database"]);
+    ["Tenants and tables outside migrations have no database", "The source is unreachable"]);
   lost.clusters.source.state = "retired";
   assert.equal(headline([rated("done")], { status: lost }), "No problems");
 });

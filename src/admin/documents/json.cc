@@ -110,6 +110,7 @@ json::object to_json(const control::Migration& migration, const journal::Owed& o
     out["name"] = migration.name;
     out["tenants"] = strings(migration.scope.tenants);
     out["rest"] = migration.scope.is_rest;
+    out["purpose"] = as_json(control::to_string(migration.purpose));
     out["tables"] =
         json::object{{"allow", patterns(migration.scope.allow, "*.*")}, {"deny", patterns(migration.scope.deny, "")}};
     out["phase"] = as_json(routing::to_string(migration.phase));
@@ -234,6 +235,7 @@ json::object to_json(const control::JobView& job) {
                                  {"rejected", job.record.report.refused},
                                  {"newer_on_shadow", job.record.report.newer_on_shadow},
                                  {"saved_for_undo", job.record.report.saved_for_undo},
+                                 {"future_cells", job.record.report.future_cells},
                                  {"samples", std::move(samples)}};
     if (job.record.error.empty()) {
         out["error"] = nullptr;
@@ -258,7 +260,7 @@ json::object to_json(const control::ChangeReport& report) {
     out["dry_run"] = report.dry_run;
     auto gates = gates_json(report.gates);
     for (std::size_t i = 0; i < gates.size(); ++i) {
-        if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i].gate, report.migration);
+        if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i], report.migration);
     }
     out["gates"] = std::move(gates);
     if (report.to == routing::Phase::target_only) out["left_on_source"] = to_json(report.left_on_source);
@@ -280,12 +282,16 @@ json::array to_json(const std::vector<control::Remaining>& left) {
 json::object to_json(const control::FinishReport& report) {
     const std::string_view next = !report.can_go() ? "move or delete what is left, then repeat the command; `penumbra "
                                                      "migration create NAME --rest` covers all of it"
-                                  : report.served_without_source
-                                      ? "switch the source off"
+                                  : report.served_without_source ? "switch the source off"
+                                  : report.can_retire
+                                      ? "run `penumbra cluster retire source`, then switch the source off"
                                       : "restart penumbra serve with --phase target_only, then switch the source off";
     return {{"can_go", report.can_go()},
             {"served_without_source", report.served_without_source},
             {"left", to_json(report.left)},
+            {"applications", json::object{{"contact_points", strings(report.target.local_nodes)},
+                                          {"local_datacenter", optional_text(report.target.local_datacenter)},
+                                          {"source_datacenter", optional_text(report.source.local_datacenter)}}},
             {"next", as_json(next)}};
 }
 
@@ -341,6 +347,17 @@ json::object to_json(const cluster::OtherClients& clients, const std::vector<std
                                          {"expected", control::is_expected(client, expected)}});
     }
     return {{"connected", std::move(connected)}, {"error", optional_text(clients.problem)}};
+}
+
+json::object preview_json(json::object outcome, bool is_allowed, const std::string& summary) {
+    outcome["dry_run"] = true;
+    outcome["allowed"] = is_allowed;
+    outcome["summary"] = summary;
+    return outcome;
+}
+
+std::string plural(std::uint64_t count, std::string_view noun) {
+    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 json::value latency_json(const metrics::HistogramSnapshot& answers) {

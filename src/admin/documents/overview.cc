@@ -10,6 +10,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/json.h"
 #include "control/store/rows.h"
 
 namespace penumbra::admin {
@@ -80,7 +81,80 @@ void sort_migrations(std::vector<const RatedMigration*>& some, Sort sort) {
     });
 }
 
+/// How many migrations are in each condition.
+struct Service {
+    std::array<std::size_t, 2> served_by = {};  ///< by Side
+    std::size_t unserved = 0;
+    std::size_t without_shadow = 0;  ///< served, and the other cluster is away
+    std::size_t unproven = 0;        ///< served, and the other cluster is up but may lack writes
+    std::uint64_t at_risk = 0;
+    std::optional<control::WallMicros> failed_over_at;
+};
+
+Service service_of(const std::vector<RatedMigration>& all, const std::array<control::ClusterState, 2>& clusters) {
+    Service service;
+    for (const auto& [migration, health] : all) {
+        const auto primary = routing::primary_of(migration->phase);
+        service.at_risk += health.at_risk_listed;
+        service.failed_over_at = std::max(service.failed_over_at, migration->sync.failed_over_at);
+        ++(health.is_served ? service.served_by[static_cast<std::size_t>(primary)] : service.unserved);
+        if (!health.is_served || !routing::is_shadowed(migration->phase)) continue;
+        if (clusters[static_cast<std::size_t>(routing::other(primary))] != control::ClusterState::up) {
+            ++service.without_shadow;
+        } else if (health.sync == control::SyncState::unknown) {
+            ++service.unproven;
+        }
+    }
+    return service;
+}
+
+std::string servers_text(const Service& service, std::optional<routing::Side> rest, bool is_rest_served) {
+    const auto [source, target] = service.served_by;
+    const bool uses_source = source > 0 || (is_rest_served && rest == routing::Side::source);
+    const bool uses_target = target > 0 || (is_rest_served && rest == routing::Side::target);
+    if (!uses_source && !uses_target) return "no tenant is served";
+    if (service.unserved == 0 && (!rest || is_rest_served) && uses_source != uses_target)
+        return fmt::format("all tenants are served by the {}", uses_source ? "source" : "target");
+    const auto share = [&](routing::Side side, std::size_t migrations) {
+        const bool has_rest = is_rest_served && rest == side;
+        return fmt::format("the {} serves {}{}{}", routing::to_string(side),
+                           migrations > 0 ? plural(migrations, "migration") : "",
+                           migrations > 0 && has_rest ? " and " : "", has_rest ? "the rest" : "");
+    };
+    return fmt::format("{}{}{}", uses_target ? share(routing::Side::target, target) : "",
+                       uses_source && uses_target ? "; " : "", uses_source ? share(routing::Side::source, source) : "");
+}
+
+std::string exposure_text(const Service& service) {
+    std::vector<std::string> parts;
+    if (service.without_shadow > 0)
+        parts.push_back(fmt::format("{} on one cluster only", plural(service.without_shadow, "migration")));
+    if (service.unproven > 0)
+        parts.push_back(fmt::format("{} with an unproven shadow", plural(service.unproven, "migration")));
+    if (service.at_risk > 0) parts.push_back(fmt::format("{} at risk", plural(service.at_risk, "write")));
+    return fmt::to_string(fmt::join(parts, "; "));
+}
+
 }  // namespace
+
+boost::json::object serving_json(const std::vector<RatedMigration>& all, std::optional<routing::Phase> rest,
+                                 const std::array<control::ClusterState, 2>& clusters) {
+    const auto service = service_of(all, clusters);
+    const auto rest_side = rest ? std::optional(routing::primary_of(*rest)) : std::nullopt;
+    const bool is_rest_served =
+        rest_side && clusters[static_cast<std::size_t>(*rest_side)] == control::ClusterState::up;
+    auto summary = servers_text(service, rest_side, is_rest_served);
+    boost::json::object out{{"summary", nullptr}, {"exposure", nullptr}, {"failed_over_at", nullptr}};
+    if (service.failed_over_at) {
+        const auto at = control::to_iso(*service.failed_over_at);
+        out["failed_over_at"] = at;
+        summary = fmt::format("failed over at {} UTC; {}", at.substr(at.find('T') + 1, 5), summary);
+    }
+    summary[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(summary[0])));
+    out["summary"] = summary;
+    if (const auto exposure = exposure_text(service); !exposure.empty()) out["exposure"] = exposure;
+    return out;
+}
 
 Result<OverviewQuery> OverviewQuery::parse(const http::Query& query) {
     OverviewQuery out;

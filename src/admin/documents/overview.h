@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -56,6 +57,10 @@ class RecentGrowth {
     std::deque<std::pair<SteadyTime, std::uint64_t>> readings_;  ///< at most one a second, oldest first
 };
 
+/// The answer to an operator's first question: which cluster serves the tenants, and what is exposed. `rest` is the
+/// phase of the rows outside migrations, if there can be any.
+boost::json::object serving_json(const std::vector<RatedMigration>& all, std::optional<routing::Phase> rest,
+                                 const std::array<control::ClusterState, 2>& clusters);
 /// The number of migrations for each phase and severity.
 boost::json::array counts_json(const std::vector<RatedMigration>& all);
 /// The migrations with the most client errors. `total` counts the errors of all clients.

@@ -8,8 +8,20 @@ namespace penumbra::admin {
 
 using control::MoveGate;
 
-std::string remedy_of(MoveGate gate, const std::string& migration) {
-    switch (gate) {
+std::string remedy_of(const control::GateResult& closed, const std::string& migration) {
+    switch (closed.remedy) {
+        case control::Remedy::await_job:
+            return fmt::format("penumbra job watch {}", migration);
+        case control::Remedy::copy:
+            return fmt::format("penumbra copy {}", migration);
+        case control::Remedy::repair:
+            return fmt::format("penumbra verify {} --repair", migration);
+        case control::Remedy::discard_newer:
+            return fmt::format("penumbra verify {} --discard-newer", migration);
+        case control::Remedy::usual:
+            break;
+    }
+    switch (closed.gate) {
         case MoveGate::clusters_reachable:
         case MoveGate::target_reachable:
             return "`penumbra status` shows which nodes are down";
@@ -21,14 +33,14 @@ std::string remedy_of(MoveGate gate, const std::string& migration) {
             return fmt::format("penumbra copy {}", migration);
         case MoveGate::in_step:
         case MoveGate::verified:
-            return fmt::format("penumbra verify {} --repair", migration);
+        case MoveGate::source_compared:
+            return fmt::format("penumbra verify {}", migration);
         case MoveGate::journal_drained:
             return "wait until the pending writes are replayed; `penumbra journal status` shows the progress";
         case MoveGate::nothing_set_aside:
             return fmt::format("`penumbra rejected list {}` shows the rejected writes", migration);
         case MoveGate::no_job_running:
-            return fmt::format("wait for the job to finish; `penumbra migration show {}` shows its progress",
-                               migration);
+            return fmt::format("penumbra job watch {}", migration);
         case MoveGate::tombstones_kept:
             return "raise gc_grace_seconds on the target";
         case MoveGate::ttls_known:
@@ -37,14 +49,12 @@ std::string remedy_of(MoveGate gate, const std::string& migration) {
             return {};
         case MoveGate::reads_mergeable:
             return "restrict these reads to one tenant, or set unmergeable-reads";
-        case MoveGate::source_compared:
-            return fmt::format("penumbra verify {}", migration);
         case MoveGate::users_ready:
             return "`penumbra roles diff` shows the differences, and `penumbra roles copy` adds what is missing";
         case MoveGate::statements_ready:
             return "change these statements in the application";
         case MoveGate::indexes_built:
-            return "wait until every node has built them";
+            return "wait until every node has built them; `penumbra run --wait` does";
         case MoveGate::lifetimes_over:
             return "wait until the TTLs of the copied rows have expired";
     }
@@ -68,9 +78,9 @@ std::string remedy_of(const control::ChangeReport& report) {
     if (closed != report.gates.end() && closed->gate == MoveGate::clusters_reachable &&
         routing::primary_of(report.from) != routing::primary_of(report.to))
         return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`",
-                           remedy_of(closed->gate, report.migration), report.migration,
+                           remedy_of(*closed, report.migration), report.migration,
                            routing::to_string(routing::primary_of(report.to)));
-    return closed == report.gates.end() ? std::string() : remedy_of(closed->gate, report.migration);
+    return closed == report.gates.end() ? std::string() : remedy_of(*closed, report.migration);
 }
 
 }  // namespace penumbra::admin

@@ -11,7 +11,7 @@ namespace penumbra::admin {
 /// For a request that was refused: where to look, by the kind of thing that its path names. Empty: no such place.
 std::string_view remedy_of(Errc code, const std::vector<std::string>& path);
 /// What opens a closed gate of the migration.
-std::string remedy_of(control::MoveGate gate, const std::string& migration);
+std::string remedy_of(const control::GateResult& closed, const std::string& migration);
 /// For a change of phase: the command that opens its first closed gate. Empty where no gate is closed.
 std::string remedy_of(const control::ChangeReport& report);
 

@@ -1,7 +1,6 @@
 #include "admin/handlers/api.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 #include <boost/json.hpp>
@@ -13,51 +12,19 @@
 #include "admin/documents/masking.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
-#include "admin/handlers/failover.h"
-#include "admin/handlers/roles.h"
 #include "admin/handlers/rollouts.h"
-#include "admin/handlers/tenants.h"
-#include "admin/handlers/undo.h"
+#include "admin/handlers/route_table.h"
 #include "admin/routes/routes.h"
 
 namespace penumbra::admin {
 
 namespace json = boost::json;
 using control::Command;
-using control::JobKind;
 
 namespace {
 
 auto no_such_path(const http::Request& request) {
     return fail(Errc::not_found, fmt::format("there is no {} {}", request.method, path_of(request)));
-}
-
-std::optional<Command> parse_command(std::string_view verb) {
-    for (const auto command : {Command::switch_, Command::reverse, Command::complete, Command::cancel}) {
-        if (to_string(command) == verb) return command;
-    }
-    return std::nullopt;
-}
-
-struct SetAsidePath {
-    std::optional<std::string> migration;
-    std::string verb;
-};
-
-/// /v1/set-aside[/VERB] and /v1/migrations/NAME/set-aside[/VERB].
-std::optional<SetAsidePath> set_aside_order(const http::Request& request) {
-    const auto& path = request.path;
-    SetAsidePath found;
-    std::size_t at = 1;
-    if (path.size() > 3 && path[1] == "migrations") {
-        found.migration = path[2];
-        at = 3;
-    }
-    if (path[at] != "set-aside" || path.size() > at + 2) return std::nullopt;
-    if (path.size() == at + 1) return request.method == "GET" ? std::optional(found) : std::nullopt;
-    found.verb = path[at + 1];
-    const bool known = found.verb == "retry" || found.verb == "resync" || found.verb == "drop";
-    return known && request.method == "POST" ? std::optional(found) : std::nullopt;
 }
 
 constexpr std::size_t kJobsShown = 200;
@@ -81,14 +48,6 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
     if (order.reason.size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
     TRY(body.finish());
     return order;
-}
-
-Result<control::JobId> parse_job_id(std::string_view text) {
-    std::uint64_t id = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-    if (error != std::errc() || end != text.data() + text.size())
-        return fail(Errc::not_found, fmt::format("'{}' is not a job id", text.substr(0, 40)));
-    return control::JobId(id);
 }
 
 }  // namespace
@@ -118,105 +77,43 @@ bool Api::is_ready() const {
 }
 
 Task<Result<http::Response>> Api::route(http::Request request, Role role) {
-    if (!find_route(request.method, request.path)) {
-        const auto methods = methods_of(request.path);
-        if (methods.empty()) co_return no_such_path(request);
-        auto response = http::error_response(
-            {Errc::not_found, fmt::format("{} allows {}, not {}", path_of(request), methods, request.method)}, {}, 405);
-        response.headers = {{"Allow", methods}};
-        co_return response;
-    }
-    const auto& path = request.path;
-    const bool get = request.method == "GET";
-    if (path.size() < 2 || path[0] != "v1") co_return no_such_path(request);
-    if (get && path.size() == 2 && path[1] == "events") {
-        auto answer = co_await events(role);
+    const auto* found = find_route(request.method, request.path);
+    if (found && found->handler && has(found->needs)) {
+        const Call call{*this, request, role};
+        auto answering = found->handler(call);
+        auto answer = co_await std::move(answering);
         co_return answer;
     }
-    if (get && path.size() == 2 && path[1] == "overview") {
-        auto answer = co_await overview(request.query, role);
-        co_return answer;
+    const auto methods = methods_of(request.path);
+    if (found || methods.empty()) co_return no_such_path(request);
+    auto response = http::error_response(
+        {Errc::not_found, fmt::format("{} allows {}, not {}", path_of(request), methods, request.method)}, {}, 405);
+    response.headers = {{"Allow", methods}};
+    co_return response;
+}
+
+bool Api::has(Part part) const {
+    switch (part) {
+        case Part::none:
+            return true;
+        case Part::settings:
+            return options_.settings != nullptr;
+        case Part::schema_changes:
+            return options_.schema_changes != nullptr;
+        case Part::schema_copy:
+            return options_.schema_copy != nullptr;
+        case Part::set_aside:
+            return options_.set_aside != nullptr;
+        case Part::undo:
+            return options_.undo != nullptr;
+        case Part::roles:
+            return options_.roles != nullptr;
+        case Part::rollouts:
+            return options_.rollouts != nullptr;
+        case Part::at_risk:
+            return coordinator_.surroundings().evidence.at_risk != nullptr;
     }
-    if (get && path.size() == 2 && path[1] == "status") {
-        auto answer = co_await status();
-        co_return answer;
-    }
-    if (get && path.size() == 2 && path[1] == "settings" && options_.settings) co_return settings();
-    if (path[1] == "schema" && path.size() == 3) {
-        auto answer = co_await schema(std::move(request));
-        co_return answer;
-    }
-    if (get && path.size() == 2 && path[1] == "audit") {
-        auto answer = co_await audit(std::nullopt, request.query);
-        co_return answer;
-    }
-    if (get && path.size() == 2 && path[1] == "journal") {
-        auto answer = co_await journal();
-        co_return answer;
-    }
-    if (get && path.size() == 2 && path[1] == "finish") {
-        auto answer = co_await finish();
-        co_return answer;
-    }
-    if (get && path.size() == 2 && path[1] == "check") {
-        auto answer = co_await check();
-        co_return answer;
-    }
-    if (const auto order = set_aside_order(request); order && options_.set_aside) {
-        auto answer = co_await set_aside(std::move(request), order->migration, order->verb);
-        co_return answer;
-    }
-    if (path.size() > 3 && path[3] == "undo" && options_.undo) {
-        auto answer = co_await handle_undo(options_.undo, std::move(request));
-        co_return answer;
-    }
-    if (path[1] == "rollouts" && options_.rollouts) {
-        auto answer = co_await handle_rollouts(options_.rollouts, std::move(request));
-        co_return answer;
-    }
-    if (path[1] == "roles" && options_.roles) {
-        auto answer = co_await handle_roles(&coordinator_, options_.roles, std::move(request));
-        co_return answer;
-    }
-    if (path[1] == "failover" || path[1] == "clusters" ||
-        (path[1] == "at-risk" && coordinator_.surroundings().evidence.at_risk)) {
-        const auto handler = path[1] == "failover"   ? handle_failover
-                             : path[1] == "clusters" ? handle_cluster
-                                                     : handle_at_risk;
-        auto answer = co_await handler(&coordinator_, std::move(request));
-        co_return answer;
-    }
-    if (path[1] == "source") {
-        auto answer = co_await handle_discovery(&coordinator_, request.query);
-        co_return answer;
-    }
-    if (get && path[1] == "tenants" && path.size() <= 3) co_return tenants(request);
-    if (get && path.size() == 2 && path[1] == "jobs") {
-        auto asked =
-            Listing::parse(request.query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused);
-        CO_TRY(const auto listing, std::move(asked));
-        auto read = co_await jobs_json();
-        CO_TRY(auto jobs, std::move(read));
-        co_return http::json_response(listing.page("jobs", std::move(jobs)));
-    }
-    if (path[1] == "jobs" && path.size() >= 3) {
-        const auto id = parse_job_id(path[2]);
-        CO_TRY(id);
-        if (get && path.size() == 3) {
-            auto job = co_await coordinator_.job(id.value());
-            CO_TRY(const auto view, std::move(job));
-            co_return http::json_response(to_json(view));
-        }
-        if (request.method == "POST" && path.size() == 4) {
-            auto answer = co_await order_job(id.value(), path[3], request.body, request.by);
-            co_return answer;
-        }
-    }
-    if (path[1] == "migrations") {
-        auto answer = co_await migrations(std::move(request));
-        co_return answer;
-    }
-    co_return no_such_path(request);
+    return false;
 }
 
 namespace {
@@ -237,61 +134,23 @@ json::object Api::json_of(const control::Migration& migration, std::int64_t now)
     return out;
 }
 
-Task<Result<http::Response>> Api::migrations(http::Request request) {
-    const auto& path = request.path;
-    const auto now = Shard::here().clock().wall_micros();
-    const bool get = request.method == "GET";
-    const bool post = request.method == "POST";
-    if (path.size() == 2 && get) {
-        auto asked = Listing::parse(request.query, {"phase"}, "name", UnknownParameter::ignored);
-        CO_TRY(const auto listing, std::move(asked));
-        co_return http::json_response(listing.page("migrations", migrations_json(now)));
-    }
-    if (path.size() == 2 && post) {
-        auto answer = co_await create(request.body, request.by);
-        co_return answer;
-    }
-    if (path.size() == 3 && get) {
-        const auto found = coordinator_.find(path[2]);
-        CO_TRY(found);
-        auto shown = json_of(found.value(), now);
-        if (const auto removal = coordinator_.check_removal(found.value()); !removal)
-            shown["delete_refused"] = removal.error().what;
-        co_return http::json_response(shown);
-    }
-    if (path.size() == 3 && request.method == "DELETE") {
-        auto removed = co_await coordinator_.remove(path[2], request.by);
-        CO_TRY(const auto migration, std::move(removed));
-        co_return http::json_response(json_of(migration, now));
-    }
-    if (path.size() == 4 && path[3] == "audit" && get) {
-        auto answer = co_await audit(path[2], request.query);
-        co_return answer;
-    }
-    if (path.size() == 4 && path[3] == "unmatched-tenants") {
-        auto answer = co_await handle_unmatched(&coordinator_, path[2]);
-        co_return answer;
-    }
-    if (path.size() == 4 && post) {
-        if (path[3] == "cleanup") {
-            auto answer = co_await cleanup(path[2], request.body, request.by);
-            co_return answer;
-        }
-        if (path[3] == "copy" || path[3] == "verify") {
-            const auto kind = path[3] == "copy" ? JobKind::copy : JobKind::verify;
-            auto answer = co_await start_job(path[2], kind, request.body, request.by);
-            co_return answer;
-        }
-        if (path[3] == "edit") {
-            auto answer = co_await edit(path[2], request.body, request.by);
-            co_return answer;
-        }
-        if (const auto command = parse_command(path[3])) {
-            auto answer = co_await change(path[2], *command, request.body, request.by);
-            co_return answer;
-        }
-    }
-    co_return no_such_path(request);
+Result<http::Response> Api::list_migrations(const http::Query& query) const {
+    TRY(const auto listing, Listing::parse(query, {"phase"}, "name", UnknownParameter::ignored));
+    return http::json_response(listing.page("migrations", migrations_json(Shard::here().clock().wall_micros())));
+}
+
+Result<http::Response> Api::show_migration(const std::string& name) const {
+    TRY(const auto migration, coordinator_.find(name));
+    auto shown = json_of(migration, Shard::here().clock().wall_micros());
+    const auto removal = coordinator_.check_removal(migration);
+    shown["delete_refused"] = removal ? json::value() : json::value(removal.error().what);
+    return http::json_response(shown);
+}
+
+Task<Result<http::Response>> Api::remove(std::string name, std::string by) {
+    auto removed = co_await coordinator_.remove(std::move(name), std::move(by));
+    CO_TRY(const auto migration, std::move(removed));
+    co_return http::json_response(json_of(migration, Shard::here().clock().wall_micros()));
 }
 
 Task<Result<http::Response>> Api::change(std::string name, Command command, std::string body, std::string by) {
@@ -402,6 +261,8 @@ Task<json::object> Api::status_without_migrations() {
     out["default_phase"] = as_json(routing::to_string(coordinator_.options().default_phase));
     out["epoch"] = coordinator_.epoch().value();
     out["rest_served"] = surroundings.cluster(routing::primary_of(coordinator_.options().default_phase)).is_up();
+    const auto* catch_all = coordinator_.catch_all();
+    out["rest_migration"] = catch_all ? json::value(catch_all->name) : json::value();
     const auto cluster = [this](const control::ClusterView& view, routing::Side side) {
         auto one = to_json(view.status());
         one["state"] = as_json(control::to_string(coordinator_.health().state_of(side)));
@@ -438,8 +299,11 @@ Task<json::object> Api::status_without_migrations() {
 Task<json::object> Api::status_json() {
     auto out = co_await status_without_migrations();
     const auto now = Shard::here().clock().wall_micros();
+    const auto all = rated_migrations();
+    out["serving"] = serving_of(all);
     json::array migrations;
-    for (const auto& migration : coordinator_.list()) {
+    for (const auto& rated : all) {
+        const auto& migration = *rated.migration;
         json::object one;
         one["name"] = migration.name;
         one["phase"] = as_json(routing::to_string(migration.phase));
@@ -449,14 +313,14 @@ Task<json::object> Api::status_json() {
         one["oldest_owed_seconds"] = seconds_since(its.oldest_appended_at, now);
         one["job"] = job_of(coordinator_, migration);
         one["failed_job"] = failure_of(migration);
-        one["health"] = to_json(coordinator_.health().of(migration), migration);
+        one["health"] = to_json(rated.health, migration);
         migrations.push_back(std::move(one));
     }
     out["migrations"] = std::move(migrations);
     co_return out;
 }
 
-Task<http::Response> Api::finish() {
+Task<Result<http::Response>> Api::finish() {
     const auto report = co_await coordinator_.finish();
     co_return http::json_response(to_json(report));
 }

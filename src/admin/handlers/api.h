@@ -8,6 +8,7 @@
 #include <boost/json/fwd.hpp>
 
 #include "admin/documents/overview.h"
+#include "admin/handlers/route_table.h"
 #include "admin/routes/access.h"
 #include "config/registry.h"
 #include "control/coordinator.h"
@@ -62,7 +63,10 @@ class Api {
     void show_fleet(std::function<control::FleetStatus()> fleet) { fleet_ = std::move(fleet); }
 
   private:
+    friend std::span<const Route> routes();
+
     Task<Result<http::Response>> route(http::Request request, Role role);
+    bool has(Part part) const;
     Task<Result<http::Response>> status();
     /// api_overview.cc
     Task<Result<http::Response>> overview(http::Query query, Role role);
@@ -71,30 +75,41 @@ class Api {
     Task<Result<boost::json::array>> jobs_json();
     boost::json::array migrations_json(std::int64_t now) const;
     boost::json::object json_of(const control::Migration& migration, std::int64_t now) const;
+    std::vector<RatedMigration> rated_migrations() const;
+    boost::json::object serving_of(const std::vector<RatedMigration>& all) const;
     Task<boost::json::object> status_json();
     Task<boost::json::object> status_without_migrations();
-    Task<Result<http::Response>> migrations(http::Request request);
+    Result<http::Response> list_migrations(const http::Query& query) const;
+    Result<http::Response> show_migration(const std::string& name) const;
+    Task<Result<http::Response>> remove(std::string name, std::string by);
     Task<Result<http::Response>> change(std::string name, control::Command command, std::string body, std::string by);
     /// api_scopes.cc
     Task<Result<http::Response>> create(std::string body, std::string by);
     Task<Result<http::Response>> edit(std::string name, std::string body, std::string by);
     /// api_check.cc
     Task<Result<http::Response>> check();
-    /// api_jobs.cc. `verb`: stop, pause, resume or pace.
+    /// api_jobs.cc
     Task<Result<http::Response>> start_job(std::string name, control::JobKind kind, std::string body, std::string by);
-    Task<Result<http::Response>> order_job(control::JobId id, std::string verb, std::string body, std::string by);
+    Task<Result<http::Response>> list_jobs(http::Query query);
+    Task<Result<http::Response>> show_job(http::Request request);
+    Task<Result<http::Response>> stop_job(http::Request request);
+    /// Without `paused`, the body has the new limits.
+    Task<Result<http::Response>> pace_job(http::Request request, std::optional<bool> paused);
     Task<Result<http::Response>> cleanup(std::string name, std::string body, std::string by);
     Result<http::Response> tenants(const http::Request& request) const;
     Task<Result<http::Response>> journal();
-    Task<http::Response> finish();
-    /// `verb`: empty to list; retry, resync or drop.
-    Task<Result<http::Response>> set_aside(http::Request request, std::optional<std::string> migration,
-                                           std::string verb);
+    Task<Result<http::Response>> finish();
+    Task<Result<http::Response>> list_set_aside(http::Request request);
+    using SetAsideAction = Task<Result<control::SetAsideReport>> (control::SetAside::*)(control::SetAsideOrder);
+    /// `participle` is a literal, for the summary of a dry run.
+    Task<Result<http::Response>> order_set_aside(http::Request request, SetAsideAction action,
+                                                 std::string_view participle);
     /// api_audit.cc. Without a migration: of all.
     Task<Result<http::Response>> audit(std::optional<std::string> migration, http::Query query);
     http::Response settings() const;
     /// api_schema.cc
-    Task<Result<http::Response>> schema(http::Request request);
+    Task<Result<http::Response>> schema_diff();
+    Task<Result<http::Response>> schema_copy(http::Request request);
     http::Response schema_changes() const;
 
     control::Coordinator& coordinator_;

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "admin/documents/listing.h"
 #include "admin/handlers/api.h"
+#include "control/store/rows.h"
 
 namespace penumbra::admin {
 
@@ -56,6 +58,31 @@ boost::json::object cleanup_json(const control::CleanupPlan& plan) {
             {"obstacles", boost::json::array(plan.obstacles.begin(), plan.obstacles.end())}};
 }
 
+Result<http::Response> preview_job(const control::Coordinator& coordinator, const std::string& name, JobKind kind,
+                                   bool repair) {
+    TRY(const auto migration, coordinator.find(name));
+    TRY(coordinator.check_job(migration, kind, repair));
+    const auto shadow = routing::to_string(routing::other(routing::primary_of(migration.phase)));
+    const auto effect = kind == JobKind::copy ? fmt::format("copied to the {}", shadow)
+                        : repair              ? fmt::format("compared, and differences repaired on the {}", shadow)
+                                              : std::string("compared");
+    return http::json_response(preview_json({}, true, fmt::format("{} would be {}", migration.name, effect)));
+}
+
+Result<control::JobId> parse_job_id(std::string_view text) {
+    if (const auto id = control::parse_number(text)) return control::JobId(*id);
+    return fail(Errc::not_found, fmt::format("'{}' is not a job id", text.substr(0, 40)));
+}
+
+Result<control::PaceChange> parse_pace(std::string_view text) {
+    TRY(auto body, Body::parse(text));
+    TRY(const auto change, pace_of(body));
+    TRY(body.finish());
+    if (!change.rows_per_second && !change.parallelism)
+        return fail(Errc::invalid_argument, "nothing to change: set \"rows_per_second\" or \"parallelism\"");
+    return change;
+}
+
 }  // namespace
 
 Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
@@ -76,8 +103,10 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
     }
     auto pace = pace_of(members);
     CO_TRY(const auto change, std::move(pace));
+    CO_TRY(const bool dry_run, members.boolean("dry_run"));
     auto finished = members.finish();
     CO_TRY(std::move(finished));
+    if (dry_run) co_return preview_job(coordinator_, name, kind, repair);
     auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer, extent);
     CO_TRY(const auto view, std::move(started));
     co_return http::json_response(to_json(view), 202);
@@ -109,30 +138,36 @@ Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, st
     co_return http::json_response(to_json(view), 202);
 }
 
-Task<Result<http::Response>> Api::order_job(control::JobId id, std::string verb, std::string body, std::string by) {
-    if (verb == "stop") {
-        auto stopped = co_await coordinator_.stop_job(id, std::move(by));
-        CO_TRY(const auto view, std::move(stopped));
-        co_return http::json_response(to_json(view));
-    }
+Task<Result<http::Response>> Api::list_jobs(http::Query query) {
+    auto asked = Listing::parse(query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused);
+    CO_TRY(const auto listing, std::move(asked));
+    auto read = co_await jobs_json();
+    CO_TRY(auto jobs, std::move(read));
+    co_return http::json_response(listing.page("jobs", std::move(jobs)));
+}
+
+Task<Result<http::Response>> Api::show_job(http::Request request) {
+    CO_TRY(const auto id, parse_job_id(request.path[2]));
+    auto job = co_await coordinator_.job(id);
+    CO_TRY(const auto view, std::move(job));
+    co_return http::json_response(to_json(view));
+}
+
+Task<Result<http::Response>> Api::stop_job(http::Request request) {
+    CO_TRY(const auto id, parse_job_id(request.path[2]));
+    auto stopped = co_await coordinator_.stop_job(id, std::move(request.by));
+    CO_TRY(const auto view, std::move(stopped));
+    co_return http::json_response(to_json(view));
+}
+
+Task<Result<http::Response>> Api::pace_job(http::Request request, std::optional<bool> paused) {
+    CO_TRY(const auto id, parse_job_id(request.path[2]));
     control::PaceChange change;
-    if (verb == "pause" || verb == "resume") {
-        change.paused = verb == "pause";
-    } else if (verb == "pace") {
-        auto parsed = Body::parse(body);
-        CO_TRY(auto members, std::move(parsed));
-        auto pace = pace_of(members);
-        CO_TRY(change, std::move(pace));
-        auto finished = members.finish();
-        CO_TRY(std::move(finished));
-        if (!change.rows_per_second && !change.parallelism) {
-            co_return fail(Errc::invalid_argument, "nothing to change: set \"rows_per_second\" or \"parallelism\"");
-        }
-    } else {
-        co_return fail(Errc::not_found,
-                       fmt::format("there is no POST /v1/jobs/{}/{}", id.value(), http::encode_segment(verb)));
+    change.paused = paused;
+    if (!paused) {
+        CO_TRY(change, parse_pace(request.body));
     }
-    auto changed = co_await coordinator_.change_pace(id, change, std::move(by));
+    auto changed = co_await coordinator_.change_pace(id, change, std::move(request.by));
     CO_TRY(const auto view, std::move(changed));
     co_return http::json_response(to_json(view));
 }

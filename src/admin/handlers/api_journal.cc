@@ -110,6 +110,7 @@ Result<ParsedOrder> parse_order(const std::optional<std::string>& migration, std
     parsed.order.reason = reason.value_or("");
     TRY(parsed.confirm, body.text("confirm"));
     TRY(parsed.all, body.boolean("all"));
+    TRY(parsed.order.dry_run, body.boolean("dry_run"));
     TRY(body.finish());
     return parsed;
 }
@@ -119,11 +120,16 @@ Status check_drop(const ParsedOrder& parsed) {
     const auto wanted = parsed.order.migration.value_or("all migrations");
     if (parsed.order.entries.empty() && !parsed.all)
         return fail(Errc::invalid_argument, "list the writes to drop in \"entries\", or set \"all\": true");
-    if (parsed.confirm != wanted)
+    if (parsed.confirm != wanted && !parsed.order.dry_run)
         return fail(
             Errc::invalid_argument,
             fmt::format("dropped writes never reach the cluster; to confirm, set \"confirm\" to \"{}\"", wanted));
     return ok();
+}
+
+/// Of /v1/migrations/NAME/set-aside; nothing for /v1/set-aside.
+std::optional<std::string> migration_in(const http::Request& request) {
+    return request.path[1] == "migrations" ? std::optional(request.path[2]) : std::nullopt;
 }
 
 }  // namespace
@@ -160,44 +166,40 @@ Task<Result<http::Response>> Api::journal() {
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::set_aside(http::Request request, std::optional<std::string> migration,
-                                            std::string verb) {
-    auto& entries = *options_.set_aside;
-    if (request.method == "GET" && verb.empty()) {
-        auto asked = Listing::parse(request.query, {}, "", UnknownParameter::ignored);
-        CO_TRY(const auto listing, std::move(asked));
-        auto listed = co_await entries.list(migration, kListed);
-        CO_TRY(const auto views, std::move(listed));
-        json::array all;
-        for (const auto& view : views) all.push_back(to_json(view));
-        auto out = listing.page("set_aside", std::move(all));
-        // Of which `all` is only the beginning.
-        out["total"] = coordinator_.surroundings().owed.total().set_aside;
-        if (migration) {
-            const auto found = coordinator_.find(*migration);
-            CO_TRY(found);
-            out["total"] = coordinator_.owed(found.value()).set_aside;
-        }
-        co_return http::json_response(out);
+Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
+    const auto migration = migration_in(request);
+    auto asked = Listing::parse(request.query, {}, "", UnknownParameter::ignored);
+    CO_TRY(const auto listing, std::move(asked));
+    auto listed = co_await options_.set_aside->list(migration, kListed);
+    CO_TRY(const auto views, std::move(listed));
+    json::array all;
+    for (const auto& view : views) all.push_back(to_json(view));
+    auto out = listing.page("set_aside", std::move(all));
+    // Of which `all` is only the beginning.
+    out["total"] = coordinator_.surroundings().owed.total().set_aside;
+    if (migration) {
+        const auto found = coordinator_.find(*migration);
+        CO_TRY(found);
+        out["total"] = coordinator_.owed(found.value()).set_aside;
     }
-    auto order = parse_order(migration, request.body);
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> Api::order_set_aside(http::Request request, SetAsideAction action,
+                                                  std::string_view participle) {
+    auto order = parse_order(migration_in(request), request.body);
     CO_TRY(auto parsed, std::move(order));
     parsed.order.by = std::move(request.by);
-    if (verb == "drop") {
-        auto checked = check_drop(parsed);
-        CO_TRY(std::move(checked));
-        auto dropped = co_await entries.drop(std::move(parsed.order));
-        CO_TRY(const auto report, std::move(dropped));
-        co_return http::json_response(to_json(report));
+    if (action == &control::SetAside::drop) {
+        CO_TRY(check_drop(parsed));
     }
-    if (verb == "resync") {
-        auto ordered = co_await entries.resync(std::move(parsed.order));
-        CO_TRY(const auto report, std::move(ordered));
-        co_return http::json_response(to_json(report));
-    }
-    auto offered = co_await entries.retry(std::move(parsed.order));
-    CO_TRY(const auto report, std::move(offered));
-    co_return http::json_response(to_json(report));
+    auto acting = (options_.set_aside->*action)(parsed.order);
+    auto done = co_await std::move(acting);
+    CO_TRY(const auto report, std::move(done));
+    if (!parsed.order.dry_run) co_return http::json_response(to_json(report));
+    auto summary = fmt::format("{} would be {}", plural(report.done.size(), "rejected write"), participle);
+    if (!report.failed.empty()) summary = fmt::format("there is no entry {}", report.failed.front().entry);
+    co_return http::json_response(preview_json(to_json(report), report.failed.empty(), summary));
 }
 
 }  // namespace penumbra::admin

@@ -19,15 +19,27 @@ void keep_members_of(const control::Rollout& rollout, std::vector<const RatedMig
 
 }  // namespace
 
+std::vector<RatedMigration> Api::rated_migrations() const {
+    std::vector<RatedMigration> all;
+    all.reserve(coordinator_.book().all().size());
+    for (const auto& entry : coordinator_.book().all())
+        all.push_back({&entry.second, coordinator_.health().of(entry.second)});
+    return all;
+}
+
+boost::json::object Api::serving_of(const std::vector<RatedMigration>& all) const {
+    const auto& health = coordinator_.health();
+    const auto rest = coordinator_.catch_all() ? std::nullopt : std::optional(coordinator_.options().default_phase);
+    return serving_json(all, rest, {health.state_of(routing::Side::source), health.state_of(routing::Side::target)});
+}
+
 Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
     auto parsed = OverviewQuery::parse(query);
     CO_TRY(const auto asked, std::move(parsed));
     auto status_object = co_await status_without_migrations();
 
-    std::vector<RatedMigration> all;
-    all.reserve(coordinator_.book().all().size());
-    for (const auto& entry : coordinator_.book().all())
-        all.push_back({&entry.second, coordinator_.health().of(entry.second)});
+    const auto all = rated_migrations();
+    status_object["serving"] = serving_of(all);
     auto found = asked.select(all);
     if (asked.rollout && options_.rollouts) {
         auto named = options_.rollouts->find(*asked.rollout);

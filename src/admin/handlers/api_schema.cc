@@ -54,50 +54,44 @@ http::Response Api::schema_changes() const {
     return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::schema(http::Request request) {
-    const auto& verb = request.path[2];
-    const bool get = request.method == "GET";
-    if (get && verb == "changes" && options_.schema_changes) co_return schema_changes();
-    if (get && verb == "diff" && options_.schema_copy) {
-        auto compared = co_await options_.schema_copy->diff();
-        CO_TRY(const auto found, std::move(compared));
-        json::object out;
-        out["from"] = as_json(routing::to_string(found.from));
-        out["to"] = as_json(routing::to_string(routing::other(found.from)));
-        out["differences"] = as_array(found.problems);
-        out["surplus"] = as_array(found.surplus);
-        out["not_carried"] = as_array(found.not_carried);
-        co_return http::json_response(out);
+Task<Result<http::Response>> Api::schema_diff() {
+    auto compared = co_await options_.schema_copy->diff();
+    CO_TRY(const auto found, std::move(compared));
+    json::object out;
+    out["from"] = as_json(routing::to_string(found.from));
+    out["to"] = as_json(routing::to_string(routing::other(found.from)));
+    out["differences"] = as_array(found.problems);
+    out["surplus"] = as_array(found.surplus);
+    out["not_carried"] = as_array(found.not_carried);
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> Api::schema_copy(http::Request request) {
+    auto parsed = Body::parse(request.body);
+    CO_TRY(auto body, std::move(parsed));
+    auto flag = body.boolean("dry_run");
+    CO_TRY(const bool dry_run, std::move(flag));
+    CO_TRY(body.finish());
+    using DryRun = schema::SchemaCopy::DryRun;
+    auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no);
+    if (!dry_run) {
+        auto entry = audit_of(copied, request.by);
+        const auto noted = co_await coordinator_.note_in_audit(std::move(entry));
+        // The schema has changed all the same, and the answer says how.
+        if (!noted) log_.error("cannot write the schema copy to the audit log", {kv("error", noted.error())});
     }
-    if (request.method == "POST" && verb == "copy" && options_.schema_copy) {
-        auto parsed = Body::parse(request.body);
-        CO_TRY(auto body, std::move(parsed));
-        auto flag = body.boolean("dry_run");
-        CO_TRY(const bool dry_run, std::move(flag));
-        CO_TRY(body.finish());
-        using DryRun = schema::SchemaCopy::DryRun;
-        auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no);
-        if (!dry_run) {
-            auto entry = audit_of(copied, request.by);
-            const auto noted = co_await coordinator_.note_in_audit(std::move(entry));
-            // The schema has changed all the same, and the answer says how.
-            if (!noted) log_.error("cannot write the schema copy to the audit log", {kv("error", noted.error())});
-        }
-        CO_TRY(const auto report, std::move(copied));
-        json::array steps;
-        for (const auto& step : report.steps) steps.push_back(as_object(step));
-        json::object out;
-        out["from"] = as_json(routing::to_string(report.from));
-        out["to"] = as_json(routing::to_string(routing::other(report.from)));
-        out["dry_run"] = dry_run;
-        out["steps"] = std::move(steps);
-        out["left"] = as_array(report.left);
-        out["not_carried"] = as_array(report.not_carried);
-        out["nodes_agree"] = report.nodes_agree;
-        co_return http::json_response(out);
-    }
-    co_return fail(Errc::not_found,
-                   fmt::format("there is no {} /v1/schema/{}", request.method, http::encode_segment(verb)));
+    CO_TRY(const auto report, std::move(copied));
+    json::array steps;
+    for (const auto& step : report.steps) steps.push_back(as_object(step));
+    json::object out;
+    out["from"] = as_json(routing::to_string(report.from));
+    out["to"] = as_json(routing::to_string(routing::other(report.from)));
+    out["dry_run"] = dry_run;
+    out["steps"] = std::move(steps);
+    out["left"] = as_array(report.left);
+    out["not_carried"] = as_array(report.not_carried);
+    out["nodes_agree"] = report.nodes_agree;
+    co_return http::json_response(out);
 }
 
 }  // namespace penumbra::admin

@@ -24,11 +24,16 @@ Result<std::vector<routing::TablePattern>> parse_patterns(const std::vector<std:
 struct Said {
     control::ScopeEdit scope;
     bool dry_run = false;
+    std::optional<control::Purpose> purpose;
 };
 
 Result<Said> parse_scope(Body& body) {
     Said said;
     TRY(said.dry_run, body.boolean("dry_run"));
+    TRY(const auto purpose, body.text("purpose"));
+    if (purpose) {
+        TRY(said.purpose, control::parse_purpose(*purpose));
+    }
     if (body.has("tenants")) {
         TRY(said.scope.tenants, body.texts("tenants"));
     }
@@ -87,6 +92,7 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     if (fleet_) order.older_proxy = older_proxy_in(fleet_());
     order.name = std::move(*name);
     order.by = std::move(by);
+    order.purpose = said.purpose.value_or(control::Purpose::move);
     order.scope.tenants = std::move(said.scope.tenants).value_or(std::vector<std::string>());
     order.scope.allow = std::move(said.scope.allow).value_or(std::vector<routing::TablePattern>());
     order.scope.deny = std::move(said.scope.deny).value_or(std::vector<routing::TablePattern>());
@@ -119,6 +125,16 @@ Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::
     CO_TRY(said.scope.remove_tenants, std::move(removed));
     auto finished = members.finish();
     CO_TRY(std::move(finished));
+    if (said.purpose) {
+        const auto& edit = said.scope;
+        if (edit.tenants || edit.allow || edit.deny || !edit.add_tenants.empty() || !edit.remove_tenants.empty())
+            co_return fail(Errc::invalid_argument, "change the purpose and the scope in separate commands");
+        auto set = co_await coordinator_.set_purpose(std::move(name), *said.purpose, said.dry_run, std::move(by));
+        CO_TRY(const auto migration, std::move(set));
+        auto out = json_of(migration, Shard::here().clock().wall_micros());
+        out["dry_run"] = said.dry_run;
+        co_return http::json_response(out);
+    }
     const std::string nobody;
     auto tried = co_await coordinator_.edit(name, said.scope, true, nobody);
     CO_TRY(const auto planned, std::move(tried));

@@ -49,11 +49,8 @@ json::object failover_json(const control::Coordinator& coordinator, const contro
                      {"epoch", coordinator.epoch().value()},
                      {"took_ms", std::chrono::duration<double, std::milli>(report.took).count()}};
     json::array notes;
-    if (const auto state = coordinator.health().state_of(order.to); state != control::ClusterState::up)
-        notes.emplace_back(
-            fmt::format("The {} is {}. A failover requires it to be up.", survivor, control::to_string(state)));
     if (const auto rest = coordinator.options().default_phase;
-        routing::primary_of(rest) != order.to && order.names.empty()) {
+        routing::primary_of(rest) != order.to && order.names.empty() && !coordinator.catch_all()) {
         notes.emplace_back(
             routing::is_shadowed(rest)
                 ? fmt::format("Tenants outside migrations follow --phase. Restart with --phase {} to fail them over.",
@@ -84,7 +81,10 @@ struct AtRiskSelection {
     std::optional<routing::ScopeId> scope;
     std::string migration;
     std::uint64_t after = 0;
+    bool dry_run = false;
 };
+
+constexpr std::size_t kAtRiskPage = 1000;
 
 Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, const http::Request& request) {
     AtRiskSelection selection;
@@ -103,12 +103,13 @@ Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, c
         TRY(auto body, Body::parse(request.body));
         TRY(name, body.text("migration"));
         TRY(const bool all, body.boolean("all"));
+        TRY(selection.dry_run, body.boolean("dry_run"));
         TRY(body.finish());
         if (all == name.has_value()) return fail(Errc::invalid_argument, R"(give either "migration" or "all": true)");
     }
     if (!name) return selection;
     TRY(const auto migration, coordinator.find(*name));
-    return AtRiskSelection{migration.id, migration.name, selection.after};
+    return AtRiskSelection{migration.id, migration.name, selection.after, selection.dry_run};
 }
 
 json::array at_risk_json(const control::Coordinator& coordinator, const std::vector<sync::AtRiskWrite>& writes) {
@@ -127,12 +128,36 @@ json::array at_risk_json(const control::Coordinator& coordinator, const std::vec
     return out;
 }
 
-Result<control::ClusterOrder> parse_cluster_order(const http::Request& request) {
+Task<Result<std::vector<sync::AtRiskWrite>>> read_at_risk(control::Coordinator* coordinator,
+                                                          AtRiskSelection selection) {
+    auto read = [log = coordinator->surroundings().evidence.at_risk, selection] {
+        return log->list(selection.scope, selection.after, kAtRiskPage);
+    };
+    auto listed = co_await call_on(coordinator->surroundings().background, std::move(read));
+    co_return listed;
+}
+
+Task<Result<http::Response>> preview_at_risk_drop(control::Coordinator* coordinator, AtRiskSelection selection) {
+    std::uint64_t total = 0;
+    for (selection.after = 0;;) {
+        auto listed = co_await read_at_risk(coordinator, selection);
+        CO_TRY(const auto writes, std::move(listed));
+        if (writes.empty()) break;
+        total += writes.size();
+        selection.after = writes.back().id;
+    }
+    json::object out;
+    out["done"] = total;
+    co_return http::json_response(
+        preview_json(std::move(out), true, plural(total, "at-risk write") + " would be dropped"));
+}
+
+Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, ClusterAction action) {
     control::ClusterOrder order{.by = request.by};
     TRY(order.cluster, parse_side(request.path[2], Errc::not_found));
     TRY(auto body, Body::parse(request.body));
     TRY(order.dry_run, body.boolean("dry_run"));
-    if (request.path.back() == "adopt") {
+    if (action == &control::ClusterLifecycle::adopt) {
         TRY(order.force, body.boolean("force"));
     }
     TRY(order.reason, parse_reason(body));
@@ -150,18 +175,22 @@ Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, 
     co_return http::json_response(failover_json(*coordinator, order, report));
 }
 
-Task<Result<http::Response>> handle_at_risk(control::Coordinator* coordinator, http::Request request) {
-    constexpr std::size_t kPage = 1000;
+Task<Result<http::Response>> list_at_risk(control::Coordinator* coordinator, http::Request request) {
     auto parsed = parse_at_risk(*coordinator, request);
     CO_TRY(const auto selection, std::move(parsed));
-    auto* log = coordinator->surroundings().evidence.at_risk;
+    auto listed = co_await read_at_risk(coordinator, selection);
+    CO_TRY(const auto writes, std::move(listed));
     json::object out;
-    if (request.method == "GET") {
-        auto read = [log, selection] { return log->list(selection.scope, selection.after, kPage); };
-        auto listed = co_await call_on(coordinator->surroundings().background, std::move(read));
-        CO_TRY(const auto writes, std::move(listed));
-        out["at_risk"] = at_risk_json(*coordinator, writes);
-        co_return http::json_response(out);
+    out["at_risk"] = at_risk_json(*coordinator, writes);
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> drop_at_risk(control::Coordinator* coordinator, http::Request request) {
+    auto parsed = parse_at_risk(*coordinator, request);
+    CO_TRY(const auto selection, std::move(parsed));
+    if (selection.dry_run) {
+        auto preview = co_await preview_at_risk_drop(coordinator, selection);
+        co_return preview;
     }
     control::AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
@@ -171,15 +200,16 @@ Task<Result<http::Response>> handle_at_risk(control::Coordinator* coordinator, h
     entry.outcome = "done";
     auto noted = co_await coordinator->note_in_audit(std::move(entry));
     CO_TRY(std::move(noted));
-    out["done"] = log->drop(selection.scope);
+    json::object out;
+    out["done"] = coordinator->surroundings().evidence.at_risk->drop(selection.scope);
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, http::Request request) {
-    auto parsed = parse_cluster_order(request);
+Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, ClusterAction action,
+                                            http::Request request) {
+    auto parsed = parse_cluster_order(request, action);
     CO_TRY(const auto order, std::move(parsed));
-    auto running =
-        request.path.back() == "adopt" ? coordinator->lifecycle().adopt(order) : coordinator->lifecycle().retire(order);
+    auto running = (coordinator->lifecycle().*action)(order);
     auto ran = co_await std::move(running);
     CO_TRY(const auto report, std::move(ran));
     json::object out;

@@ -56,7 +56,9 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
     TRY(spec.waits, body.boolean("wait"));
     TRY(spec.repairs, body.boolean("repair"));
     TRY(spec.discards_newer, body.boolean("discard_newer"));
-    spec.repairs |= spec.discards_newer;
+    TRY(spec.is_preloaded, body.boolean("preloaded"));
+    TRY(spec.allows_empty, body.boolean("allow_empty"));
+    spec.repairs |= spec.discards_newer || spec.is_preloaded;
     TRY(spec.rows_per_second, body.number("rows_per_second"));
     TRY(spec.parallelism, body.number("parallelism"));
     if (spec.parallelism.value_or(0) > 64) return fail(Errc::invalid_argument, "\"parallelism\" must be at most 64");
@@ -143,14 +145,9 @@ boost::json::object with_events(const Rollout& rollout, std::uint64_t after) {
     return out;
 }
 
-Result<http::Response> show_rollout(const Rollout& rollout, const http::Query& query) {
-    std::optional<std::uint64_t> after;
-    for (const auto& [name, value] : query) {
-        after = control::parse_number(value);
-        if (name != "after" || !after)
-            return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an event");
-    }
-    return http::json_response(after ? with_events(rollout, *after) : with_plan(rollout));
+Result<std::uint64_t> rollout_id(const http::Request& request) {
+    if (const auto id = control::parse_number(request.path[2])) return *id;
+    return fail(Errc::not_found, "a rollout id must be a number");
 }
 
 }  // namespace
@@ -165,34 +162,42 @@ boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t 
     return all;
 }
 
-Task<Result<http::Response>> handle_rollouts(control::Rollouts* rollouts, http::Request request) {
-    const auto& path = request.path;
-    if (path.size() == 2 && request.method == "GET") {
-        boost::json::object out;
-        out["rollouts"] = rollouts_json(*rollouts, control::Rollouts::kKeptEnded);
-        co_return http::json_response(out);
+http::Response list_rollouts(const control::Rollouts& rollouts) {
+    return http::json_response(
+        boost::json::object{{"rollouts", rollouts_json(rollouts, control::Rollouts::kKeptEnded)}});
+}
+
+Result<http::Response> show_rollout(const control::Rollouts& rollouts, const http::Request& request) {
+    TRY(const auto id, rollout_id(request));
+    TRY(const auto rollout, rollouts.find(id));
+    std::optional<std::uint64_t> after;
+    for (const auto& [name, value] : request.query) {
+        after = control::parse_number(value);
+        if (name != "after" || !after)
+            return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an event");
     }
-    if (path.size() == 2) {
-        auto parsed = parse_rollout(request);
-        CO_TRY(auto asked, std::move(parsed));
-        const bool dry_run = asked.dry_run;
-        auto made = co_await rollouts->create(std::move(asked));
-        CO_TRY(const auto created, std::move(made));
-        auto out = with_plan(*created.rollout);
-        out["joined"] = created.is_joined;
-        out["dry_run"] = dry_run;
-        co_return http::json_response(out);
-    }
-    const auto id = control::parse_number(path[2]);
-    if (!id) co_return fail(Errc::not_found, "a rollout id must be a number");
-    if (path.size() == 3) {
-        auto found = rollouts->find(*id);
-        CO_TRY(const auto rollout, std::move(found));
-        co_return show_rollout(*rollout, request.query);
-    }
-    using Order = control::Rollouts::Order;
-    const auto order = path[3] == "pause" ? Order::pause : path[3] == "resume" ? Order::resume : Order::cancel;
-    auto ordered = co_await rollouts->order(*id, order, request.by);
+    auto out = after ? with_events(*rollout, *after) : with_plan(*rollout);
+    const auto active = rollout->check_active();
+    out["order_refused"] = text_or_null(active ? std::string() : active.error().what);
+    return http::json_response(out);
+}
+
+Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::Request request) {
+    auto parsed = parse_rollout(request);
+    CO_TRY(auto asked, std::move(parsed));
+    const bool dry_run = asked.dry_run;
+    auto made = co_await rollouts->create(std::move(asked));
+    CO_TRY(const auto created, std::move(made));
+    auto out = with_plan(*created.rollout);
+    out["joined"] = created.is_joined;
+    out["dry_run"] = dry_run;
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> order_rollout(control::Rollouts* rollouts, control::Rollouts::Order order,
+                                           http::Request request) {
+    CO_TRY(const auto id, rollout_id(request));
+    auto ordered = co_await rollouts->order(id, order, request.by);
     CO_TRY(const auto rollout, std::move(ordered));
     co_return http::json_response(rollout_json(*rollout));
 }

@@ -10,8 +10,11 @@ namespace penumbra::admin {
 /// In /v1/events and /v1/overview.
 inline constexpr std::size_t kEndedRolloutsShown = 5;
 
-/// Serves /v1/rollouts and the routes below it.
-Task<Result<http::Response>> handle_rollouts(control::Rollouts* rollouts, http::Request request);
+http::Response list_rollouts(const control::Rollouts& rollouts);
+Result<http::Response> show_rollout(const control::Rollouts& rollouts, const http::Request& request);
+Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::Request request);
+Task<Result<http::Response>> order_rollout(control::Rollouts* rollouts, control::Rollouts::Order order,
+                                           http::Request request);
 
 /// All active rollouts and the `ended` latest others, newest first, without their plans and events.
 boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t ended);

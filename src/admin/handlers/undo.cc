@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include <boost/json.hpp>
+#include <fmt/format.h>
 
 #include "admin/documents/json.h"
 
@@ -20,8 +21,7 @@ Result<std::int64_t> parse_undo_cursor(const http::Query& query) {
     return after;
 }
 
-Result<control::RepairUndo::Selection> parse_undo_selection(std::string_view text) {
-    TRY(auto body, Body::parse(text));
+Result<control::RepairUndo::Selection> parse_undo_selection(Body& body) {
     TRY(auto ids, body.numbers("entries"));
     TRY(const bool all, body.boolean("all"));
     TRY(const auto after, body.number("after"));
@@ -48,23 +48,36 @@ boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_sec
 
 }  // namespace
 
-Task<Result<http::Response>> handle_undo(control::RepairUndo* undo, http::Request request) {
-    const auto& migration = request.path[2];
+Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request request) {
+    auto parsed = parse_undo_cursor(request.query);
+    CO_TRY(const auto after, std::move(parsed));
+    auto listed = co_await undo->list(request.path[2], after);
+    CO_TRY(const auto entries, std::move(listed));
     boost::json::object out;
-    if (request.method == "GET") {
-        auto parsed = parse_undo_cursor(request.query);
-        CO_TRY(const auto after, std::move(parsed));
-        auto listed = co_await undo->list(migration, after);
-        CO_TRY(const auto entries, std::move(listed));
-        auto& values = out["entries"].emplace_array();
-        for (const auto& entry : entries)
-            values.push_back(undo_json(entry, Shard::here().clock().wall_micros() / 1'000'000));
-        co_return http::json_response(out);
+    auto& values = out["entries"].emplace_array();
+    for (const auto& entry : entries)
+        values.push_back(undo_json(entry, Shard::here().clock().wall_micros() / 1'000'000));
+    co_return http::json_response(out);
+}
+
+Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::RepairUndo::Action action,
+                                         http::Request request) {
+    const auto& migration = request.path[2];
+    CO_TRY(auto body, Body::parse(request.body));
+    CO_TRY(const bool dry_run, body.boolean("dry_run"));
+    CO_TRY(auto selection, parse_undo_selection(body));
+    boost::json::object out;
+    if (dry_run) {
+        auto counted = co_await undo->count(migration, std::move(selection));
+        CO_TRY(const auto total, std::move(counted));
+        out["done"] = total;
+        out["kept"] = 0;
+        out["has_more"] = false;
+        const std::string_view effect =
+            action == control::RepairUndo::Action::drop ? "dropped" : "restored, unless later writes prevail";
+        const auto summary = fmt::format("{} would be {}", plural(total, "saved value"), effect);
+        co_return http::json_response(preview_json(std::move(out), true, summary));
     }
-    auto parsed = parse_undo_selection(request.body);
-    CO_TRY(auto selection, std::move(parsed));
-    using Action = control::RepairUndo::Action;
-    const auto action = request.path.back() == "restore" ? Action::restore : Action::drop;
     auto applied = co_await undo->apply(action, migration, std::move(selection), request.by);
     CO_TRY(const auto outcome, std::move(applied));
     out["done"] = outcome.done;

@@ -5,7 +5,8 @@
 
 namespace penumbra::admin {
 
-/// Serves /v1/migrations/{migration}/undo and the routes below it.
-Task<Result<http::Response>> handle_undo(control::RepairUndo* undo, http::Request request);
+Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request request);
+Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::RepairUndo::Action action,
+                                         http::Request request);
 
 }  // namespace penumbra::admin

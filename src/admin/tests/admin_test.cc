@@ -818,5 +818,48 @@ TEST(Http, TargetsAndSegments) {
     EXPECT_EQ(http::encode_segment("a/b c\xc3\xa9"), "a%2Fb%20c%C3%A9");
 }
 
+TEST_F(AdminTest, ARestLeavesNothingToTheDefaultPhase) {
+    ask("POST", "/v1/migrations", R"({"name": "shop", "tables": {"allow": ["shop.orders"]}})");
+    EXPECT_EQ(ask("GET", "/v1/status").json.at("rest_migration"), nullptr);
+    ask("POST", "/v1/migrations", R"({"name": "others", "rest": true})");
+    EXPECT_EQ(ask("GET", "/v1/status").json.at("rest_migration"), "others");
+    const auto failover = R"({"to": "target", "all": true, "dry_run": true})";
+    EXPECT_EQ(ask("POST", "/v1/failover", failover).json.at("notes"), json::array());
+    on_control([&] { return set_down(world_.get(), false, true); });
+    EXPECT_EQ(ask("POST", "/v1/failover", failover).status, 503u) << "as the command itself";
+}
+
+TEST_F(AdminTest, ADryRunIsTheDecisionWithoutTheEffect) {
+    ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme"]})");
+    const auto dry = R"({"dry_run": true})";
+    EXPECT_EQ(ask("POST", "/v1/migrations/acme/copy", dry).body, ask("POST", "/v1/migrations/acme/copy").body);
+    ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_async"})");
+    EXPECT_EQ(ask("POST", "/v1/migrations/acme/copy", dry).json.at("summary"), "acme would be copied to the target");
+    EXPECT_EQ(ask("GET", "/v1/jobs").json.at("total"), 0);
+
+    const auto entry = set_aside(1);
+    const auto drop = [&](std::uint64_t id) {
+        return ask("POST", "/v1/set-aside/drop", fmt::format(R"({{"dry_run": true, "entries": [{}]}})", id)).json;
+    };
+    EXPECT_EQ(drop(entry).at("summary"), "1 rejected write would be dropped");
+    EXPECT_EQ(drop(entry + 1).at("allowed"), false);
+    EXPECT_EQ(ask("GET", "/v1/set-aside").json.at("set_aside").as_array().size(), 1u);
+}
+
+TEST_F(AdminTest, StatusSaysWhichClusterServesAndWhatIsExposed) {
+    const auto serving = [&](const char* member) { return ask("GET", "/v1/status").json.at("serving").at(member); };
+    EXPECT_EQ(serving("summary"), "All tenants are served by the source");
+    ask("POST", "/v1/migrations", R"({"name": "everyone", "purpose": "standby"})");
+    ask("POST", "/v1/rollouts", R"({"migrations": ["everyone"], "until": "shadow_sync"})");
+    while (ask("GET", "/v1/rollouts/1").json.at("state") == "running") std::this_thread::yield();
+    EXPECT_EQ(serving("exposure"), nullptr);
+    on_control([&] { return set_down(world_.get(), true, false); });
+    EXPECT_EQ(serving("summary"), "No tenant is served");
+    ask("POST", "/v1/failover", R"({"to": "target", "all": true})");
+    EXPECT_THAT(std::string(serving("summary").as_string()),
+                ::testing::MatchesRegex("Failed over at ..:.. UTC; all tenants are served by the target"));
+    EXPECT_EQ(serving("exposure"), "1 migration on one cluster only");
+}
+
 }  // namespace
 }  // namespace penumbra::admin

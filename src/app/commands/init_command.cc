@@ -15,12 +15,12 @@
 #include "app/commands/journal_command.h"
 #include "app/commands/proposal.h"
 #include "base/log.h"
+#include "base/output_file.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 #include "config/describe.h"
 #include "control/checks/distance.h"
 #include "etcd/options.h"
-#include "storage/whole_file.h"
 
 namespace penumbra::app {
 
@@ -129,7 +129,13 @@ Status write_files(const FileTexts& files, bool overwrites) {
         }
     }
     for (const auto& [path, text] : files) {
-        TRY(storage::write_whole(path, text));
+        // A file that exists would keep its permissions, and it may get a password.
+        std::error_code error;
+        using std::filesystem::perms;
+        if (std::filesystem::is_regular_file(path))
+            std::filesystem::permissions(path, perms::owner_read | perms::owner_write, error);
+        if (error) return fail(system_error("chmod", path.native(), error.value()));
+        TRY(write_output(path, text, 0600));
     }
     return ok();
 }
@@ -166,18 +172,15 @@ std::string next_commands(const Settings& settings, const std::filesystem::path&
     auto text = fmt::format("Wrote{}\n\nStart the server:\n", written);
     text += output == kServiceFile ? fmt::format("  chown penumbra{}\n  systemctl enable --now penumbra\n", written)
                                    : fmt::format("  penumbra serve --config {}\n", shell_word(output));
-    text += "\nThen prepare the target, and move a tenant once the applications connect through Penumbra:\n";
+    text += "\nThen, once the applications connect through Penumbra:\n";
     if (!settings.admin.origin().empty()) {
         const auto* scheme = settings.admin_tls.certificate().empty() ? "" : "https://";
         text += fmt::format("  export PENUMBRA_ADMIN={}\n", shell_word(scheme + settings.admin()));
     }
-    text += "  penumbra schema copy\n";
-    if (!settings.source_user().empty() && !settings.target_user().empty()) text += "  penumbra roles copy\n";
     return text +
-           "  penumbra check\n"
-           "  penumbra tenant discover\n"
-           "  penumbra migration create NAME --tenant TENANT\n"
-           "  penumbra run NAME\n";
+           "  penumbra run --all --create --prepare                      # move everyone\n"
+           "  penumbra run TENANT --create --prepare                     # or one tenant first\n"
+           "  penumbra run --all --create --prepare --purpose standby    # or keep a standby\n";
 }
 
 /// Returns what to print.

@@ -21,43 +21,45 @@ namespace penumbra::cli {
 
 namespace {
 
-std::string overview(const Surroundings& around) {
+/// By Topic.
+constexpr std::array kTopics{"Inspect",
+                             "Prepare a migration",
+                             "Take single steps, and control their jobs",
+                             "Let the server take the steps, as a rollout",
+                             "Finish, or go back",
+                             "When a cluster is lost",
+                             "Writes that a cluster rejected",
+                             "Values that a repair removed",
+                             "Tools"};
+
+std::string overview(std::span<const VerbRow> verbs, const Surroundings& around) {
     std::string out =
-        "Penumbra migrates tenants between two CQL clusters without downtime, and keeps both in sync for failover.\n"
-        "Start with `penumbra init`.\n\n"
-        "Usage: penumbra VERB [ARGUMENTS] [--admin HOST:PORT] [-o table|json]\n";
-    const auto section = [&](std::string_view title, std::initializer_list<Verb> verbs) {
+        "Penumbra moves tenants between two CQL clusters while applications run, and keeps both in sync for "
+        "failover.\n\n"
+        "Usage: penumbra VERB [ARGUMENTS] [--admin HOST:PORT] [-o table|json]\n\n"
+        "Begin\n"
+        "  penumbra init --source HOST --target HOST    write penumbra.yaml\n"
+        "  penumbra serve --config penumbra.yaml        run the proxy; point the applications at it\n\n"
+        "Move everyone\n"
+        "  penumbra run --all --create --prepare        copy, verify, and make the target primary\n"
+        "  penumbra complete --all                      stop writing to the source\n"
+        "  penumbra cluster retire source               the source can be switched off\n"
+        "  penumbra finish                              print what applications must change\n\n"
+        "Keep a standby, lose a cluster, come back\n"
+        "  penumbra run --all --create --prepare --purpose standby\n"
+        "  penumbra failover --all --to target          when the source is lost\n"
+        "  penumbra reverse --all                       when it is back\n";
+    for (std::size_t topic = 0; topic < kTopics.size(); ++topic) {
         Table table({{""}, {""}});
-        const auto all = verb_helps();
-        for (const auto verb : verbs) {
-            const auto help =
-                std::find_if(all.begin(), all.end(), [&](const VerbHelp& one) { return one.verb == verb; });
-            table.add({fmt::format("{:<21}", fmt::format("{} {}", help->words, help->arguments)), help->summary});
+        for (const auto& row : verbs) {
+            if (static_cast<std::size_t>(row.topic) == topic)
+                table.add({fmt::format("{:<23}", fmt::format("{} {}", row.words, row.arguments)), row.summary});
         }
-        out += fmt::format("\n{}\n{}", title, table.str("  "));
-    };
-    section("Inspect", {Verb::status, Verb::top, Verb::fleet, Verb::check, Verb::rehearse, Verb::migration_list,
-                    Verb::migration_show, Verb::tenant_discover, Verb::tenant_list, Verb::tenant_show, Verb::audit,
-                    Verb::schema_report,
-                    Verb::schema_diff, Verb::roles_diff, Verb::journal_status});
-    section("Migrate, in this order",
-            {Verb::schema_copy, Verb::roles_copy, Verb::migration_create, Verb::switch_, Verb::copy, Verb::verify});
-    section("Let the server take those steps, as a rollout", {Verb::run, Verb::rollout_list, Verb::rollout_show,
-                                                               Verb::rollout_pause, Verb::rollout_resume,
-                                                               Verb::rollout_cancel});
-    section("Before a migration begins", {Verb::migration_edit, Verb::migration_delete});
-    section("While a copy or verify runs",
-            {Verb::jobs, Verb::job_watch, Verb::job_pause, Verb::job_resume, Verb::job_stop, Verb::job_pace});
-    section("Finish, or go back", {Verb::complete, Verb::finish, Verb::reverse, Verb::cancel, Verb::cleanup});
-    section("When a cluster is lost",
-            {Verb::failover, Verb::at_risk_list, Verb::at_risk_drop, Verb::cluster_adopt, Verb::cluster_retire});
-    section("Writes that a cluster rejected", {Verb::set_aside_list, Verb::set_aside_export, Verb::set_aside_retry,
-                                               Verb::set_aside_resync, Verb::set_aside_drop});
-    section("Values that a repair removed", {Verb::undo_list, Verb::undo_export, Verb::undo_restore, Verb::undo_drop});
-    section("Tools", {Verb::debug_bundle, Verb::completion, Verb::man});
+        out += fmt::format("\n{}\n{}", kTopics[topic], table.str("  "));
+    }
     if (!around.other_verbs.empty()) {
         Table table({{""}, {""}});
-        for (const auto& other : around.other_verbs) table.add({fmt::format("{:<21}", other.name), other.summary});
+        for (const auto& other : around.other_verbs) table.add({fmt::format("{:<23}", other.name), other.summary});
         out += fmt::format("\n"
                            "Without the admin API\n"
                            "{}", table.str("  "));
@@ -73,16 +75,8 @@ std::string overview(const Surroundings& around) {
         "  -o, --output FORMAT    table or json; json is exactly one document on standard output\n"
         "  -h, --help             Print this help, or that of a verb\n"
         "  --version              Print the version\n\n"
-        "NAME may also be a tenant, if exactly one migration moves it.\n\n"
-        "Example: move one tenant\n"
-        "  penumbra migration create acme --tenant 5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10\n"
-        "  penumbra switch acme --to shadow_async      send writes to both clusters\n"
-        "  penumbra copy acme                          copy the existing rows\n"
-        "  penumbra switch acme --to shadow_sync\n"
-        "  penumbra verify acme                        compare both clusters, cell by cell\n"
-        "  penumbra switch acme --to target_primary    make the target primary; `reverse` undoes it\n"
-        "  penumbra complete acme                      stop writing to the source\n"
-        "  penumbra finish                             list what is left on the source\n\n"
+        "NAME is a migration, a tenant that it moves, or a pattern such as 'shop-*', and can be repeated.\n"
+        "--all and --tenants-file FILE select migrations too.\n\n"
         "Exit status: 0 done; 1 refused, failed, or differences left; 2 wrong usage; 3 the admin API is unreachable\n",
         kDefaultAdmin);
     return out;
@@ -123,16 +117,16 @@ std::string whole_number(const std::string& text) {
 
 class Parser {
   public:
-    explicit Parser(const Surroundings& around) : around_(around) {
+    Parser(std::span<const VerbRow> verbs, const Surroundings& around) : verbs_(verbs), around_(around) {
         app_.set_help_flag("-h,--help", "Print this help");
         app_.set_version_flag("--version", fmt::format("penumbra {}", around.version));
         app_.require_subcommand(1);
         declare_common(app_);
-        for (const auto& help : verb_helps()) declare(help);
+        for (const auto& help : verbs_) declare(help);
     }
 
     std::variant<Command, Say> parse(std::span<const std::string> args) {
-        if (args.empty()) return Say{Exit::usage, overview(around_)};
+        if (args.empty()) return Say{Exit::usage, overview(verbs_, around_)};
         if (args.front() == "help") return help_for(args.subspan(1));
         std::vector<std::string> reversed(args.rbegin(), args.rend());
         try {
@@ -150,14 +144,7 @@ class Parser {
             if (!file) return complain("--tenants-file: " + file.error().what);
             command_.tenants_file = std::move(file).value();
         }
-        if (std::ranges::find(command_.names, "") != command_.names.end()) return complain("the name is empty");
-        const bool names_none = command_.names.empty() && !command_.tenants_file;
-        const bool names_one =
-            command_.names.size() == 1 && command_.names[0].find('*') == std::string::npos && !command_.tenants_file;
-        if (changes_many(command_.verb)) {
-            if (names_none) return complain("NAME is required");
-            if (names_one) command_.name = command_.names[0];
-        }
+        if (const auto wrong = settle_selection(); !wrong.empty()) return complain(wrong);
         if (dwell_) command_.dwell = *dwell_;
         if (!password_file_.empty()) {
             std::ifstream file(password_file_);
@@ -166,24 +153,15 @@ class Parser {
             if (command_.password.ends_with('\r')) command_.password.pop_back();
         }
         if (command_.verb == Verb::run) {
-            if (command_.to.empty()) command_.to = "target_primary";
+            if (command_.to.empty()) command_.to = command_.purpose == "standby" ? "shadow_sync" : "target_primary";
             if (command_.max_p99 && !command_.soak) return complain("--max-p99 requires --soak");
-            if (names_none && command_.wave == 0)
-                return complain("give NAME, --tenants-file FILE, or --wave N for all migrations, N at a time");
-            if (names_one && command_.wave == 0 && !command_.soak && !command_.create && !command_.dry_run)
-                command_.name = command_.names[0];
         }
-        if (command_.verb == Verb::failover) {
-            if (command_.cluster.empty()) return complain("name the surviving cluster: --to target or --to source");
-            if (command_.all != names_none)
-                return complain("give either names, patterns and --tenants-file, or --all");
-        }
-        if (command_.verb == Verb::at_risk_drop && command_.all != command_.name.empty())
-            return complain("give either NAME or --all");
+        if (command_.verb == Verb::failover && command_.cluster.empty())
+            return complain("name the surviving cluster: --to target or --to source");
         if (command_.rest && (!command_.tenants.empty() || command_.tenants_file))
             return complain("give either tenants or --rest");
         if (command_.verb == Verb::migration_edit && changes_nothing(command_))
-            return complain("nothing to change: name tenants or tables");
+            return complain("nothing to change: name tenants or tables, or give --purpose");
         if (command_.force && command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
             return complain("--force requires --reason TEXT, which is kept in the audit log");
         }
@@ -199,9 +177,6 @@ class Parser {
             return complain("dropped writes never reach the cluster: --confirm NAME is missing");
         if (command_.verb == Verb::job_pace && !command_.rate && !command_.parallelism)
             return complain("give --rate ROWS, --parallelism N, or both");
-        if (command_.name.empty() && wants_name(command_.verb) && command_.verb != Verb::run &&
-            !changes_many(command_.verb))
-            return complain("the name is empty");
         if (command_.verb == Verb::completion) return Say{Exit::done, completion_script(shell_).value_or("")};
         if (command_.verb == Verb::man) return Say{Exit::done, man_page(declared(), around_.version)};
         choose_admin();
@@ -210,7 +185,7 @@ class Parser {
 
     std::vector<DeclaredVerb> declared() const {
         std::vector<DeclaredVerb> verbs;
-        for (const auto& help : verb_helps()) {
+        for (const auto& help : verbs_) {
             const auto* app = &app_;
             const std::string_view words = help.words;
             for (std::size_t at = 0; at < words.size();) {
@@ -218,20 +193,17 @@ class Parser {
                 app = app->get_subcommand(std::string(words.substr(at, end - at)));
                 at = end + 1;
             }
-            const bool names = wants_name(help.verb) || is_set_aside(help.verb) || is_at_risk(help.verb) ||
-                               help.verb == Verb::failover || help.verb == Verb::audit;
+            const bool names = help.takes != Takes::nothing && help.takes != Takes::word;
             DeclaredVerb verb{help.words,
                               help.arguments,
                               help.summary,
                               help.more,
                               options_of(*app),
-                              help.verb == Verb::tenant_show        ? DeclaredVerb::Names::tenants
-                              : help.verb == Verb::debug_bundle     ? DeclaredVerb::Names::files
-                              : help.verb == Verb::migration_create ? DeclaredVerb::Names::none
-                              : is_rollout_verb(help.verb)          ? DeclaredVerb::Names::none
-                              : is_cluster_verb(help.verb)          ? DeclaredVerb::Names::clusters
-                              : names                               ? DeclaredVerb::Names::migrations
-                                                                    : DeclaredVerb::Names::none};
+                              help.verb == Verb::tenant_show    ? DeclaredVerb::Names::tenants
+                              : help.verb == Verb::debug_bundle ? DeclaredVerb::Names::files
+                              : is_cluster_verb(help.verb)      ? DeclaredVerb::Names::clusters
+                              : names                           ? DeclaredVerb::Names::migrations
+                                                                : DeclaredVerb::Names::none};
             verbs.push_back(std::move(verb));
         }
         for (const auto& other : around_.other_verbs) {
@@ -242,6 +214,61 @@ class Parser {
     }
 
   private:
+    /// Sets Command::name or Command::runs_for_each. Returns what is wrong with the selection, or nothing.
+    std::string settle_selection() {
+        auto& command = command_;
+        if (takes_ == Takes::nothing) return {};
+        if (takes_ == Takes::word) return command.name.empty() ? "the name is empty" : "";
+        if (std::ranges::find(command.names, "") != command.names.end()) return "the name is empty";
+        // The file of `migration edit` has the new tenants.
+        const bool has_file = command.tenants_file && command.verb != Verb::migration_edit;
+        const bool has_names = !command.names.empty() || has_file;
+        const bool has_all = command.all && !takes_entries(command.verb);
+        if (has_names && has_all) return "give either names, patterns and --tenants-file, or --all";
+        const bool may_omit = takes_ == Takes::each_or_all || command.wave > 0 ||
+                              (takes_ == Takes::each_or_server && command.verb != Verb::at_risk_drop);
+        if (!has_names && !has_all && !may_omit) {
+            return takes_entries(command.verb) ? "NAME is required; '*' selects all migrations"
+                                               : "NAME is required, or --tenants-file FILE, or --all";
+        }
+        const bool is_one = command.names.size() == 1 && !is_pattern(command.names[0]) && !has_file;
+        if (takes_ == Takes::selection) {
+            const bool has_waves = command.wave > 0 || command.soak || command.create || command.dry_run;
+            if (is_one && command.verb == Verb::run && !has_waves) command.name = command.names[0];
+            return {};
+        }
+        if (is_one) command.name = command.names[0];
+        command.runs_for_each = !is_one && (has_names || takes_ != Takes::each_or_server);
+        if (command.runs_for_each && !command.entries.empty()) return "--entry requires the name of one migration";
+        if (command.runs_for_each && !command.report_file.empty()) return "--report requires the name of one migration";
+        if (command.runs_for_each && command.verb == Verb::migration_edit && command.purpose.empty())
+            return "tenants and tables change in one migration at a time";
+        return {};
+    }
+
+    void declare_selection(CLI::App& app, const VerbRow& row) {
+        if (row.takes == Takes::nothing) return;
+        if (row.takes == Takes::word) {
+            app.add_option(row.arguments, command_.name,
+                           row.verb == Verb::tenant_show        ? "The tenant"
+                           : row.verb == Verb::migration_create ? "The name of the new migration"
+                                                                : "The rollout's number")
+                ->required()
+                ->option_text(" ");
+            return;
+        }
+        app.add_option("NAME", command_.names,
+                       "A migration, a tenant that one moves, or a pattern such as 'shop-*'; repeatable")
+            ->option_text(" ");
+        if (row.verb != Verb::migration_edit) {
+            app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
+                ->option_text("FILE");
+        }
+        app.add_flag("--all", command_.all, takes_entries(row.verb) ? "All entries" : "All migrations");
+        if (changes_phase(row.verb) || row.verb == Verb::run || row.verb == Verb::failover)
+            app.add_flag("--verbose", command_.verbose, "With several migrations, print the details of each");
+    }
+
     static std::vector<DeclaredOption> options_of(const CLI::App& app) {
         std::vector<DeclaredOption> options;
         for (const auto* option : app.get_options()) {
@@ -267,15 +294,7 @@ class Parser {
 
     static bool changes_nothing(const Command& edit) {
         return edit.tenants.empty() && edit.add_tenants.empty() && edit.remove_tenants.empty() && edit.tables.empty() &&
-               edit.excluded_tables.empty() && !edit.tenants_file;
-    }
-    static bool wants_name(Verb verb) {
-        return verb != Verb::status && verb != Verb::top && verb != Verb::check && verb != Verb::rehearse &&
-               verb != Verb::migration_list && verb != Verb::tenant_list && !is_schema(verb) && verb != Verb::jobs &&
-               verb != Verb::journal_status && verb != Verb::finish && verb != Verb::fleet && !is_set_aside(verb) &&
-               verb != Verb::debug_bundle && verb != Verb::completion && verb != Verb::man && verb != Verb::failover &&
-               !is_at_risk(verb) && !is_cluster_verb(verb) && !is_roles_verb(verb) && verb != Verb::rollout_list &&
-               verb != Verb::tenant_discover && verb != Verb::audit;
+               edit.excluded_tables.empty() && !edit.tenants_file && edit.purpose.empty();
     }
     /// The other verbs that change something declare --dry-run with a help text of their own.
     static bool has_plain_dry_run(Verb verb) {
@@ -285,13 +304,6 @@ class Parser {
                                     Verb::set_aside_retry,  Verb::set_aside_drop, Verb::set_aside_resync};
         return std::ranges::find(kVerbs, verb) != kVerbs.end() || verb == Verb::rollout_pause ||
                verb == Verb::rollout_resume || verb == Verb::rollout_cancel;
-    }
-    static bool is_schema(Verb verb) {
-        return verb == Verb::schema_report || verb == Verb::schema_diff || verb == Verb::schema_copy;
-    }
-    static bool is_set_aside(Verb verb) {
-        return verb == Verb::set_aside_list || verb == Verb::set_aside_export || verb == Verb::set_aside_retry ||
-               verb == Verb::set_aside_resync || verb == Verb::set_aside_drop;
     }
     static const char* group_summary(std::string_view group) {
         if (group == "migration") return "Create, edit, delete, list and show migrations";
@@ -309,7 +321,7 @@ class Parser {
     }
 
     std::variant<Command, Say> help_for(std::span<const std::string> words) {
-        if (words.empty()) return Say{Exit::done, overview(around_)};
+        if (words.empty()) return Say{Exit::done, overview(verbs_, around_)};
         std::vector<std::string> args(words.begin(), words.end());
         args.push_back("--help");
         return parse(args);
@@ -343,7 +355,7 @@ class Parser {
             ->check(CLI::IsMember(formats));
     }
 
-    void declare(const VerbHelp& help) {
+    void declare(const VerbRow& help) {
         CLI::App* at = &app_;
         const std::string_view words = help.words;
         const auto space = words.find(' ');
@@ -361,34 +373,11 @@ class Parser {
         auto* verb = at->add_subcommand(std::string(words.substr(space == std::string_view::npos ? 0 : space + 1)),
                                         help.summary);
         verb->footer(help.more);
-        verb->parse_complete_callback([this, &help] { command_.verb = help.verb; });
-        if (help.verb == Verb::run) {
-            verb->add_option("NAME", command_.names,
-                             "A migration, a tenant that one moves, or a pattern such as 'shop-*'; with --wave and "
-                             "without any NAME, all of them")
-                ->option_text(" ");
-        } else if (is_rollout_verb(help.verb) && wants_name(help.verb)) {
-            verb->add_option("ID", command_.name, "The rollout's number")->required()->option_text(" ");
-        } else if (changes_many(help.verb)) {
-            verb->add_option("NAME", command_.names,
-                             "A migration, a tenant that one moves, or a pattern such as 'shop-*'; repeatable")
-                ->option_text(" ");
-            verb->add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
-                ->option_text("FILE");
-        } else if (wants_name(help.verb)) {
-            const bool tenant = help.verb == Verb::tenant_show;
-            const bool fresh = help.verb == Verb::migration_create;
-            verb->add_option(help.arguments, command_.name,
-                             tenant  ? "The tenant"
-                             : fresh ? "The name of the new migration"
-                                     : "The migration, or a tenant that only it moves")
-                ->required()
-                ->option_text(" ");
-        }
-        if (is_set_aside(help.verb) || help.verb == Verb::at_risk_list || help.verb == Verb::audit) {
-            verb->add_option("NAME", command_.name, "The migration, or a tenant that only it moves (default: all)")
-                ->option_text(" ");
-        }
+        verb->parse_complete_callback([this, &help] {
+            command_.verb = help.verb;
+            takes_ = help.takes;
+        });
+        declare_selection(*verb, help);
         declare_own(*verb, help.verb);
         if (has_plain_dry_run(help.verb))
             verb->add_flag("--dry-run", command_.dry_run, "Show what would happen and change nothing");
@@ -423,6 +412,7 @@ class Parser {
             case Verb::undo_export:
             case Verb::set_aside_export:
             case Verb::at_risk_list:
+            case Verb::at_risk_drop:
             case Verb::rollout_list:
             case Verb::rollout_show:
             case Verb::rollout_pause:
@@ -439,7 +429,8 @@ class Parser {
                 return;
             case Verb::cleanup:
                 app.add_flag("--dry-run", command_.dry_run, "Show the cluster, tables and rows, and delete nothing");
-                app.add_option("--confirm", command_.confirm, "The migration's name, in place of the prompt")
+                app.add_option("--confirm", command_.confirm,
+                               "The migration's name, or the number of several, in place of the prompt")
                     ->option_text("NAME");
                 app.add_flag("--delete-counters", command_.delete_counters,
                              "Also delete counters that cannot be used again afterwards");
@@ -447,10 +438,6 @@ class Parser {
                 app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
                 app.add_flag("--detach", command_.detach, "Start the job and return at once");
                 add_pace(app);
-                return;
-            case Verb::at_risk_drop:
-                app.add_option("NAME", command_.name, "The migration")->option_text(" ");
-                app.add_flag("--all", command_.all, "The entries of all migrations");
                 return;
             case Verb::cluster_adopt:
                 app.add_flag("--force", command_.force,
@@ -466,7 +453,6 @@ class Parser {
                 return;
             case Verb::undo_restore:
             case Verb::undo_drop:
-                app.add_flag("--all", command_.all, "All entries of the migration");
                 app.add_option("--entry", command_.entries, "One entry; repeatable")
                     ->option_text("ID")
                     ->allow_extra_args(false);
@@ -498,8 +484,8 @@ class Parser {
                     ->check(CLI::IsMember({"source", "target"}));
                 return;
             case Verb::set_aside_drop:
-                app.add_flag("--all", command_.all, "All entries");
-                app.add_option("--confirm", command_.confirm, "The migration's name, as confirmation")
+                app.add_option("--confirm", command_.confirm,
+                               "The migration's name, or the number of several, as confirmation")
                     ->option_text("NAME");
                 [[fallthrough]];
             case Verb::set_aside_retry:
@@ -527,6 +513,7 @@ class Parser {
                           fresh ? "Tables to exclude, even if --table matches them; repeatable"
                                 : "Exclude these tables instead; repeatable");
                 app.add_flag("--dry-run", command_.dry_run, "Show which tables would move, and change nothing");
+                add_purpose(app);
                 if (!fresh) return;
                 app.add_flag("--rest", command_.rest, "Move everything outside other migrations, including future "
                                                       "tenants");
@@ -545,12 +532,17 @@ class Parser {
                 add_pace(app);
                 return;
             case Verb::run:
-                app.add_option("--until", command_.to, "The phase to end in (default: target_primary)")
+                app.add_option("--until", command_.to,
+                               "The phase to end in (default: target_primary; with --purpose standby, shadow_sync)")
                     ->option_text("PHASE")
                     ->check(CLI::IsMember({"shadow_async", "shadow_sync", "target_primary"}));
-                app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
-                    ->option_text("FILE");
-                app.add_flag("--create", command_.create, "Create a migration for each tenant that has none");
+                app.add_flag("--create", command_.create,
+                             "Create a migration for each tenant that has none; with --all, one for all the rest");
+                app.add_flag("--prepare", command_.prepare, "First run `schema copy` and `roles copy`");
+                add_purpose(app);
+                app.add_flag("--preloaded", command_.preloaded,
+                             "The target was loaded another way: verify and repair in place of the copy");
+                app.add_flag("--allow-empty", command_.allow_empty, "Also move tenants that match no row");
                 app.add_option("--wave", command_.wave, "Migrations per wave (default: 5)")
                     ->option_text("N")
                     ->check(whole_number)
@@ -627,16 +619,16 @@ class Parser {
         app.add_option_function<std::string>(flag, take, help)->option_text("DURATION");
     }
     void add_failover(CLI::App& app) {
-        app.add_option("NAME", command_.names, "A migration, a tenant, or a pattern such as 'shop-*'")
-            ->option_text(" ");
-        app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
-            ->option_text("FILE");
-        app.add_flag("--all", command_.all, "All migrations");
         app.add_option("--to", command_.cluster, "The surviving cluster")
             ->option_text("target|source")
             ->check(CLI::IsMember({"target", "source"}));
         app.add_flag("--dry-run", command_.dry_run, "Show the verdicts and change nothing");
         app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
+    }
+    void add_purpose(CLI::App& app) {
+        app.add_option("--purpose", command_.purpose, "A move leaves the source; a standby keeps both clusters in step")
+            ->option_text("move|standby")
+            ->check(CLI::IsMember({"move", "standby"}));
     }
     void add_repair(CLI::App& app) {
         app.add_flag("--repair", command_.repair, "Make the shadow equal to the primary where they differ");
@@ -664,7 +656,7 @@ class Parser {
     }
 
     Say help() const {
-        if (app_.get_subcommands().empty()) return {Exit::done, overview(around_)};
+        if (app_.get_subcommands().empty()) return {Exit::done, overview(verbs_, around_)};
         return {Exit::done, app_.help()};
     }
 
@@ -708,8 +700,10 @@ class Parser {
         }
     }
 
+    const std::span<const VerbRow> verbs_;
     const Surroundings& around_;
     Command command_;
+    Takes takes_ = Takes::nothing;
     std::string tenants_file_;
     std::string shell_;
     std::string password_file_;
@@ -720,12 +714,13 @@ class Parser {
 
 }  // namespace
 
-std::variant<Command, Say> parse_command_line(std::span<const std::string> args, const Surroundings& around) {
-    return Parser(around).parse(args);
+std::variant<Command, Say> parse_command_line(std::span<const std::string> args, std::span<const VerbRow> verbs,
+                                              const Surroundings& around) {
+    return Parser(verbs, around).parse(args);
 }
 
-std::vector<DeclaredVerb> declared_verbs(const Surroundings& around) {
-    return Parser(around).declared();
+std::vector<DeclaredVerb> declared_verbs(std::span<const VerbRow> verbs, const Surroundings& around) {
+    return Parser(verbs, around).declared();
 }
 
 }  // namespace penumbra::cli

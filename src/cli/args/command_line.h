@@ -82,7 +82,7 @@ enum class AdminFrom : std::uint8_t { flag, variable, standard };
 /// A command line as understood: the verb and what goes with it; what a verb has no use for is empty.
 struct Command {
     Verb verb = Verb::status;
-    std::string name;  ///< a migration, or for tenant_show a tenant; of set-aside verbs empty: all migrations
+    std::string name;  ///< a migration, a tenant or a rollout; empty for the whole server, or if `names` select
     std::string file;  ///< of debug_bundle
     std::string log;   ///< of debug_bundle: a file
     std::vector<std::string> tenants;
@@ -92,6 +92,7 @@ struct Command {
     std::vector<std::string> tables;
     std::vector<std::string> excluded_tables;
     std::string to;       ///< the phase of switch_ and run
+    std::string purpose;  ///< "move" or "standby"; empty: not said
     std::string cluster;  ///< "source" or "target": the survivor of a failover, or the cluster to adopt or retire
     /// Of verbs that take many: names, tenants and patterns. `name` is set where it is about one alone.
     std::vector<std::string> names;
@@ -104,6 +105,9 @@ struct Command {
     std::vector<std::string> windows;
     bool wait = false;
     bool create = false;
+    bool prepare = false;
+    bool preloaded = false;
+    bool allow_empty = false;
     bool rest = false;
     bool after_cleanup = false;
     bool all_keys = false;
@@ -126,7 +130,10 @@ struct Command {
     std::optional<std::uint64_t> rate;  ///< rows per second, of a copy or verify; 0: no bound
     std::optional<std::uint64_t> parallelism;
     std::vector<std::uint64_t> entries;
-    bool all = false;
+    bool all = false;            ///< migrations, or entries if takes_entries()
+    bool runs_for_each = false;  ///< the verb runs once for each migration that `names` select; no name is all
+    bool verbose = false;
+    bool is_brief = false;  ///< it is one part of a larger command, so only what needs attention is printed
     std::string confirm;
     std::string admin;
     AdminFrom admin_from = AdminFrom::standard;
@@ -134,34 +141,25 @@ struct Command {
     Format format = Format::table;
 };
 
-constexpr bool is_undo(Verb verb) {
-    return verb == Verb::undo_list || verb == Verb::undo_export || verb == Verb::undo_restore ||
-           verb == Verb::undo_drop;
+constexpr bool is_pattern(std::string_view name) {
+    return name.find_first_of("*?[") != std::string_view::npos;
 }
 
-constexpr bool changes_many(Verb verb) {
-    return verb == Verb::reverse || verb == Verb::complete || verb == Verb::cancel;
+constexpr bool changes_phase(Verb verb) {
+    return verb == Verb::switch_ || verb == Verb::reverse || verb == Verb::complete || verb == Verb::cancel;
 }
 
-constexpr bool is_rollout_verb(Verb verb) {
-    return verb >= Verb::rollout_list && verb <= Verb::rollout_cancel;
+/// Whether --all is about entries and not about migrations.
+constexpr bool takes_entries(Verb verb) {
+    return verb == Verb::undo_restore || verb == Verb::undo_drop || verb == Verb::set_aside_drop;
 }
 
 constexpr bool is_roles_verb(Verb verb) {
     return verb == Verb::roles_diff || verb == Verb::roles_copy;
 }
 
-constexpr bool is_at_risk(Verb verb) {
-    return verb == Verb::at_risk_list || verb == Verb::at_risk_drop;
-}
-
 constexpr bool is_cluster_verb(Verb verb) {
     return verb == Verb::cluster_adopt || verb == Verb::cluster_retire;
-}
-
-constexpr bool is_job_order(Verb verb) {
-    return verb == Verb::job_watch || verb == Verb::job_pause || verb == Verb::job_resume || verb == Verb::job_stop ||
-           verb == Verb::job_pace;
 }
 
 /// Nothing to do but to print this and end: --help and --version (status done), or what is wrong with the command line.
@@ -170,9 +168,12 @@ struct Say {
     std::string text;
 };
 
-std::variant<Command, Say> parse_command_line(std::span<const std::string> args, const Surroundings& around);
+struct VerbRow;
+
+std::variant<Command, Say> parse_command_line(std::span<const std::string> args, std::span<const VerbRow> verbs,
+                                              const Surroundings& around);
 
 /// Every verb with all that it takes, those that main runs itself last.
-std::vector<DeclaredVerb> declared_verbs(const Surroundings& around);
+std::vector<DeclaredVerb> declared_verbs(std::span<const VerbRow> verbs, const Surroundings& around);
 
 }  // namespace penumbra::cli

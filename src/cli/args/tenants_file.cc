@@ -7,8 +7,10 @@
 #include <fstream>
 #include <optional>
 #include <set>
+#include <span>
 #include <system_error>
 
+#include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
@@ -70,10 +72,34 @@ bool is_rule(std::string_view line) {
     return line.size() >= 3 && line.find_first_not_of("-+") == std::string_view::npos;
 }
 
+/// "Tenant ID" and "tenant_id" are the same heading.
+std::string heading_key(std::string_view heading) {
+    auto key = boost::to_lower_copy(std::string(heading));
+    std::erase_if(key, [](char c) { return c == ' ' || c == '_'; });
+    return key;
+}
+
 std::optional<std::size_t> index_of(const std::vector<std::string>& header, std::string_view column) {
-    const auto found = std::ranges::find_if(header, [&](const auto& name) { return boost::iequals(name, column); });
+    auto found = std::ranges::find_if(header, [&](const auto& name) { return boost::iequals(name, column); });
+    if (found == header.end()) found = std::ranges::find(header, heading_key(column), heading_key);
     if (column.empty() || found == header.end()) return std::nullopt;
     return static_cast<std::size_t>(found - header.begin());
+}
+
+/// The cells of a line of a Table. They are two or more spaces apart.
+std::vector<std::string_view> table_cells(std::string_view line) {
+    std::vector<std::string_view> cells;
+    for (std::size_t at = 0; at < line.size();) {
+        const auto end = std::min(line.find("  ", at), line.size());
+        cells.push_back(line.substr(at, end - at));
+        at = line.find_first_not_of(' ', end);
+    }
+    return cells;
+}
+
+bool is_discovery_header(std::string_view line) {
+    const auto cells = table_cells(line);
+    return cells.size() > 3 && cells[0] == "TENANT" && cells[1] == "TABLES" && cells[2] == "ROWS";
 }
 
 std::vector<std::string> cqlsh_cells(std::string_view line) {
@@ -113,6 +139,7 @@ Result<TenantsFile> TenantsFile::of(std::string path, std::string_view bytes) {
         const auto line = without_blanks(std::string_view(text).substr(at, end - at));
         at = end + 1;
         ++number;
+        file.all_lines_.push_back({std::string(line), number});
         if (!line.empty() && !line.starts_with('#')) file.lines_.push_back({std::string(line), number});
     }
     if (file.lines_.empty()) return fail(Errc::invalid_argument, fmt::format("{} names no tenant", file.path_));
@@ -172,17 +199,38 @@ Result<std::vector<ListedTenant>> TenantsFile::from_cqlsh(std::string_view colum
     return tenants;
 }
 
-Result<std::vector<ListedTenant>> TenantsFile::from_columns(char separator, std::size_t columns,
+Result<std::vector<ListedTenant>> TenantsFile::from_discovery() const {
+    const auto is_size = [](std::string_view cell) { return cell.ends_with(" B") || cell.ends_with("iB"); };
+    std::vector<ListedTenant> tenants;
+    for (const auto& line : std::span(lines_).subspan(1)) {
+        if (line.text.ends_with("Sizes are estimates.")) break;
+        const auto cells = table_cells(line.text);
+        // TABLES and ROWS stand between the tenant, which may have two spaces itself, and SIZE.
+        const auto size = cells.size() < 4 ? cells.end() : std::find_if(cells.begin() + 3, cells.end(), is_size);
+        if (size == cells.end()) return fail(error_at(line.number, "the row does not fit the header"));
+        tenants.push_back({std::string(cells.front().data(), size[-3].data() + size[-3].size()), line.number});
+    }
+    return tenants;
+}
+
+Result<std::vector<ListedTenant>> TenantsFile::from_columns(std::size_t header, char separator, std::size_t columns,
                                                             std::size_t chosen) const {
     std::vector<ListedTenant> tenants;
-    for (std::size_t i = 1; i < lines_.size(); ++i) {
-        TRY(const auto fields, fields_of(lines_[i], separator));
+    for (std::size_t next = header; next < all_lines_.size();) {
+        auto row = all_lines_[next++];
+        if (row.text.empty() || row.text.starts_with('#')) continue;
+        // A value in double quotes may have line breaks.
+        while (next < all_lines_.size() && std::ranges::count(row.text, '"') % 2 != 0 && !fields_of(row, separator))
+            row.text += "\n" + all_lines_[next++].text;
+        TRY(const auto fields, fields_of(row, separator));
+        // A spreadsheet saves rows that were only formatted.
+        if (std::ranges::all_of(fields, &std::string::empty)) continue;
         if (fields.size() != columns) {
-            return fail(error_at(lines_[i].number, fmt::format("the line has {} columns and the header has {}; put a "
-                                                               "value with a separator in double quotes",
-                                                               fields.size(), columns)));
+            return fail(error_at(row.number, fmt::format("the line has {} columns and the header has {}; put a "
+                                                         "value with a separator in double quotes",
+                                                         fields.size(), columns)));
         }
-        tenants.push_back({fields[chosen], lines_[i].number});
+        tenants.push_back({fields[chosen], row.number});
     }
     return tenants;
 }
@@ -210,11 +258,17 @@ Result<std::vector<ListedTenant>> TenantsFile::from_lines() const {
 
 Result<std::vector<ListedTenant>> TenantsFile::listed(std::string_view column) const {
     if (lines_.size() > 1 && is_rule(lines_[1].text)) return from_cqlsh(column);
-    for (const char separator : {',', ';', '\t'}) {
-        const auto header = fields_of(lines_.front(), separator);
+    if (is_discovery_header(lines_.front().text)) return from_discovery();
+    // Excel names the separator in a line before the header.
+    const auto& first = lines_.front().text;
+    const bool names_separator = first.size() == 5 && first.starts_with("sep=") && lines_.size() > 1;
+    const auto& heading = lines_[names_separator ? 1 : 0];
+    for (const char separator : names_separator ? first.substr(4) : std::string(",;\t")) {
+        const auto header = fields_of(heading, separator);
         const auto chosen = header ? index_of(header.value(), column) : std::nullopt;
-        if (chosen) return from_columns(separator, header.value().size(), *chosen);
+        if (chosen) return from_columns(heading.number, separator, header.value().size(), *chosen);
     }
+    if (names_separator) return fail(error_at(heading.number, fmt::format("no column is called {}", column)));
     return from_lines();
 }
 

@@ -1,20 +1,36 @@
 #pragma once
 
-#include <span>
+#include <cstdint>
 
 #include "cli/args/command_line.h"
 
 namespace penumbra::cli {
 
-/// A verb as people read of it: `--help`, the overview, completion and the man page come from here.
-struct VerbHelp {
+class Session;
+
+/// The sections of `penumbra --help`, in their order.
+enum class Topic : std::uint8_t { inspect, prepare, steps, rollouts, end, outage, rejected, undo, tools };
+
+/// What a verb takes besides its flags. Migrations are selected by names, tenants, patterns, --tenants-file or --all.
+enum class Takes : std::uint8_t {
+    nothing,         ///< or an argument that the verb declares with its flags
+    word,            ///< the name of a new migration, a tenant, or a rollout's number
+    each,            ///< migrations; the verb runs once for each
+    each_or_all,     ///< the same, and without a selection it takes all
+    each_or_server,  ///< the same, and without a selection it runs once, for the whole server
+    selection,       ///< migrations, which the verb handles together
+};
+
+/// One verb. The parser, `--help`, completion and the man page come from these rows.
+struct VerbRow {
     Verb verb;
-    const char* words;  ///< as typed
+    Topic topic;
+    Takes takes;
+    Exit (*run)(Session&);  ///< null if the parser itself answers
+    const char* words;      ///< as typed
     const char* arguments;
     const char* summary;
     const char* more;  ///< what to know before using it, and examples
 };
-
-std::span<const VerbHelp> verb_helps();
 
 }  // namespace penumbra::cli

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -13,9 +14,13 @@ namespace json = boost::json;
 
 namespace {
 
-Exit drop_at_risk(const Command& command, const Ask& ask, std::ostream& out) {
-    const auto reply = ask({Method::post, "/v1/at-risk/drop",
-                            command.all ? json::object{{"all", true}} : json::object{{"migration", command.name}}});
+Exit drop_at_risk(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    const Request request{Method::post, "/v1/at-risk/drop",
+                          command.all ? json::object{{"all", true}} : json::object{{"migration", command.name}}};
+    if (command.dry_run) return preview(session, request);
+    const auto reply = session.ask(request);
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     if (command.format == Format::json) {
         out << std::get<Reply>(reply).trimmed() << '\n';
@@ -36,14 +41,16 @@ std::string at_risk_lines(const json::value& entry) {
 
 }  // namespace
 
-Exit run_at_risk(const Command& command, const Ask& ask, std::ostream& out) {
-    if (command.verb == Verb::at_risk_drop) return drop_at_risk(command, ask, out);
+Exit run_at_risk(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    if (command.verb == Verb::at_risk_drop) return drop_at_risk(session);
     const auto filter = command.name.empty() ? "" : "&migration=" + path_segment(command.name);
     json::array all;
     std::uint64_t listed = 0;
     std::uint64_t after = 0;
     for (bool more = true; more;) {
-        const auto reply = ask({Method::get, fmt::format("/v1/at-risk?after={}{}", after, filter)});
+        const auto reply = session.ask({Method::get, fmt::format("/v1/at-risk?after={}{}", after, filter)});
         if (const auto* end = std::get_if<Exit>(&reply)) return *end;
         const auto before = after;
         for (const auto& entry : list(std::get<Reply>(reply).document, "at_risk")) {
@@ -60,7 +67,8 @@ Exit run_at_risk(const Command& command, const Ask& ask, std::ostream& out) {
     if (command.format == Format::json) {
         out << json::object{{"at_risk", std::move(all)}} << '\n';
     } else if (listed == 0) {
-        out << "The at-risk list is empty. A failover adds the writes that it cannot apply exactly.\n";
+        if (!command.is_brief)
+            out << "The at-risk list is empty. A failover adds the writes that it cannot apply exactly.\n";
     } else {
         out << fmt::format("\n{} may be missing or inexact.\nNext: check these rows, then `penumbra at-risk drop {}`\n",
                            counted(listed, "write"), command.name.empty() ? "--all" : printable(command.name));

@@ -13,7 +13,7 @@ namespace penumbra::cli {
 
 namespace {
 
-std::string render_cleanup_plan(const boost::json::value& plan) {
+std::string render_cleanup_plan(const Command& command, const boost::json::value& plan) {
     Table tables({{"TABLE"}, {"ROWS (ESTIMATED)", Align::right}});
     for (const auto& one : list(plan, "tables")) {
         const auto* rows = find(one, "rows");
@@ -21,7 +21,7 @@ std::string render_cleanup_plan(const boost::json::value& plan) {
     }
     auto out = fmt::format("A cleanup of {} deletes its rows from {} on the {}.\n", text(plan, "migration"),
                            counted(list(plan, "tables").size(), "table"), text(plan, "cluster"));
-    if (!tables.empty()) out += tables.str("  ");
+    if (!tables.empty() && !command.is_brief) out += tables.str("  ");
     for (const auto& one : list(plan, "kept"))
         out += fmt::format("{} is kept: {}\n", text(one, "table"), text(one, "why"));
     for (const auto& one : list(plan, "views")) {
@@ -49,12 +49,13 @@ Exit run_cleanup(Session& session) {
     if (const auto* end = std::get_if<Exit>(&planned)) return *end;
     const auto& plan = std::get<Reply>(planned);
     if (command.dry_run) {
-        session.print(plan, render_cleanup_plan(plan.document) + "Nothing was changed.\n");
+        session.print(plan,
+                      render_cleanup_plan(command, plan.document) + (command.is_brief ? "" : "Nothing was changed.\n"));
         return Exit::done;
     }
 
     const auto name = text(plan.document, "migration");
-    session.err() << render_cleanup_plan(plan.document);
+    if (!command.is_brief) session.err() << render_cleanup_plan(command, plan.document);
     auto typed = command.confirm;
     if (typed.empty() && around.terminal.input_is_terminal && around.input) {
         session.err() << fmt::format(

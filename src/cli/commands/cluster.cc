@@ -39,10 +39,11 @@ std::string cluster_report(const Command& command, const boost::json::value& rep
 }
 
 /// Returns an exit status if the command must not go on.
-std::optional<Exit> confirm_cluster(const Command& command, const Ask& ask, std::istream& in, std::ostream& err) {
+std::optional<Exit> confirm_cluster(Session& session, std::istream& in, std::ostream& err) {
+    const auto& command = session.command();
     auto request = cluster_request(command);
     request.body["dry_run"] = true;
-    const auto reply = ask(request);
+    const auto reply = session.ask(request);
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     err << cluster_report(command, std::get<Reply>(reply).document)
         << (command.verb == Verb::cluster_adopt
@@ -58,12 +59,15 @@ std::optional<Exit> confirm_cluster(const Command& command, const Ask& ask, std:
 
 }  // namespace
 
-Exit run_cluster(const Command& command, const Ask& ask, const Surroundings& around, std::ostream& out,
-                 std::ostream& err) {
+Exit run_cluster(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    const auto& around = session.around();
+    auto& err = session.err();
     if (!command.dry_run && around.terminal.input_is_terminal && around.input) {
-        if (const auto end = confirm_cluster(command, ask, *around.input, err)) return *end;
+        if (const auto end = confirm_cluster(session, *around.input, err)) return *end;
     }
-    const auto reply = ask(cluster_request(command));
+    const auto reply = session.ask(cluster_request(command));
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     if (command.format == Format::json) {
         out << std::get<Reply>(reply).trimmed() << '\n';

@@ -1,14 +1,10 @@
 #pragma once
 
-#include <iosfwd>
-
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 
 /// Runs `penumbra cluster adopt` or `retire`. On a terminal it shows the dry run and asks for confirmation.
-Exit run_cluster(const Command& command, const Ask& ask, const Surroundings& around, std::ostream& out,
-                 std::ostream& err);
+Exit run_cluster(Session& session);
 
 }  // namespace penumbra::cli

@@ -1,16 +1,23 @@
 #pragma once
 
-#include <iosfwd>
+#include <string>
+#include <string_view>
 
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
+/// The dry runs whose answer is one sentence. Exit::refused: the command would be refused.
 namespace penumbra::cli {
 
-/// Whether the verb's own request has no dry run, so that preview() stands in for it.
-bool needs_preview(Verb verb);
+Exit tell_preview(Session& session, bool is_allowed, const std::string& sentence);
 
-/// Says what the command would do. It sends only GET requests. Exit::refused: the command would be refused.
-Exit preview(const Command& command, const Ask& ask, std::ostream& out);
+/// Prints the server's answer to a dry run.
+Exit tell_preview(Session& session, const Result<Reply>& reply);
+
+/// Sends the command's own request as a dry run.
+Exit preview(Session& session, Request request);
+
+/// For a request without a body. The `member` of `document` has the server's reason to refuse it, or null.
+Exit preview_from(Session& session, const boost::json::value& document, std::string_view member,
+                  const std::string& if_allowed);
 
 }  // namespace penumbra::cli

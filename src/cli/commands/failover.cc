@@ -45,12 +45,20 @@ std::string first_tenant(const json::value& migration) {
            (tenants.size() > 1 ? " +" + grouped(tenants.size() - 1) : "");
 }
 
-std::string failover_table(const json::value& report, const Terminal& terminal) {
+/// Of many migrations it shows only those that need attention, unless `is_verbose`.
+std::string failover_table(const json::value& report, const Terminal& terminal, bool is_verbose) {
+    constexpr std::size_t kAlwaysShown = 12;
     const auto verdict_of = [](const json::value* one) {
         return std::ranges::find(kFailoverVerdicts, text(*one, "verdict"), &FailoverVerdict::name);
     };
     std::vector<const json::value*> rows;
     for (const auto& one : list(report, "migrations")) rows.push_back(&one);
+    if (!is_verbose && rows.size() > kAlwaysShown) {
+        std::erase_if(rows, [](const json::value* one) {
+            const auto verdict = text(*one, "verdict");
+            return verdict == "safe" || verdict == "pending" || verdict == "already";
+        });
+    }
     std::ranges::stable_sort(rows, {}, verdict_of);
     Table table(
         {{"MIGRATION"}, {"TENANTS"}, {"VERDICT"}, {"PENDING", Align::right}, {"AT RISK", Align::right}, {"DETAIL"}});
@@ -101,7 +109,10 @@ std::string failover_advice(const json::value& report) {
 
 }  // namespace
 
-Exit run_failover(const Command& command, const Ask& ask, const Terminal& terminal, std::ostream& out) {
+Exit run_failover(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    const auto& terminal = session.around().terminal;
     Request request{Method::post, "/v1/failover", {{"to", command.cluster}, {"dry_run", command.dry_run}}};
     if (command.all) {
         request.body["all"] = true;
@@ -109,14 +120,14 @@ Exit run_failover(const Command& command, const Ask& ask, const Terminal& termin
         request.body["migrations"] = json::array(command.names.begin(), command.names.end());
     }
     if (!command.reason.empty()) request.body["reason"] = command.reason;
-    const auto reply = ask(request);
+    const auto reply = session.ask(request);
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     const auto& report = std::get<Reply>(reply).document;
     if (command.format == Format::json) {
         out << std::get<Reply>(reply).trimmed() << '\n';
     } else {
         // The verdict comes last, so that a long table does not push it off the screen.
-        out << failover_table(report, terminal);
+        out << failover_table(report, terminal, command.verbose);
         for (const auto& note : list(report, "notes")) out << "Note: " << text(note, "") << '\n';
         out << failover_verdict(report) << failover_advice(report);
     }

@@ -1,13 +1,10 @@
 #pragma once
 
-#include <iosfwd>
-
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 
 /// Runs `penumbra failover`, without a prompt. The exit status is 1 if the survivor lacks a selected migration.
-Exit run_failover(const Command& command, const Ask& ask, const Terminal& terminal, std::ostream& out);
+Exit run_failover(Session& session);
 
 }  // namespace penumbra::cli

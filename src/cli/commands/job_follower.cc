@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -43,14 +44,26 @@ json::object pace_of(const Command& command) {
     return body;
 }
 
-std::variant<Reply, Exit> JobFollower::start(std::string_view kind) {
+Request JobFollower::request_for(std::string_view kind) const {
     auto body = pace_of(command_);
     if (kind == "verify") body["repair"] = command_.repair;
     if (kind == "verify" && command_.discard_newer) body["discard_newer"] = true;
     if (restarts_) body["restart"] = true;
     if (command_.sample_percent < 100) body["sample_percent"] = command_.sample_percent;
-    const Request request{Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body};
-    return start_or_join(request, kind);
+    return {Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body};
+}
+
+std::variant<Reply, Exit> JobFollower::start(std::string_view kind) {
+    return start_or_join(request_for(kind), kind);
+}
+
+Exit JobFollower::preview_start(std::string_view kind) {
+    auto request = request_for(kind);
+    request.body["dry_run"] = true;
+    const auto reply = session_.client().send(request);
+    const auto job = reply && reply.value().status == 409 ? joinable(kind) : std::nullopt;
+    if (!job) return tell_preview(session_, reply);
+    return tell_preview(session_, true, fmt::format("a {} of {} is already running", kind, text(*job, "migration")));
 }
 
 Exit JobFollower::start_and_follow(const Request& request, std::string_view kind) {
@@ -87,7 +100,7 @@ std::variant<Reply, Exit> JobFollower::watch_to_the_end(Reply reply) {
     }
 }
 
-std::optional<std::variant<Reply, Exit>> JobFollower::join_running(std::string_view kind) {
+std::optional<json::value> JobFollower::joinable(std::string_view kind) {
     const auto look =
         session_.client().send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
     if (!look || look.value().refused()) return std::nullopt;  // the refusal itself is told
@@ -97,6 +110,12 @@ std::optional<std::variant<Reply, Exit>> JobFollower::join_running(std::string_v
     if (command_.discard_newer || (command_.repair && !truth(*job, "repair"))) return std::nullopt;
     const auto sample = find(*job, "sample_percent") ? count(*job, "sample_percent") : 100;
     if (command_.verb != Verb::job_watch && (restarts_ || sample < command_.sample_percent)) return std::nullopt;
+    return std::optional<json::value>(std::in_place, *job);
+}
+
+std::optional<std::variant<Reply, Exit>> JobFollower::join_running(std::string_view kind) {
+    const auto job = joinable(kind);
+    if (!job) return std::nullopt;
     session_.err() << fmt::format("penumbra: {} {} is already running as job {}\n", text(*job, "kind"),
                                   text(*job, "migration"), count(*job, "id"));
     if (auto pace = pace_of(command_); !pace.empty()) {

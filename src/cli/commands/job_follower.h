@@ -29,7 +29,9 @@ class JobFollower {
 
     /// Starts a job, or joins the one that runs.
     std::variant<Reply, Exit> start(std::string_view kind);
-    /// The same with a request of the caller, and then follow().
+    /// The dry run of start().
+    Exit preview_start(std::string_view kind);
+    /// Like start() with a request of the caller, and then follow().
     Exit start_and_follow(const Request& request, std::string_view kind);
     /// Watches the job and reports how it ended. With --detach it returns at once.
     Exit follow(Reply reply);
@@ -42,7 +44,10 @@ class JobFollower {
 
   private:
     std::variant<Reply, Exit> start_or_join(const Request& request, std::string_view kind);
-    /// The running job, at the pace that was asked for. Empty unless it does what the command asks.
+    Request request_for(std::string_view kind) const;
+    /// The running job. Empty unless it does what the command asks.
+    std::optional<boost::json::value> joinable(std::string_view kind);
+    /// The same job, at the pace that was asked for.
     std::optional<std::variant<Reply, Exit>> join_running(std::string_view kind);
     Exit lost(std::uint64_t job, ProgressDisplay& display, const Error& error);
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/commands/job_follower.h"
 #include "cli/commands/report_files.h"
 #include "cli/render/progress.h"
@@ -59,7 +60,9 @@ Exit run_copy_or_verify(Session& session) {
     };
     if (const auto checked = has_report ? check_report_path(command.report_file) : ok(); !checked)
         return unwritable(checked.error());
-    auto started = follower.start(command.verb == Verb::copy ? "copy" : "verify");
+    const auto* kind = command.verb == Verb::copy ? "copy" : "verify";
+    if (command.dry_run) return follower.preview_start(kind);
+    auto started = follower.start(kind);
     if (const auto* end = std::get_if<Exit>(&started)) return *end;
     if (!has_report) return follower.follow(std::get<Reply>(std::move(started)));
 
@@ -85,8 +88,9 @@ Exit run_job_order(Session& session) {
     const auto* job = job_in(migration);
     if (!job) {
         if (command.verb != Verb::job_watch) {
-            return session.refuse("conflict", fmt::format("no copy or verify of {} is running", name),
-                                  "`penumbra jobs` shows how the last ones ended.");
+            const auto why = fmt::format("no copy or verify of {} is running", name);
+            return command.dry_run ? tell_preview(session, false, why)
+                                   : session.refuse("conflict", why, "`penumbra jobs` shows how the last ones ended.");
         }
         auto jobs = session.ask({Method::get, "/v1/jobs"});
         if (const auto* end = std::get_if<Exit>(&jobs)) return *end;
@@ -97,6 +101,15 @@ Exit run_job_order(Session& session) {
                               fmt::format("`penumbra migration show {}` names the next step.", name));
     }
     if (command.verb == Verb::job_watch) return follower.follow(as_reply(*job));
+    if (command.dry_run) {
+        const auto* change = command.verb == Verb::job_pause    ? "be paused"
+                             : command.verb == Verb::job_resume ? "be resumed"
+                             : command.verb == Verb::job_stop   ? "be stopped"
+                                                                : "get the new pace";
+        return tell_preview(
+            session, true,
+            fmt::format("the {} of {} (job {}) would {}", text(*job, "kind"), name, count(*job, "id"), change));
+    }
     auto told = session.ask({Method::post, fmt::format("/v1/jobs/{}/{}", count(*job, "id"), word(command.verb)),
                              command.verb == Verb::job_pace ? pace_of(command) : json::object()});
     if (const auto* end = std::get_if<Exit>(&told)) return *end;

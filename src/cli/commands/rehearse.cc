@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/commands/phase_stepper.h"
 #include "cli/environment/rehearsed_tenant.h"
 #include "cli/text/json_view.h"
@@ -296,6 +297,12 @@ class Rehearsal {
 }  // namespace
 
 Exit run_rehearsal(Session& session) {
+    if (session.command().dry_run) {
+        return tell_preview(
+            session, true,
+            fmt::format("the keyspace penumbra_rehearsal and its migration would be {}removed",
+                        session.command().clean ? "" : "created, taken to target_primary and back, and "));
+    }
     return Rehearsal(session).go();
 }
 

@@ -26,11 +26,12 @@ bool is_refused_step(const boost::json::value& step) {
     return text(step, "error") != "-";
 }
 
-std::string roles_text(const boost::json::value& report) {
+std::string roles_text(const Command& command, const boost::json::value& report) {
     const auto& steps = list(report, "steps");
     const auto to = text(report, "to");
     std::string out;
     for (const auto& step : steps) {
+        if (command.is_brief && !is_refused_step(step)) continue;
         out += text(step, "statement") + ";\n";
         if (is_refused_step(step)) out += fmt::format("  refused: {}\n", text(step, "error"));
     }
@@ -42,19 +43,21 @@ std::string roles_text(const boost::json::value& report) {
                fmt::format("`penumbra roles copy` would run {} on the {}.\n", counted(steps.size(), "statement"), to);
     const auto refused = static_cast<std::size_t>(std::ranges::count_if(steps, is_refused_step));
     return out + fmt::format("The {} accepted {} of {}.\n", to, grouped(steps.size() - refused),
-                             counted(steps.size(), "statement"));
+                             counted(steps.size(), command.is_brief ? "role statement" : "statement"));
 }
 
 }  // namespace
 
-Exit run_roles(const Command& command, const Ask& ask, std::ostream& out) {
-    const auto reply = ask(roles_request(command));
+Exit run_roles(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    const auto reply = session.ask(roles_request(command));
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     const auto& report = std::get<Reply>(reply).document;
     if (command.format == Format::json) {
         out << std::get<Reply>(reply).trimmed() << '\n';
     } else {
-        out << roles_text(report);
+        out << roles_text(command, report);
     }
     const auto& steps = list(report, "steps");
     const bool differ = command.verb == Verb::roles_diff ? !steps.empty() : std::ranges::any_of(steps, is_refused_step);

@@ -1,13 +1,10 @@
 #pragma once
 
-#include <iosfwd>
-
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 
 /// `penumbra roles diff` and `penumbra roles copy`.
-Exit run_roles(const Command& command, const Ask& ask, std::ostream& out);
+Exit run_roles(Session& session);
 
 }  // namespace penumbra::cli

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -30,7 +31,9 @@ std::string rollout_text(const boost::json::value& rollout) {
 
 }  // namespace
 
-Exit run_rollout_verb(const Command& command, const Ask& ask, std::ostream& out) {
+Exit run_rollout_verb(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
     const std::string order = command.verb == Verb::rollout_pause    ? "pause"
                               : command.verb == Verb::rollout_resume ? "resume"
                               : command.verb == Verb::rollout_cancel ? "cancel"
@@ -38,18 +41,17 @@ Exit run_rollout_verb(const Command& command, const Ask& ask, std::ostream& out)
     Request request{Method::get, "/v1/rollouts"};
     if (command.verb != Verb::rollout_list) request.path += "/" + path_segment(command.name);
     if (!order.empty() && !command.dry_run) request = {Method::post, request.path + "/" + order};
-    const auto reply = ask(request);
+    const auto reply = session.ask(request);
     if (const auto* end = std::get_if<Exit>(&reply)) return *end;
     const auto& document = std::get<Reply>(reply).document;
-    const bool has_ended = text(document, "state") != "running" && text(document, "state") != "paused";
+    if (command.dry_run && command.format != Format::json)
+        return preview_from(session, document, "order_refused", fmt::format("The {} would be accepted", order));
     if (command.format == Format::json) {
         out << std::get<Reply>(reply).trimmed() << '\n';
     } else {
         out << (command.verb == Verb::rollout_list ? rollouts_table(document) : rollout_text(document));
-        if (command.dry_run)
-            out << fmt::format("The {} would be {}. Nothing was changed.\n", order, has_ended ? "refused" : "accepted");
     }
-    return command.dry_run && has_ended ? Exit::refused : Exit::done;
+    return command.dry_run && text(document, "order_refused") != "-" ? Exit::refused : Exit::done;
 }
 
 }  // namespace penumbra::cli

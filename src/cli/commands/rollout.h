@@ -1,13 +1,10 @@
 #pragma once
 
-#include <iosfwd>
-
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 
 /// `penumbra rollout list`, `show`, `pause`, `resume` and `cancel`.
-Exit run_rollout_verb(const Command& command, const Ask& ask, std::ostream& out);
+Exit run_rollout_verb(Session& session);
 
 }  // namespace penumbra::cli

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ostream>
+#include <set>
 #include <span>
 #include <thread>
 
@@ -9,6 +10,8 @@
 #include <fmt/ranges.h>
 
 #include "cli/commands/job_follower.h"
+#include "cli/commands/roles.h"
+#include "cli/commands/single_request.h"
 #include "cli/commands/waves.h"
 #include "cli/render/health.h"
 #include "cli/render/standing.h"
@@ -54,6 +57,8 @@ json::object rollout_request(const Command& command, const std::vector<std::stri
     if (command.allowed_errors > 0) body["allowed_errors"] = command.allowed_errors;
     if (!command.windows.empty()) body["windows"] = json::array(command.windows.begin(), command.windows.end());
     if (command.wait) body["wait"] = true;
+    if (command.preloaded) body["preloaded"] = true;
+    if (command.allow_empty) body["allow_empty"] = true;
     if (command.repair) body["repair"] = true;
     if (command.discard_newer) body["discard_newer"] = true;
     if (command.dry_run) body["dry_run"] = true;
@@ -66,8 +71,10 @@ class RolloutRun {
     explicit RolloutRun(Session& session) : self_(session), command_(session.command()) {}
 
     Exit go() {
+        if (const auto end = command_.prepare ? prepare() : std::nullopt) return *end;
         if (const auto end = is_single() ? choose_one() : choose_many()) return *end;
         if (names_.empty()) return show_plan();
+        if (const auto end = set_purposes()) return *end;
         auto created = self_.send_patiently({Method::post, "/v1/rollouts", rollout_request(command_, names_)});
         if (!created) return self_.unreachable(created.error(), Method::post);
         if (text(created.value().document, "error/message") == "there is no POST /v1/rollouts") {
@@ -97,12 +104,70 @@ class RolloutRun {
     bool is_done() const { return text(rollout_, "state") == "done"; }
     static std::string path_of(const std::string& name) { return "/v1/migrations/" + path_segment(name); }
 
+    /// Grants require their tables, so the schema goes first.
+    std::optional<Exit> prepare() {
+        for (const auto verb : {Verb::schema_copy, Verb::roles_copy}) {
+            Command part;
+            part.verb = verb;
+            part.dry_run = command_.dry_run;
+            part.is_brief = !command_.verbose;
+            part.admin_from = command_.admin_from;
+            Session own(std::move(part), self_.client().address(), self_.around(),
+                        command_.format == Format::table ? self_.out() : self_.err(), self_.err());
+            const auto exit = verb == Verb::schema_copy ? run_single_request(own) : run_roles(own);
+            if (exit == Exit::done) continue;
+            self_.refuse(exit == Exit::unreachable ? "unavailable" : "conflict",
+                         fmt::format("`penumbra {} copy` did not finish, so no migration was started",
+                                     verb == Verb::schema_copy ? "schema" : "roles"),
+                         "Do what is left, then repeat the command. Without --prepare it skips this step.");
+            return exit;
+        }
+        return std::nullopt;
+    }
+
+    /// A migration of everything that no other one has, unless there is one.
+    std::optional<Exit> create_rest() {
+        const auto status = self_.ask({Method::get, "/v1/status"});
+        if (const auto* end = std::get_if<Exit>(&status)) return *end;
+        if (const auto* rest = find(std::get<Reply>(status).document, "rest_migration"); rest && rest->is_string())
+            return std::nullopt;
+        const std::string name = names_.empty() ? "everyone" : "others";
+        json::object body{{"name", name}, {"rest", true}, {"dry_run", command_.dry_run}};
+        if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
+        const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
+        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        (command_.dry_run ? new_names_ : names_).push_back(name);
+        without_tenants_.insert(name);
+        self_.tell(fmt::format("The migration {} {}, with {}\n", name,
+                               command_.dry_run ? "would be created" : "is created",
+                               counted(list(std::get<Reply>(reply).document, "moves").size(), "table")));
+        return std::nullopt;
+    }
+
+    void take(const json::value& migration) {
+        names_.push_back(text(migration, "name"));
+        if (list(migration, "tenants").empty()) without_tenants_.insert(names_.back());
+        if (!command_.purpose.empty() && text(migration, "purpose") != command_.purpose &&
+            text(migration, "phase") != "target_only")
+            repurposed_.push_back(names_.back());
+    }
+
+    std::optional<Exit> set_purposes() {
+        for (const auto& name : repurposed_) {
+            const auto reply = self_.ask({Method::post,
+                                          path_of(name) + "/edit",
+                                          {{"purpose", command_.purpose}, {"dry_run", command_.dry_run}}});
+            if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        }
+        return std::nullopt;
+    }
+
     std::optional<Exit> choose_one() {
         auto asked = self_.ask({Method::get, path_of(command_.name)});
         if (const auto* end = std::get_if<Exit>(&asked)) return *end;
         const auto name = text(std::get<Reply>(asked).document, "name");
         const auto phase = text(std::get<Reply>(asked).document, "phase");
-        names_ = {name};
+        take(std::get<Reply>(asked).document);
         if (place_of(phase) <= place_of(command_.to)) return std::nullopt;
         return self_.refuse("conflict", fmt::format("{} is in {}, which comes after {}", name, phase, command_.to),
                             phase == "target_primary" ? fmt::format("`penumbra reverse {}` takes it back.", name) : "");
@@ -112,18 +177,19 @@ class RolloutRun {
         auto asked = self_.ask({Method::get, "/v1/migrations"});
         if (const auto* end = std::get_if<Exit>(&asked)) return *end;
         const auto chosen = choose(list(std::get<Reply>(asked).document, "migrations"), command_.names);
-        for (const auto& one : chosen.migrations) names_.push_back(text(one, "name"));
+        for (const auto& one : chosen.migrations) take(one);
         if (!chosen.unknown.empty()) return create_missing(chosen.unknown);
+        if (command_.all && command_.create) return create_rest();
         if (!names_.empty()) return std::nullopt;
         return self_.refuse("not_found", "there is no migration yet",
-                            "`penumbra migration create NAME --tenant T` creates one, and --tenants-file FILE --create "
-                            "one for each tenant of a file.");
+                            "`penumbra migration create NAME --tenant T` creates one. With --create, --all creates "
+                            "one for everything, and --tenants-file FILE one for each tenant of a file.");
     }
 
     /// A new migration for each tenant, if that was asked for.
     std::optional<Exit> create_missing(const std::vector<std::string>& tenants) {
-        const auto is_pattern = [](const std::string& one) { return one.find('*') != std::string::npos; };
-        if (!command_.create || std::ranges::any_of(tenants, is_pattern)) {
+        const auto has_star = [](const std::string& one) { return one.find('*') != std::string::npos; };
+        if (!command_.create || std::ranges::any_of(tenants, has_star)) {
             return self_.refuse("not_found",
                                 fmt::format("no migration has the name or tenant {}", printable(some_of(tenants))),
                                 "`penumbra migration list` shows all migrations; --create creates one for each "
@@ -135,6 +201,7 @@ class RolloutRun {
                 if (command_.dry_run && !dry_run) break;
                 const auto name = migration_name_for(tenant);
                 json::object body{{"name", name}, {"tenants", json::array{tenant}}};
+                if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
                 if (dry_run) body["dry_run"] = true;
                 const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
                 if (const auto* end = std::get_if<Exit>(&reply)) return *end;
@@ -207,12 +274,14 @@ class RolloutRun {
 
     void tell_event(const json::value& event) {
         const auto kind = text(event, "kind");
+        const bool tells_steps = command_.verbose || names_.size() == 1;
         if (const auto* change = find(event, "change")) {
-            self_.tell(render_change(*change, false, self_.glyphs()));
+            if (tells_steps) self_.tell(render_change(*change, false, self_.glyphs()));
         } else if (const auto* job = find(event, "job")) {
-            self_.tell(render_job(*job));
+            if (tells_steps || count(*job, "result/differences") > 0) self_.tell(render_job(*job));
             // A misspelt tenant passes every gate, because both clusters agree that it has no rows.
-            if (text(*job, "kind") == "copy" && text(*job, "state") == "done" && count(*job, "result/rows") == 0) {
+            if (text(*job, "kind") == "copy" && text(*job, "state") == "done" && count(*job, "result/rows") == 0 &&
+                !without_tenants_.contains(text(*job, "migration"))) {
                 self_.err() << fmt::format(
                     "penumbra: warning: the copy found no row of {}. Check its tenants' spelling\n",
                     text(*job, "migration"));
@@ -224,7 +293,7 @@ class RolloutRun {
         } else if (kind == "waiting") {
             self_.err() << fmt::format("penumbra: waiting: {}\n", text(event, "summary"));
         } else if (!is_single()) {
-            self_.tell(fmt::format("{}{}\n", kind == "wave" ? "\n" : "", text(event, "summary")));
+            self_.tell(fmt::format("{}{}\n", kind == "wave" && tells_steps ? "\n" : "", text(event, "summary")));
         }
     }
 
@@ -253,7 +322,7 @@ class RolloutRun {
             const auto job = session.ask({Method::get, fmt::format("/v1/jobs/{}", id)});
             if (const auto* end = std::get_if<Exit>(&job)) return *end;
             if (JobFollower(session).ended(std::get<Reply>(job)) != Exit::done) {
-                if (differences_left(std::get<Reply>(job).document) > 0 && !command_.repair)
+                if (differences_left(std::get<Reply>(job).document) > 0 && !command_.repair && !command_.preloaded)
                     session.err() << "With --repair, the same command repairs the differences and continues.\n";
                 return Exit::refused;
             }
@@ -341,6 +410,8 @@ class RolloutRun {
     const Command& command_;
     std::vector<std::string> names_;      ///< of existing migrations
     std::vector<std::string> new_names_;  ///< that --create has checked
+    std::vector<std::string> repurposed_;  ///< whose purpose differs from --purpose
+    std::set<std::string> without_tenants_;
     json::value plan_;                    ///< the rollout as it was created, with its waves
     json::value rollout_;                 ///< as it was seen last
 };

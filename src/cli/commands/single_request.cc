@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/commands/phase_stepper.h"
 #include "cli/render/fleet.h"
 #include "cli/text/json_view.h"
@@ -34,6 +35,7 @@ void add_scope(const Command& command, json::object& body) {
     if (!command.tables.empty()) tables["allow"] = texts(command.tables);
     if (!command.excluded_tables.empty()) tables["deny"] = texts(command.excluded_tables);
     if (!tables.empty()) body["tables"] = std::move(tables);
+    if (!command.purpose.empty()) body["purpose"] = command.purpose;
     if (command.dry_run) body["dry_run"] = true;
 }
 
@@ -81,8 +83,10 @@ std::optional<SingleRequest> single_request_of(const Session& session) {
     const auto get = [](std::string path) { return Request{Method::get, std::move(path)}; };
     const auto migration = fmt::format("/v1/migrations/{}", path_segment(command.name));
     const auto phase_change = [&](std::string_view verb) {
-        return One{change(command, verb),
-                   [&command, &glyphs](const json::value& it) { return render_change(it, command.force, glyphs); }};
+        return One{change(command, verb), [&command, &glyphs](const json::value& it) {
+                       return command.is_brief ? render_change_briefly(it, command.force, glyphs)
+                                               : render_change(it, command.force, glyphs);
+                   }};
     };
     const auto rejected = [&](std::string_view verb, std::string_view done) {
         return One{set_aside_order(command, verb),
@@ -99,7 +103,7 @@ std::optional<SingleRequest> single_request_of(const Session& session) {
                                                        : render_migration(it, glyphs) + render_created(it);
                        }};
         case Verb::migration_edit:
-            return One{edit(command), render_draft};
+            return One{edit(command), command.purpose.empty() ? render_draft : render_purpose};
         case Verb::migration_delete:
             return One{{Method::delete_, migration},
                        [](const json::value& it) { return fmt::format("{} is deleted\n", text(it, "name")); }};
@@ -133,7 +137,8 @@ std::optional<SingleRequest> single_request_of(const Session& session) {
         case Verb::schema_diff:
             return One{get("/v1/schema/diff"), render_schema_diff};
         case Verb::schema_copy:
-            return One{{Method::post, "/v1/schema/copy", {{"dry_run", command.dry_run}}}, render_schema_copy};
+            return One{{Method::post, "/v1/schema/copy", {{"dry_run", command.dry_run}}},
+                       command.is_brief ? render_schema_copy_briefly : render_schema_copy};
         case Verb::journal_status:
             return One{get("/v1/journal"), render_journal};
         case Verb::set_aside_list:
@@ -186,11 +191,22 @@ std::optional<Exit> confirm_completion(Session& session) {
 
 }  // namespace
 
+Exit run_delete(Session& session) {
+    if (!session.command().dry_run) return run_single_request(session);
+    const auto reply = session.ask({Method::get, "/v1/migrations/" + path_segment(session.command().name)});
+    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+    const auto& migration = std::get<Reply>(reply).document;
+    return preview_from(session, migration, "delete_refused", text(migration, "name") + " would be deleted");
+}
+
 Exit run_single_request(Session& session) {
     const auto& command = session.command();
     const auto single = single_request_of(session);
     if (!single) return session.refuse("internal", "this verb has no request", "");
     const auto& around = session.around();
+    const bool is_of_rejected = command.verb == Verb::set_aside_retry || command.verb == Verb::set_aside_resync ||
+                                command.verb == Verb::set_aside_drop;
+    if (command.dry_run && is_of_rejected) return preview(session, single->request);
     if (command.verb == Verb::complete && !command.dry_run && around.terminal.input_is_terminal && around.input) {
         if (const auto end = confirm_completion(session)) return *end;
     }

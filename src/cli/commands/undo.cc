@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/dry_run.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -15,13 +16,16 @@ std::string undo_path(const Command& command) {
     return fmt::format("/v1/migrations/{}/undo", path_segment(command.name));
 }
 
-Exit change_undo_log(const Command& command, const Ask& ask, std::ostream& out) {
+Exit change_undo_log(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
     const bool restores = command.verb == Verb::undo_restore;
     Request request{Method::post, undo_path(command) + (restores ? "/restore" : "/drop"), {{"all", command.all}}};
     if (!command.all) request.body["entries"] = boost::json::array(command.entries.begin(), command.entries.end());
+    if (command.dry_run) return preview(session, request);
     std::uint64_t done = 0, kept = 0;
     for (bool more = true; more;) {
-        const auto reply = ask(request);
+        const auto reply = session.ask(request);
         if (const auto* end = std::get_if<Exit>(&reply)) return *end;
         const auto& outcome = std::get<Reply>(reply).document;
         done += count(outcome, "done");
@@ -36,6 +40,7 @@ Exit change_undo_log(const Command& command, const Ask& ask, std::ostream& out) 
         out << total << '\n';
         return Exit::done;
     }
+    if (command.is_brief && done + kept == 0) return Exit::done;
     out << counted(done, "value") << (restores ? " restored\n" : " dropped\n");
     if (kept > 0) {
         out << counted(kept, "value") << " kept in the undo log\n"
@@ -57,13 +62,14 @@ std::string undo_line(const boost::json::value& entry, Verb verb) {
 
 }  // namespace
 
-Exit run_undo(const Command& command, const Ask& ask, std::ostream& out) {
-    if (command.verb == Verb::undo_restore || command.verb == Verb::undo_drop)
-        return change_undo_log(command, ask, out);
+Exit run_undo(Session& session) {
+    const auto& command = session.command();
+    auto& out = session.out();
+    if (command.verb == Verb::undo_restore || command.verb == Verb::undo_drop) return change_undo_log(session);
     boost::json::array all;
     std::uint64_t after = 0;
     for (bool more = true; more;) {
-        const auto reply = ask({Method::get, fmt::format("{}?after={}", undo_path(command), after)});
+        const auto reply = session.ask({Method::get, fmt::format("{}?after={}", undo_path(command), after)});
         if (const auto* end = std::get_if<Exit>(&reply)) return *end;
         const auto before = after;
         for (const auto& entry : list(std::get<Reply>(reply).document, "entries")) {
@@ -78,7 +84,7 @@ Exit run_undo(const Command& command, const Ask& ask, std::ostream& out) {
     }
     if (command.format == Format::json) {
         out << boost::json::object{{"entries", std::move(all)}} << '\n';
-    } else if (after == 0 && command.verb == Verb::undo_list) {
+    } else if (after == 0 && command.verb == Verb::undo_list && !command.is_brief) {
         out << "The undo log has no values of this migration.\n";
     }
     return Exit::done;

@@ -1,13 +1,10 @@
 #pragma once
 
-#include <iosfwd>
-
-#include "cli/args/command_line.h"
-#include "cli/commands/ask.h"
+#include "cli/commands/session.h"
 
 namespace penumbra::cli {
 
 /// Runs `penumbra undo list`, `export`, `restore` or `drop`, page by page.
-Exit run_undo(const Command& command, const Ask& ask, std::ostream& out);
+Exit run_undo(Session& session);
 
 }  // namespace penumbra::cli

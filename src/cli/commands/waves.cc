@@ -4,6 +4,9 @@
 #include <set>
 #include <unordered_map>
 
+#include <fnmatch.h>
+
+#include "cli/args/command_line.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -11,23 +14,7 @@ namespace penumbra::cli {
 namespace json = boost::json;
 
 bool matches(std::string_view pattern, std::string_view text) {
-    // After a mismatch the last `*` takes one character more.
-    std::size_t at = 0, in = 0, star = std::string_view::npos, taken = 0;
-    while (in < text.size()) {
-        if (at < pattern.size() && pattern[at] == '*') {
-            star = at++;
-            taken = in;
-        } else if (at < pattern.size() && pattern[at] == text[in]) {
-            ++at;
-            ++in;
-        } else if (star != std::string_view::npos) {
-            at = star + 1;
-            in = ++taken;
-        } else {
-            return false;
-        }
-    }
-    return pattern.find_first_not_of('*', at) == std::string_view::npos;
+    return ::fnmatch(std::string(pattern).c_str(), std::string(text).c_str(), 0) == 0;
 }
 
 Chosen choose(const json::array& migrations, const std::vector<std::string>& wanted) {
@@ -35,9 +22,10 @@ Chosen choose(const json::array& migrations, const std::vector<std::string>& wan
     // Thousands of tenants come from a file: each is looked up, not searched for.
     std::unordered_map<std::string, std::vector<std::size_t>> by_name;
     for (std::size_t i = 0; i < migrations.size(); ++i) {
-        by_name[text(migrations[i], "name")].push_back(i);
         for (const auto& tenant : list(migrations[i], "tenants")) by_name[text(tenant, "")].push_back(i);
     }
+    // A migration's name wins over a tenant of that name.
+    for (std::size_t i = 0; i < migrations.size(); ++i) by_name[text(migrations[i], "name")] = {i};
     Chosen chosen;
     std::set<std::size_t> taken;
     const auto take = [&](std::size_t i) {
@@ -47,7 +35,7 @@ Chosen choose(const json::array& migrations, const std::vector<std::string>& wan
         std::vector<std::size_t> found;
         if (const auto exact = by_name.find(one); exact != by_name.end()) {
             found = exact->second;
-        } else if (one.find('*') != std::string::npos) {
+        } else if (is_pattern(one)) {
             for (std::size_t i = 0; i < migrations.size(); ++i) {
                 const auto& tenants = list(migrations[i], "tenants");
                 if (matches(one, text(migrations[i], "name")) ||

@@ -9,7 +9,7 @@
 /// Which migrations names and patterns select. Pure.
 namespace penumbra::cli {
 
-/// `*` stands for any run of characters; everything else for itself.
+/// A shell pattern, as the server's failover takes it: `*`, `?` and `[a-z]`.
 bool matches(std::string_view pattern, std::string_view text);
 
 struct Chosen {

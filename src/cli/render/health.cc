@@ -125,6 +125,14 @@ bool is_retired(const json::value& cluster) {
     return text(cluster, "state") == "retired";
 }
 
+std::vector<std::string> serving_of(const json::value& status) {
+    std::vector<std::string> lines;
+    if (const auto summary = text_or_empty(status, "serving/summary"); !summary.empty()) lines.push_back(summary);
+    if (const auto exposure = text_or_empty(status, "serving/exposure"); !exposure.empty())
+        lines.push_back("Exposed: " + exposure);
+    return lines;
+}
+
 std::vector<std::string> alarms_of(const json::value& status) {
     const auto state_of = [&](std::string_view side) { return text(status, fmt::format("clusters/{}/state", side)); };
     const auto& migrations = list(status, "migrations");
@@ -139,7 +147,8 @@ std::vector<std::string> alarms_of(const json::value& status) {
                                      counted(migrations.size(), "migration"), next.empty() ? "" : "; next: " + next));
     }
     const auto rest = primary_of(text(status, "default_phase"));
-    if (find(status, "rest_served") && !truth(status, "rest_served") && state_of(rest) != "retired")
+    if (find(status, "rest_served") && !truth(status, "rest_served") && state_of(rest) != "retired" &&
+        text_or_empty(status, "rest_migration").empty())
         alarms.push_back(fmt::format("NO DATABASE for tenants and tables outside migrations: they need the {}", rest));
     for (const auto* side : {"source", "target"}) {
         if (state_of(side) == "replaced")

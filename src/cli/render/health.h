@@ -37,6 +37,8 @@ std::string client_errors_of(const boost::json::value& migration);
 void add_health(Table& table, const boost::json::value& migration);
 
 bool is_retired(const boost::json::value& cluster);
+/// Which cluster serves the tenants, and what is exposed: at most two lines.
+std::vector<std::string> serving_of(const boost::json::value& status);
 /// The first lines of `status` and `top`: tenants without a database, replaced clusters, and the fleet's problems.
 std::vector<std::string> alarms_of(const boost::json::value& status);
 

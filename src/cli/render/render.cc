@@ -177,6 +177,7 @@ std::string server_of(const json::value& cluster) {
 std::string render_status(const json::value& status, const Terminal& terminal) {
     std::string out;
     for (const auto& alarm : alarms_of(status)) out += (terminal.colours ? red(alarm) : alarm) + "\n";
+    for (const auto& line : serving_of(status)) out += line + "\n";
     if (!out.empty()) out += "\n";
     out += fmt::format("Penumbra {}, up {}, clients at {}\n\n", text(status, "version"),
                        duration(number(status, "uptime_seconds")), text(status, "listen"));
@@ -216,7 +217,9 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
         {"pending",
          unknown_pending(status).value_or(pending(journal ? *journal : none)) +
              (rejected ? fmt::format("; {} rejected: `penumbra rejected list`", counted(rejected, "write")) : "")});
-    numbers.add({"all others", fmt::format("{} (tenants by column {})", text(status, "default_phase"),
+    const auto rest = said(status, "rest_migration");
+    numbers.add({"all others", fmt::format("{} (tenants by column {})",
+                                           rest.empty() ? text(status, "default_phase") : "in the migration " + rest,
                                            text(status, "tenant_column"))});
     out += numbers.str() + "\n";
     const auto& migrations = list(status, "migrations");
@@ -273,6 +276,7 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
     if (const auto summary = summary_of(migration); !summary.empty()) table.add({"state", summary});
     if (terminal.colours && severity_of(migration) == Severity::down) table.make_last_red();
     table.add({"phase", fmt::format("{}, epoch {}", text(migration, "phase"), text(migration, "epoch"))});
+    if (find(migration, "purpose")) table.add({"purpose", text(migration, "purpose")});
     table.add({"tenants", joined(list(migration, "tenants"), truth(migration, "rest") ? "all the rest" : "all")});
     const auto denied = joined(list(migration, "tables/deny"), "");
     table.add(
@@ -367,6 +371,20 @@ std::string left_table(const json::array& left) {
     return table.str();
 }
 
+std::string application_changes(const json::value& finish) {
+    const auto& nodes = list(finish, "applications/contact_points");
+    if (nodes.empty()) return "";
+    const auto datacenter = text(finish, "applications/local_datacenter");
+    const auto before = said(finish, "applications/source_datacenter");
+    Table table({{""}, {""}});
+    table.add({"contact points", joined(nodes, "")});
+    table.add({"local data centre", before.empty() || before == datacenter
+                                        ? datacenter
+                                        : fmt::format("{}; a driver that keeps {} finds no host", datacenter, before)});
+    table.add({"logins and TLS", "those of the target"});
+    return "\nTo take Penumbra out, change these in each application, one instance at a time:\n" + table.str("  ");
+}
+
 }  // namespace
 
 std::string render_left_on_source(const json::value& change) {
@@ -377,7 +395,8 @@ std::string render_left_on_source(const json::value& change) {
 std::string render_finish(const json::value& document) {
     const auto& left = list(document, "left");
     const auto next = fmt::format("Next: {}.\n", text(document, "next"));
-    return left.empty() ? "Nothing is left on the source. " + next : left_table(left) + "\n" + next;
+    return left.empty() ? "Nothing is left on the source. " + next + application_changes(document)
+                        : left_table(left) + "\n" + next;
 }
 
 std::string render_change(const json::value& change, bool forced, const Glyphs& glyphs) {
@@ -395,6 +414,16 @@ std::string render_change(const json::value& change, bool forced, const Glyphs& 
                        milliseconds(change, "wait_ms"), grouped(count(change, "held_requests")),
                        closed ? "; closed gates were passed by force" : "",
                        render_gates(change, glyphs) + render_left_on_source(change));
+}
+
+std::string render_change_briefly(const json::value& change, bool forced, const Glyphs& glyphs) {
+    if (!change.is_object() || (!has_closed_gate(change) && list(change, "left_on_source").empty())) return "";
+    auto shown = change.get_object();
+    auto& closed = shown["gates"].emplace_array();
+    for (const auto& gate : list(change, "gates")) {
+        if (!truth(gate, "passed")) closed.push_back(gate);
+    }
+    return render_change(shown, forced, glyphs);
 }
 
 std::uint64_t differences_left(const json::value& job) {

@@ -50,6 +50,11 @@ std::string render_jobs(const boost::json::value& document);
 std::string render_gates(const boost::json::value& document, const Glyphs& glyphs);
 /// What the answer to `complete` says of it; empty where nothing is left.
 std::string render_left_on_source(const boost::json::value& change);
+/// The same as render_change() without the open gates. Empty if the change needs no attention.
+std::string render_change_briefly(const boost::json::value& change, bool forced, const Glyphs& glyphs);
+/// The same as render_schema_copy(), with a count in place of the statements that succeeded.
+std::string render_schema_copy_briefly(const boost::json::value& document);
+std::string render_purpose(const boost::json::value& migration);
 std::string render_finish(const boost::json::value& document);
 
 /// Whether a schema change is not, or perhaps not, on both clusters.

@@ -80,7 +80,11 @@ std::string render_schema_diff(const json::value& document) {
     return out + not_carried(document);
 }
 
-std::string render_schema_copy(const json::value& document) {
+namespace {
+
+enum class Steps : std::uint8_t { all, refused };
+
+std::string schema_copy_text(const json::value& document, Steps shown) {
     const auto& steps = list(document, "steps");
     const auto& left = list(document, "left");
     const bool dry_run = truth(document, "dry_run");
@@ -88,6 +92,7 @@ std::string render_schema_copy(const json::value& document) {
     if (steps.empty()) out = fmt::format("Nothing to create on the {}.\n", text(document, "to"));
     for (const auto& step : steps) {
         const bool missing = is_missing(step);
+        if (!missing && shown == Steps::refused) continue;
         out += fmt::format("{}  {}\n{}",
                            missing                              ? "refused     "
                            : text(step, "outcome") == "nothing" ? "skipped     "
@@ -95,11 +100,26 @@ std::string render_schema_copy(const json::value& document) {
                                                                 : "created     ",
                            text(step, "statement"), details(step));
     }
+    if (shown == Steps::refused && !steps.empty()) {
+        const auto refused = static_cast<std::size_t>(std::ranges::count_if(steps, is_missing));
+        out += fmt::format("The {} {} {} of {}.\n", text(document, "to"), dry_run ? "would get" : "accepted",
+                           grouped(steps.size() - refused), counted(steps.size(), "schema statement"));
+    }
     out += not_carried(document);
     if (find(document, "nodes_agree") && !truth(document, "nodes_agree"))
         out += "Not every node has the schema yet. A node that is down gets it when it returns.\n";
     if (!left.empty()) out += fmt::format("To do by hand:\n{}", lines(left, "  "));
     return out;
+}
+
+}  // namespace
+
+std::string render_schema_copy(const json::value& document) {
+    return schema_copy_text(document, Steps::all);
+}
+
+std::string render_schema_copy_briefly(const json::value& document) {
+    return schema_copy_text(document, Steps::refused);
 }
 
 bool has_missing_change(const json::value& schema_report) {

@@ -36,6 +36,12 @@ std::string render_draft(const boost::json::value& draft) {
     return dry_run ? out + "Nothing was changed.\n" : out;
 }
 
+std::string render_purpose(const boost::json::value& migration) {
+    const bool dry_run = truth(migration, "dry_run");
+    return fmt::format("{} {} a {}{}\n", text(migration, "name"), dry_run ? "would be" : "is",
+                       text(migration, "purpose"), dry_run ? ". Nothing was changed." : "");
+}
+
 std::string render_unmatched(const boost::json::value& document) {
     std::string out;
     for (const auto& one : list(document, "unmatched_tenants")) {

@@ -35,6 +35,8 @@ std::string_view primary_of(std::string_view phase) {
 }
 
 double copied_share(const json::value& migration) {
+    // A verify has proven a target that was loaded another way.
+    if (text(migration, "copy/state") == "none" && text(migration, "verify/state") == "clean") return 1;
     if (text(migration, "copy/state") == "done" || text(migration, "phase") == "target_only") return 1;
     const auto* job = find(migration, "job");
     return job && job->is_object() && text(*job, "kind") == "copy" ? job_share(*job) : 0;
@@ -43,7 +45,7 @@ double copied_share(const json::value& migration) {
 std::string copied(const json::value& migration) {
     const auto state = text(migration, "copy/state");
     if (state == "failed") return "failed";
-    if (state == "none" && text(migration, "phase") != "target_only") return "-";
+    if (state == "none" && copied_share(migration) < 1) return "-";
     // Not 100 before the last row is there.
     return fmt::format("{} %", static_cast<int>(copied_share(migration) * 100));
 }

@@ -1,8 +1,11 @@
 #include "cli/render/verify_report.h"
 
+#include <algorithm>
+#include <charconv>
 #include <string_view>
 #include <vector>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "cli/text/json_view.h"
@@ -56,28 +59,86 @@ std::string joined_texts(const json::value& document, std::string_view at, std::
     return out.empty() ? std::string(if_empty) : out;
 }
 
+struct Finding {
+    std::string_view title;
+    std::string sentence;
+};
+
+Finding finding_of(const json::value& report) {
+    const auto verdict = text(report, "verdict");
+    const auto rows = counted(count(report, "result/rows"), "row");
+    const auto found = count(report, "result/differences");
+    const auto repaired = count(report, "result/repaired");
+    const auto repairs = repaired > 0 ? fmt::format(" The verify repaired {}.", counted(repaired, "difference")) : "";
+    if (verdict == "equal")
+        return {"The clusters are equal", fmt::format("Penumbra compared {}, cell by cell.{}", rows, repairs)};
+    if (verdict == "sample_equal") {
+        return {"The sample is equal",
+                fmt::format("Penumbra compared {} in {} % of the partitions. This proves nothing about the others.{}",
+                            rows, text(report, "sample_percent"), repairs)};
+    }
+    if (verdict == "different")
+        return {"The clusters differ",
+                fmt::format("Penumbra compared {} and found {}.{}", rows, counted(found, "difference"), repairs)};
+    return {"The comparison is incomplete",
+            fmt::format("Penumbra compared {}, but could not compare all. This proves nothing.{}", rows, repairs)};
+}
+
+/// The server ends a value with " written MICROSECONDS".
+std::string with_readable_time(const std::string& value) {
+    constexpr std::string_view kWritten = " written ";
+    constexpr std::int64_t kSecond = 1'000'000;
+    const auto at = value.rfind(kWritten);
+    if (at == std::string::npos) return value;
+    std::int64_t micros = 0;
+    const auto* end = value.data() + value.size();
+    const auto parsed = std::from_chars(value.data() + at + kWritten.size(), end, micros);
+    if (parsed.ec != std::errc() || parsed.ptr != end || micros < 0) return value;
+    return fmt::format("{}{}{:%Y-%m-%d %H:%M:%S}.{:06} UTC", value.substr(0, at), kWritten,
+                       fmt::gmtime(static_cast<std::time_t>(micros / kSecond)), micros % kSecond);
+}
+
+/// How much of the token ring the table's ranges cover. A range is "(START,END]".
+std::string coverage_of(const json::value& table) {
+    constexpr long double kRing = 18446744073709551615.0L;
+    long double tokens = 0;
+    for (const auto& range : list(table, "ranges")) {
+        const auto bounds = text(range, "");
+        const auto comma = bounds.find(',');
+        std::int64_t start = 0, end = 0;
+        if (comma == std::string::npos || std::from_chars(&bounds[1], &bounds[comma], start).ec != std::errc() ||
+            std::from_chars(&bounds[comma + 1], bounds.data() + bounds.size(), end).ec != std::errc())
+            return "unknown";
+        tokens += static_cast<long double>(end) - static_cast<long double>(start);
+    }
+    // A part must not round to the whole.
+    return tokens >= kRing ? "all" : fmt::format("{:.1f} %", std::min(99.9, static_cast<double>(100 * tokens / kRing)));
+}
+
 HtmlRows summary_rows(const json::value& report) {
     const auto number = [&](std::string_view at) { return grouped(count(report, at)); };
     const auto cluster = [&](const std::string& side) {
         return fmt::format("{}; {} rows and keys read, {} bytes", text(report, "clusters/" + side + "/name"),
                            number("read/" + side + "/rows"), number("read/" + side + "/bytes"));
     };
-    return {{"Verdict", text(report, "verdict")},
-            {"Job", fmt::format("{}, {}", text(report, "job"), text(report, "state"))},
-            {"Error", text(report, "error")},
-            {"Time", fmt::format("{} to {}", text(report, "started_at"), text(report, "finished_at"))},
-            {"Build", "penumbra " + text(report, "build")},
-            {"Phase", text(report, "scope/phase")},
-            {"Tenants", joined_texts(report, "scope/tenants", "all")},
-            {"Tables", joined_texts(report, "scope/tables/allow", "all")},
-            {"Excluded tables", joined_texts(report, "scope/tables/deny", "none")},
-            {"Partitions compared", text(report, "sample_percent") + " %"},
-            {"Source", cluster("source")},
-            {"Target", cluster("target")},
-            {"Rows", number("result/rows")},
-            {"Differences", number("result/differences")},
-            {"Repaired", number("result/repaired")},
-            {"Unreadable", number("result/unread")}};
+    HtmlRows rows{{"Migration", text(report, "migration")},
+                  {"Verdict", text(report, "verdict")},
+                  {"Job", fmt::format("{}, {}", text(report, "job"), text(report, "state"))},
+                  {"Time", fmt::format("{} to {}", text(report, "started_at"), text(report, "finished_at"))},
+                  {"Build", "penumbra " + text(report, "build")},
+                  {"Phase", text(report, "scope/phase")},
+                  {"Tenants", joined_texts(report, "scope/tenants", "all")},
+                  {"Tables", joined_texts(report, "scope/tables/allow", "all")},
+                  {"Excluded tables", joined_texts(report, "scope/tables/deny", "none")},
+                  {"Partitions compared", text(report, "sample_percent") + " %"},
+                  {"Source", cluster("source")},
+                  {"Target", cluster("target")},
+                  {"Rows", number("result/rows")},
+                  {"Differences", number("result/differences")},
+                  {"Repaired", number("result/repaired")},
+                  {"Unreadable", number("result/unread")}};
+    if (const auto error = text(report, "error"); error != "-") rows.push_back({"Error", error});
+    return rows;
 }
 
 }  // namespace
@@ -108,33 +169,49 @@ std::string verify_report_page(const json::value& report) {
         for (const auto& kind : by_kind->get_object())
             kinds.push_back({printable(kind.key()), grouped(count(kind.value(), ""))});
     }
-    HtmlRows tables{{"Table", "Rows", "Of these before an interruption", "Differences", "Repaired", "Token ranges"}};
+    HtmlRows tables{
+        {"Table", "Rows", "Of these before an interruption", "Differences", "Repaired", "Token ring covered"}};
     for (const auto& table : list(report, "tables")) {
         tables.push_back({text(table, "table"), grouped(count(table, "rows")), grouped(count(table, "rows_resumed")),
-                          grouped(count(table, "differences")), grouped(count(table, "repaired")),
-                          joined_texts(table, "ranges", "none")});
+                          grouped(count(table, "differences")), grouped(count(table, "repaired")), coverage_of(table)});
     }
     HtmlRows samples{{"Table", "Key", "Column", "Kind", "Source", "Target"}};
     for (const auto& sample : list(report, "result/samples")) {
         auto& row = samples.emplace_back();
-        for (const auto* name : {"table", "key", "column", "kind", "source", "target"})
-            row.push_back(text(sample, name));
+        for (const auto* name : {"table", "key", "column", "kind"}) row.push_back(text(sample, name));
+        for (const auto* name : {"source", "target"}) row.push_back(with_readable_time(text(sample, name)));
     }
+    const auto finding = finding_of(report);
     return fmt::format(R"(<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <title>Verify of {0}</title>
 <style>
-:root {{ color-scheme: light dark; font: 15px/1.4 system-ui, sans-serif; }}
-body {{ margin: 2rem; }}
-table {{ border-collapse: collapse; }}
-th, td {{ border-bottom: 1px solid #8884; padding: .3rem 1.5rem .3rem 0; text-align: left; overflow-wrap: anywhere; }}
+:root {{ color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; }}
+body {{ max-width: 62rem; margin: 2rem auto; padding: 0 1rem; }}
+h1 {{ margin-bottom: 1rem; }}
+h2 {{ margin: 1.8rem 0 .4rem; font-size: 1.15rem; }}
+.verdict {{ --colour: #b57600; border-left: .4rem solid var(--colour); background: #8881; padding: .8rem 1.1rem; }}
+.verdict b {{ display: block; font-size: 1.35rem; }}
+.equal {{ --colour: #1d8a52; }}
+.different {{ --colour: #d0342c; }}
+table {{ border-collapse: collapse; width: 100%; }}
+tr {{ break-inside: avoid; }}
+th, td {{ border-bottom: 1px solid #8884; padding: .3rem 1.2rem .3rem 0; text-align: left; vertical-align: top; }}
+td {{ overflow-wrap: anywhere; min-width: 6.5rem; }}
 </style>
 <h1>Verify of {0}</h1>
-{1}{2}{3}{4}</html>
+<p class="verdict {1}"><b>{2}</b>{3}</p>
+{4}{5}{6}{7}<h2>Method</h2>
+<p>Penumbra read the rows from both clusters while applications ran. It compared values, expiry times within five seconds,
+and write timestamps where both clusters show them. It read each mismatched row again before it counted a difference. The
+JSON file beside this page has the exact token ranges.</p>
+</html>
 )",
-                       escape_html(text(report, "migration")), html_section("Summary", summary_rows(report)),
+                       escape_html(text(report, "migration")), escape_html(text(report, "verdict")), finding.title,
+                       escape_html(finding.sentence), html_section("Summary", summary_rows(report)),
                        html_section("Differences by kind", kinds), html_section("Tables", tables),
                        html_section("First differences", samples));
 }

@@ -31,7 +31,7 @@ inline constexpr const char* kChange =
 
 inline constexpr const char* kRefusedChange = R"({"error": {"code": "conflict", "message": "acme is not verified"},
  "name": "acme", "from": "shadow_sync", "to": "target_primary", "dry_run": false,
- "gates": [{"gate": "copied", "passed": true, "detail": "1200 rows"}, {"gate": "verified", "passed": false, "detail": "never verified: penumbra verify acme"}]})";
+ "gates": [{"gate": "copied", "passed": true, "detail": "1200 rows"}, {"gate": "verified", "passed": false, "detail": "never verified: penumbra verify acme", "remedy": "penumbra verify acme"}]})";
 
 inline constexpr const char* kTenants =
     R"({"tenants": [{"tenant": "5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10", "migration": "acme", "phase": "shadow_async", "owed": 1234}]})";

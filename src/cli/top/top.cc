@@ -77,7 +77,9 @@ Lines clusters(const TopData& data) {
             server += fmt::format("; {}: {}", text(one, "node"), text(one, "why"));
         lines.push_back({fmt::format("{:<8}{:>8}{:>12}{:>12}  {}", side, fmt::format("{}/{}", up, nodes),
                                      latency(*cluster, "p50"), latency(*cluster, "p99"), server),
-                         up == 0 ? Tone::trouble : Tone::plain});
+                         up > 0                           ? Tone::plain
+                         : alarms_of(data.status).empty() ? Tone::busy
+                                                          : Tone::trouble});
     }
     return lines;
 }
@@ -121,11 +123,12 @@ Lines phases(const TopData& data) {
 
 Tone tone_of(Severity severity) {
     switch (severity) {
+        // Red is for tenants without a database.
         case Severity::down:
-        case Severity::trouble:
             return Tone::trouble;
-        case Severity::busy:
+        case Severity::trouble:
             return Tone::busy;
+        case Severity::busy:
         case Severity::ok:
             return Tone::plain;
         case Severity::done:
@@ -154,17 +157,27 @@ Lines migrations(const TopData& data, const TopView& view, std::size_t width, st
     constexpr std::size_t kBesides = 14 + 7 + 8 + 9 + 8 + 2;  // phase, copy, verified, pending, RPO, a gap
     // A narrow terminal has these columns on the page of one migration.
     constexpr std::size_t kWide = 120;
-    const auto if_wide = [&](std::string_view sync, std::string_view at_risk, std::string_view errors) {
-        return width < kWide ? "" : left(sync, 10) + right(at_risk, 8) + right(errors, 8) + "  ";
-    };
     const auto rows = view.rows(data);
     std::size_t longest = 9;
     for (const auto* one : rows) longest = std::max(longest, display_width(text(*one, "name")));
     const auto name_width = std::min(longest, std::max<std::size_t>(12, (width - std::min(width, kBesides)) / 3)) + 1;
+    // The sentence of an outage matters more than the columns before it.
+    std::size_t outage = 0;
+    for (const auto* one : rows) {
+        const auto summary = summary_of(*one);
+        if (severity_of(*one) == Severity::down || summary.starts_with("no shadow"))
+            outage = std::max(outage, display_width(summary));
+    }
+    constexpr std::size_t kWideColumns = 10 + 8 + 8 + 2;
+    const bool is_wide = width >= kWide && name_width + kBesides + kWideColumns + outage <= width;
+    const bool has_jobs = outage == 0 || name_width + kBesides + outage <= width;
+    const auto if_wide = [&](std::string_view sync, std::string_view at_risk, std::string_view errors) {
+        return is_wide ? left(sync, 10) + right(at_risk, 8) + right(errors, 8) + "  " : "";
+    };
     const auto line = [&](std::string_view name, std::string_view phase, std::string_view copy, std::string_view verify,
                           std::string_view writes, std::string_view rpo, std::string_view why) {
-        return left(name, name_width) + left(phase, 14) + right(copy, 7) + right(verify, 8) + right(writes, 9) +
-               right(rpo, 8) + "  " + std::string(why);
+        return left(name, name_width) + left(phase, 14) + (has_jobs ? right(copy, 7) + right(verify, 8) : "") +
+               right(writes, 9) + right(rpo, 8) + "  " + std::string(why);
     };
     Lines lines{
         {line("MIGRATION", "PHASE", "COPY", "VERIFY", "PENDING", "RPO", if_wide("SYNC", "AT RISK", "ERRORS") + "WHY"),
@@ -189,16 +202,19 @@ Lines migrations(const TopData& data, const TopView& view, std::size_t width, st
 }
 
 /// What the narrow table has no room for, of the chosen row.
-TopLine footnote(const TopData& data, const TopView& view) {
+TopLine footnote(const TopData& data, const TopView& view, std::size_t width) {
     const auto rows = view.rows(data);
     if (rows.empty()) return {""};
     const auto at = view.selected(rows);
     const auto& one = *rows[at];
     const auto next = next_command(one);
     const auto summary = summary_of(one);
-    return {fmt::format("{}/{} {}: {}{}", at + 1, rows.size(), cut_middle(text(one, "name"), 20),
-                        summary + (summary.empty() || next.empty() ? "" : "; "), next.empty() ? "" : "next: " + next),
-            tone_of(severity_of(one))};
+    auto line =
+        fmt::format("{}/{} {}: {}{}", at + 1, rows.size(), cut_middle(text(one, "name"), 20),
+                    summary + (summary.empty() || next.empty() ? "" : "; "), next.empty() ? "" : "next: " + next);
+    // The row has the summary, and half a command is of no use.
+    if (display_width(line) > width && !next.empty()) line = "next: " + next;
+    return {line, tone_of(severity_of(one))};
 }
 
 std::string_view name_of(TopView::Sort sort) {
@@ -255,6 +271,7 @@ std::vector<TopLine> render_top(const TopData& data, const TopView& view, std::s
         if (fits(more.size())) lines.insert(lines.end(), more.begin(), more.end());
     };
     for (auto& alarm : alarms_of(data.status)) add({TopLine{std::move(alarm), Tone::trouble}});
+    for (auto& line : serving_of(data.status)) add({TopLine{std::move(line), Tone::title}});
     add(clusters(data));
     add({pending(data)});
     if (view.page() == TopView::Page::migrations) add(phases(data));
@@ -276,7 +293,7 @@ std::vector<TopLine> render_top(const TopData& data, const TopView& view, std::s
     }
     page.resize(room);
     lines.insert(lines.end(), page.begin(), page.end());
-    if (below == 2) lines.push_back(footnote(data, view));
+    if (below == 2) lines.push_back(footnote(data, view, width));
     lines.push_back(keys(view));
     if (lines.size() > height) lines.resize(height);
     for (auto& line : lines) line.text = width == 0 ? "" : cut(line.text, width);

@@ -68,5 +68,25 @@ TEST(Rights, ASuperuserAndAClusterWithoutPermissionsSetNoLimit) {
     EXPECT_TRUE(read(cluster).value().unlimited);
 }
 
+TEST(Rights, ARestrictionOfDseIsNoGrant) {
+    cql::RowsBuilder rows("system_auth", "permissions");
+    for (const auto* name : {"resource", "permission"}) rows.add_column(name, cql::scalar(cql::TypeKind::text));
+    for (const auto* name : {"granted", "restricted"}) rows.add_column(name, cql::scalar(cql::TypeKind::boolean));
+    const auto list = [&](const char* right, bool granted, bool restricted) {
+        rows.add(cql::encode_text("<keyspace shop>"));
+        rows.add(cql::encode_text(right));
+        rows.add(cql::encode_boolean(granted));
+        rows.add(cql::encode_boolean(restricted));
+    };
+    list("SELECT", true, false);
+    list("MODIFY", true, true);
+    list("DROP", false, false);
+    const auto rights = Rights::from(as_rows(rows)).value();
+    EXPECT_TRUE(rights.cover("SELECT", "shop"));
+    EXPECT_FALSE(rights.cover("MODIFY", "shop"));
+    EXPECT_FALSE(rights.cover("DROP", "shop"));
+    EXPECT_EQ(rights.restrictions(), std::set<std::string>{"MODIFY on <keyspace shop>"});
+}
+
 }  // namespace
 }  // namespace penumbra::cluster

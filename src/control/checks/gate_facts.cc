@@ -155,13 +155,17 @@ Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, 
     const auto& evidence = surroundings_.evidence;
     gates.push_back(tombstones_gate(tables, *target));
     gates.push_back(ttls_gate(tables, migration, routing::primary_of(move.to), evidence));
-    const auto is_left = [&](const auto& one) {
-        const auto& other = one.second;
-        return other.phase != Phase::target_only && !other.scope.all_tenants() && other.scope.overlaps(migration.scope);
-    };
-    const bool leaves_tenants = migration.scope.is_rest && std::ranges::any_of(book_.all(), is_left);
-    gates.push_back(reads_gate(tables, migration, evidence.observations->all(), options_.unmergeable_reads,
-                               Shard::here().clock().wall_micros(), leaves_tenants));
+    if (move.changes_primary()) {
+        const auto conditional = surroundings_.readiness ? surroundings_.readiness->with_conditions(tables) : Tables();
+        gates.push_back(future_cells_gate(tables, conditional, migration, routing::primary_of(move.to),
+                                          evidence.observations->all(), Shard::here().clock().wall_micros()));
+    }
+    auto divided = tables;
+    std::erase_if(divided, [this](const cql::Table* table) {
+        return !routes_.router()->has_rows_on(Side::source, table->keyspace, table->name);
+    });
+    gates.push_back(reads_gate(divided, evidence.observations->all(), options_.unmergeable_reads,
+                               Shard::here().clock().wall_micros()));
     co_return gates;
 }
 

@@ -8,6 +8,7 @@
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
 #include "control/monitors/restart_watch.h"
+#include "control/route_publisher.h"
 #include "control/schema_adjuster.h"
 
 namespace penumbra::control {
@@ -23,7 +24,8 @@ class GateFacts {
     };
 
     GateFacts(const CoordinatorOptions& options, const Surroundings& surroundings, const Book& book, Jobs& jobs,
-              const HealthMonitor& health, const SchemaAdjuster& adjuster, const EndedRows& ended_rows, Proof proof)
+              const HealthMonitor& health, const SchemaAdjuster& adjuster, const EndedRows& ended_rows,
+              const RoutePublisher& routes, Proof proof)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
@@ -31,6 +33,7 @@ class GateFacts {
           health_(health),
           adjuster_(adjuster),
           ended_rows_(ended_rows),
+          routes_(routes),
           proof_(proof) {}
 
     /// Asks the clusters first, so the facts include what their answers have changed in the Book.
@@ -49,6 +52,7 @@ class GateFacts {
     const HealthMonitor& health_;
     const SchemaAdjuster& adjuster_;
     const EndedRows& ended_rows_;
+    const RoutePublisher& routes_;
     const Proof proof_;
 };
 

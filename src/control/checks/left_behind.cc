@@ -7,21 +7,13 @@
 #include <fmt/format.h>
 
 #include "control/tenants/tenant_table.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::control {
 
 namespace {
 
 using routing::Phase;
-
-/// Servers make these for themselves beside a table, and drop them with it.
-bool is_made_by_server(const cql::Table& table) {
-    return table.name.ends_with("$paxos") || table.name.ends_with("_scylla_cdc_log");
-}
-
-bool holds_rows(const cql::Table& table) {
-    return !table.is_view && !routing::is_system_keyspace(table.keyspace) && !is_made_by_server(table);
-}
 
 std::string describe_tenants(const std::vector<std::string>& tenants, bool is_complete) {
     constexpr std::size_t kShown = 50;
@@ -61,7 +53,7 @@ Survey survey_source(const cql::Schema& source, const cql::Schema* target, const
             {"", migration.name, fmt::format("is in {} and is not complete", routing::to_string(migration.phase))});
     }
     for (const auto* table : source.tables()) {
-        if (!holds_rows(*table)) continue;
+        if (!routing::is_application_table(source, *table)) continue;
 
         RowQuestion question{table->keyspace, table->name, "", {}, true};
         bool all_taken = false;
@@ -92,14 +84,17 @@ Survey survey_tenants(const cql::Schema& source, const Migration& migration, con
     Survey survey;
     if (migration.scope.all_tenants()) return survey;
     for (const auto* table : source.tables()) {
-        if (!holds_rows(*table) || !tenant_column.column_of(*table) || migration.scope.moves(*table, tenant_column))
+        if (!routing::is_application_table(source, *table) || !tenant_column.column_of(*table) ||
+            migration.scope.moves(*table, tenant_column))
             continue;
         const auto key = tenant_column.of(*table);
         RowQuestion question{table->keyspace, table->name, key.column->name, {}, false, key.separator};
         for (const auto& tenant : migration.scope.tenants) {
             const bool moved = std::ranges::any_of(migrations, [&](const auto& one) {
                 const auto& other = one.second;
-                return other.phase == Phase::target_only && other.scope.moves(*table, tenant_column) &&
+                // Another migration reports its own rows, and `finish` reports one that is not complete.
+                return routing::primary_of(other.phase) == routing::Side::target &&
+                       other.scope.moves(*table, tenant_column) &&
                        (other.scope.all_tenants() ||
                         std::ranges::find(other.scope.tenants, tenant) != other.scope.tenants.end());
             });

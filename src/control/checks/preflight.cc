@@ -12,8 +12,10 @@
 #include "control/checks/schema_notes.h"
 #include "control/checks/server_versions.h"
 #include "control/model/scope_tables.h"
+#include "control/readiness/readiness.h"
 #include "control/tenants/column_advice.h"
 #include "cql/protocol/error_message.h"
+#include "routing/own_tables.h"
 #include "runtime/open_files.h"
 
 namespace penumbra::control {
@@ -77,7 +79,7 @@ Moving moving_tables(const cql::Schema& schema, const Migrations& migrations, co
     Moving moving;
     moving.functions = schema.functions();
     for (const auto* table : schema.tables()) {
-        if (table->is_view || routing::is_system_keyspace(table->keyspace) || schema.is_servers_own(*table)) continue;
+        if (!routing::is_application_table(schema, *table)) continue;
         (all || claimed.contains(table->cql_name()) ? moving.now : moving.later).push_back(table);
     }
     return moving;
@@ -278,6 +280,18 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
             findings.back() = about_gate("statements", gate);
     }
     findings.push_back(about_gate("users", *std::ranges::find(ready, MoveGate::users_ready, &GateResult::gate)));
+    if (surroundings_.readiness && facts.source_problem.empty() && facts.target_problem.empty()) {
+        const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+        auto comparing = surroundings_.readiness->compare_limits(next_primary, used_names(moving.now), soon);
+        const auto limits = co_await std::move(comparing);
+        if (!limits) {
+            findings.push_back({"limits", Verdict::advice, "the settings cannot be read: " + limits.error().what});
+        } else if (!limits.value().empty()) {
+            findings.push_back({"limits", Verdict::advice,
+                                fmt::format("the {} is stricter: {}", routing::to_string(next_primary),
+                                            fmt::join(limits.value(), "; "))});
+        }
+    }
     std::ranges::move(schema_findings(adjuster_, moving.now), std::back_inserter(findings));
     if (const auto target = surroundings_.target.schema()) {
         findings.push_back(about_gate("tombstones", tombstones_gate(moving.now, *target)));

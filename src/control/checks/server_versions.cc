@@ -23,7 +23,7 @@ struct KnownLines {
 };
 
 constexpr std::array<std::string_view, 2> kTestedCassandra = {"4.1", "5.0"};
-constexpr std::array<std::string_view, 1> kTestedScylla = {"5.2"};
+constexpr std::array<std::string_view, 2> kTestedScylla = {"5.2", "2026.2"};
 constexpr KnownLines kCassandra{"Cassandra", "3.11", "5.0", kTestedCassandra};
 constexpr std::array<std::string_view, 4> kTestedSources = {"3.0", "3.11", "4.1", "5.0"};
 constexpr KnownLines kCassandraSource{"Cassandra", "3.0", "5.0", kTestedSources};

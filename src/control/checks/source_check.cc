@@ -124,7 +124,11 @@ Task<FinishReport> SourceCheck::finish(routing::RouterPtr router) {
     FinishReport report;
     const bool complete =
         std::ranges::all_of(book_.all(), [](const auto& one) { return one.second.phase == Phase::target_only; });
-    report.served_without_source = complete && options_.default_phase == Phase::target_only;
+    report.source = surroundings_.source.status();
+    report.target = surroundings_.target.status();
+    report.can_retire = book_.has_moved_everything();
+    report.served_without_source = (complete && options_.default_phase == Phase::target_only) ||
+                                   (report.can_retire && book_.cluster(Side::source).is_retired);
     if (report.served_without_source) co_return report;
     auto looking = left_on_source(book_.all());
     report.left = co_await std::move(looking);

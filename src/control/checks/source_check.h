@@ -14,7 +14,10 @@ namespace penumbra::control {
 /// Whether the source can be switched off.
 struct FinishReport {
     std::vector<Remaining> left;
-    bool served_without_source = false;  ///< --phase target_only: it is asked nothing any more
+    bool served_without_source = false;  ///< it is retired, or --phase is target_only: it is asked nothing any more
+    bool can_retire = false;             ///< no row follows --phase, so the source can go without a restart
+    ClusterStatus source = {};
+    ClusterStatus target = {};
     bool can_go() const { return left.empty(); }
 };
 

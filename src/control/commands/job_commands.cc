@@ -8,6 +8,34 @@
 
 namespace penumbra::control {
 
+namespace {
+
+auto one_job_only(const Migration& migration, const JobRecord& running) {
+    return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
+                                            migration.name, to_string(running.kind), running.id.value()));
+}
+
+}  // namespace
+
+Status JobCommands::check_no_failover(const Migration& migration, routing::Phase phase) const {
+    if (!replay_scopes_.is_failing_over(migration.id) && migration.phase == phase) return ok();
+    return fail(Errc::conflict,
+                fmt::format("{}: a failover is in progress; repeat the command when it has finished", migration.name));
+}
+
+Status JobCommands::check_start(const Migration& migration, JobKind kind, bool repair) const {
+    if (auto allowed = may_run(kind, migration.phase); !allowed)
+        return fail(std::move(allowed).error().in(migration.name));
+    if (kind == JobKind::copy || repair) {
+        TRY(check_confirmed(migration));
+    }
+    TRY(check_no_failover(migration, migration.phase));
+    // A job that Penumbra has started gives way.
+    if (const auto running = jobs_.running(migration.id); running && !lifecycle_.has_started(*running))
+        return one_job_only(migration, *running);
+    return ok();
+}
+
 Task<void> JobCommands::record(const JobView& job, std::string_view command, std::string what, std::string by) {
     AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
@@ -39,11 +67,7 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     if (!turn) co_return too_many();
     auto found = book_.lookup(name);
     CO_TRY(const auto migration, std::move(found));
-    auto allowed = may_run(kind, migration.phase);
-    if (!allowed) co_return fail(std::move(allowed).error().in(migration.name));
-    if (kind == JobKind::copy || repair) {
-        CO_TRY(check_confirmed(migration));
-    }
+    CO_TRY(check_start(migration, kind, repair));
     if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
         auto stopped =
             co_await jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout));
@@ -53,14 +77,8 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     auto prepared = co_await adjuster_.prepare(&intent);
     if (!prepared) co_return fail(std::move(prepared).error().in(migration.name));
     // A failover does not wait for its turn.
-    if (replay_scopes_.is_failing_over(migration.id) || book_.find(migration.id)->phase != migration.phase)
-        co_return fail(
-            Errc::conflict,
-            fmt::format("{}: a failover is in progress; repeat the command when it has finished", migration.name));
-    if (const auto running = jobs_.running(migration.id)) {
-        co_return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
-                                                   migration.name, to_string(running->kind), running->id.value()));
-    }
+    CO_TRY(check_no_failover(*book_.find(migration.id), migration.phase));
+    if (const auto running = jobs_.running(migration.id)) co_return one_job_only(migration, *running);
     auto started = co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, newer, extent);
     CO_TRY(auto view, std::move(started));
     AuditEntry entry;

@@ -28,6 +28,8 @@ class JobCommands {
 
     Task<Result<JobView>> start(std::string name, JobKind kind, bool repair, PaceChange pace, std::string by,
                                 NewerValues newer = NewerValues::keep, VerifyExtent extent = {});
+    /// Why start() would refuse.
+    Status check_start(const Migration& migration, JobKind kind, bool repair) const;
     Task<Result<JobView>> change_pace(JobId id, PaceChange change, std::string by);
     /// Returns once the job has ended. A job that had ended before is left as it is.
     Task<Result<JobView>> stop(JobId id, std::string by);
@@ -36,6 +38,8 @@ class JobCommands {
     Status check_no_cleanup(const Migration& migration) const { return jobs_.check_no_cleanup(migration); }
 
   private:
+    /// `phase` is that of the migration when the command came.
+    Status check_no_failover(const Migration& migration, routing::Phase phase) const;
     Task<void> record(const JobView& job, std::string_view command, std::string what, std::string by);
 
     const CoordinatorOptions& options_;

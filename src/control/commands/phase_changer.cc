@@ -134,6 +134,11 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
     const auto planned = plan(migration.phase, order.command, order.to);
     if (!planned) refusal = planned.error().in(migration.name);
     if (const auto known = check_confirmed(migration); !known && !order.force) refusal = known.error();
+    if (!refusal && !order.force && planned.value().to == Phase::target_only && migration.purpose == Purpose::standby)
+        refusal =
+            Error(Errc::conflict, fmt::format("{0} is a standby. To leave the source for good, first run `penumbra "
+                                              "migration edit {0} --purpose move`",
+                                              migration.name));
     // No gate, so --force cannot pass it.
     if (const auto idle = jobs_.check_no_cleanup(migration); !idle && !refusal) refusal = idle.error();
     for (const auto side : routing::kSides) {

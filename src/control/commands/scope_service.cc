@@ -133,6 +133,7 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     Migration fresh;
     fresh.name = std::move(order.name);
     fresh.scope = std::move(order.scope);
+    fresh.purpose = order.purpose;
     fresh.created_at = Shard::here().clock().wall_micros();
     fresh.sync.is_unconfirmed = may_have_moved(fresh.scope, book_.service);
     co_return fresh;
@@ -252,6 +253,37 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     log_.info("migration edited", {kv("migration", migration.name), kv("tenants", migration.scope.tenants.size()),
                                    kv("epoch", migration.epoch)});
     co_return drafted(std::move(migration));
+}
+
+Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by) {
+    const auto hold = queue_.gate.try_hold();
+    if (!hold) co_return stopping();
+    auto turn = co_await queue_.turns.take();
+    if (!turn) co_return too_many();
+    auto found = book_.lookup(name);
+    CO_TRY(auto migration, std::move(found));
+    if (migration.purpose == purpose) co_return migration;
+    if (migration.phase == Phase::target_only)
+        co_return fail(Errc::conflict, fmt::format("'{}' is complete, so its purpose cannot change", migration.name));
+    migration.purpose = purpose;
+    if (dry_run) co_return migration;
+    const Event change = event::PurposeChanged{purpose};
+    const Book::Write keep_epoch = [](StateStore& store, const Migration& changed) -> Result<routing::Epoch> {
+        TRY(store.put({changed}));
+        return changed.epoch;
+    };
+    auto stored = co_await book_.apply(migration.id, change, keep_epoch);
+    CO_TRY(std::move(stored));
+    AuditEntry entry;
+    entry.at = Shard::here().clock().wall_micros();
+    entry.migration = migration.name;
+    entry.command = "edit";
+    entry.by = std::move(by);
+    entry.from = migration.phase;
+    entry.reason = fmt::format("purpose {}", to_string(purpose));
+    entry.outcome = "done";
+    co_await audit_.record(std::move(entry));
+    co_return migration;
 }
 
 Status ScopeService::check_removal(const Migration& migration) const {

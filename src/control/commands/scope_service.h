@@ -20,6 +20,7 @@ struct NewMigration {
     std::string by = {};           ///< as in ChangeOrder
     bool follows_cleanup = false;  ///< another Penumbra has cleaned these rows up on the target
     std::string older_proxy = {};  ///< a member of the fleet that knows neither a rest nor tenant rules
+    Purpose purpose = Purpose::move;
 };
 
 /// A migration as it is or would be, and what its scope means today.
@@ -49,6 +50,8 @@ class ScopeService {
     /// These two require source_only.
     Task<Result<Draft>> edit(std::string name, ScopeEdit edit, bool dry_run, std::string by);
     Task<Result<Migration>> remove(std::string name, std::string by);
+    /// Works in every phase but target_only, because it changes no route.
+    Task<Result<Migration>> set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by);
     /// Why remove() would refuse.
     Status check_removal(const Migration& migration) const;
 

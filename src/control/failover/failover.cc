@@ -98,8 +98,9 @@ Result<Failover::Scopes> Failover::select(const std::vector<std::string>& names)
         const auto fits = [&](const std::string& text) {
             return text == name || ::fnmatch(name.c_str(), text.c_str(), 0) == 0;
         };
-        if (!add_if([&](const Migration& one) { return fits(one.name); }) &&
-            !add_if([&](const Migration& one) { return std::ranges::any_of(one.scope.tenants, fits); }))
+        if (!add_if([&](const Migration& one) { return one.name == name; }) && !add_if([&](const Migration& one) {
+                return fits(one.name) || std::ranges::any_of(one.scope.tenants, fits);
+            }))
             return fail(Errc::not_found, fmt::format("'{}' matches no migration and no tenant; nothing changed", name));
     }
     return Scopes(chosen.begin(), chosen.end());
@@ -132,7 +133,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     if (!hold) co_return stopping();
     const auto began = Shard::here().clock().now();
     if (health_.state_of(order.to) == ClusterState::down) co_await with_.cluster(order.to).check(Seconds(1));
-    if (const auto state = health_.state_of(order.to); state != ClusterState::up && !order.dry_run)
+    if (const auto state = health_.state_of(order.to); state != ClusterState::up)
         co_return fail(Errc::unavailable, fmt::format("the {} is {}, so it cannot become the primary; nothing changed",
                                                       routing::to_string(order.to), to_string(state)));
     co_await restarts_.check(order.to, kRestartPatience);

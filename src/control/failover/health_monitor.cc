@@ -47,6 +47,7 @@ Health HealthMonitor::of(const Migration& migration) const {
     }
     if (const auto job = jobs_.at_work(migration.id))
         facts.job = HealthFacts::Job{job->record.kind, job->pace.paused, job->progress.waits};
+    if (soak_of_) facts.soaking_rollout = soak_of_(migration);
     return health_of(migration, facts);
 }
 

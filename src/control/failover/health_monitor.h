@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 
 #include "control/failover/dependencies.h"
@@ -18,6 +19,10 @@ class HealthMonitor {
     HealthMonitor(const Book& book, const Jobs& jobs, const ReplayScopes& replay, const TableWatch& tables,
                   const Surroundings& with, routing::Phase default_phase)
         : book_(book), jobs_(jobs), replay_(replay), tables_(tables), with_(with), default_phase_(default_phase) {}
+
+    /// The rollout whose soak the migration is in or waits for, or 0.
+    using SoakOf = std::function<std::uint64_t(const Migration&)>;
+    void watch_soaks(SoakOf soak_of) { soak_of_ = std::move(soak_of); }
 
     Health of(const Migration& migration) const;
     ClusterState state_of(routing::Side side) const;
@@ -37,6 +42,7 @@ class HealthMonitor {
     const TableWatch& tables_;
     const Surroundings& with_;
     const routing::Phase default_phase_;
+    SoakOf soak_of_;
     Failures failures_;
     std::deque<Failures> history_;  ///< of the last minute, oldest first
     SteadyTime sampled_at_{};

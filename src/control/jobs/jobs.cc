@@ -70,7 +70,7 @@ std::optional<Event> event_of(const JobRecord& record) {
     const auto left = std::max(report.differences - std::min(report.differences, report.repaired),
                                report.unknown_fate + report.unread);
     const auto state = !is_done ? VerifyState::failed : left == 0 ? VerifyState::clean : VerifyState::differences;
-    return event::VerifyEnded{state, report.rows, left, record.error, record.repair};
+    return event::VerifyEnded{state, report.rows, left, record.error, record.repair, report.newer_on_shadow};
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "cql/ddl/describe.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::control {
 
@@ -250,8 +251,7 @@ AdjustmentPlan plan_adjustments(const AdjustmentFacts& facts, const Adjustments&
         }
         SidePlanner planner(facts, side, plan);
         for (const auto* table : schema->tables()) {
-            if (table->is_view || routing::is_system_keyspace(table->keyspace) || schema->is_servers_own(*table))
-                continue;
+            if (!routing::is_application_table(*schema, *table)) continue;
             if (only == nullptr || only->moves(*table, facts.tenant_column)) planner.plan_table(*table, records[table]);
         }
     }

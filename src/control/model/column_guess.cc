@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "config/registry.h"
+#include "routing/own_tables.h"
 #include "routing/scope.h"
 
 namespace penumbra::control {
@@ -24,7 +25,7 @@ std::string lower_case_letters(std::string_view name) {
 
 bool has_tenant_tables(const cql::Schema& schema, const routing::TenantColumns& columns) {
     return std::ranges::any_of(schema.tables(), [&](const cql::Table* table) {
-        return !routing::is_system_keyspace(table->keyspace) && columns.column_of(*table) != nullptr;
+        return !routing::belongs_to_server(schema, *table) && columns.column_of(*table) != nullptr;
     });
 }
 

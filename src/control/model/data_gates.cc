@@ -73,22 +73,52 @@ GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::
             first_items(doubtful), routing::to_string(routing::other(new_primary)), migration.name)};
 }
 
-GateResult reads_gate(const Tables& tables, const Migration& migration, const sync::Observations::Seen& seen,
-                      UnmergeableReads choice, WallMicros now, bool leaves_tenants) {
+GateResult reads_gate(const Tables& tables, const sync::Observations::Seen& seen, UnmergeableReads choice,
+                      WallMicros now) {
     std::vector<std::string> shapes;
     for (const auto& [one, at] : seen) {
         if (one.kind == sync::Observation::Kind::unmergeable_read && Micros(now - at) < kReadShapeRetention &&
             is_about(one, tables))
             shapes.push_back(fmt::format("`{}` on {}.{}", one.shape, one.keyspace, one.table));
     }
-    if (shapes.empty() || (migration.scope.all_tenants() && !leaves_tenants))
-        return {MoveGate::reads_mergeable, true, "every read that was seen can still be served"};
+    if (shapes.empty()) return {MoveGate::reads_mergeable, true, "every read that was seen can still be served"};
     auto detail =
         fmt::format("these reads span tenants on both clusters and will {}: {}",
                     choice == UnmergeableReads::source ? "return stale rows" : "be refused", first_items(shapes));
     if (choice == UnmergeableReads::gate)
         detail += ". Set unmergeable-reads to `refuse` to accept the errors, or to `source` to accept stale rows";
     return {MoveGate::reads_mergeable, choice != UnmergeableReads::gate, detail};
+}
+
+GateResult future_cells_gate(const Tables& tables, const Tables& conditional, const Migration& migration,
+                             routing::Side new_primary, const sync::Observations::Seen& seen, WallMicros now) {
+    const auto latest_on = [&](routing::Side side, const cql::Table& table) {
+        auto latest = now;
+        for (const auto scope : {migration.id, routing::kDefaultScope}) {
+            const auto found =
+                seen.find({sync::Observation::future_cells_on(side), table.keyspace, table.name, {}, scope});
+            if (found != seen.end()) latest = std::max(latest, found->second);
+        }
+        return latest;
+    };
+    std::vector<std::string> closing, others;
+    for (const auto* table : tables) {
+        const auto latest = latest_on(routing::other(new_primary), *table);
+        // The source's ballots are past the cells that it had before the switch.
+        if (latest <= (new_primary == routing::Side::source ? latest_on(new_primary, *table) : now)) continue;
+        (std::ranges::count(conditional, table) > 0 ? closing : others)
+            .push_back(fmt::format("{} (until {})", table->cql_name(), to_iso(latest)));
+    }
+    if (!closing.empty()) {
+        return {
+            MoveGate::clocks_agree, false,
+            fmt::format("cells from the future are in {}, and applications send conditional writes there. On the {} "
+                        "these would report [applied] and change nothing. Switch after that time",
+                        first_items(closing), routing::to_string(new_primary))};
+    }
+    if (others.empty()) return {MoveGate::clocks_agree, true, {}};
+    return {MoveGate::clocks_agree, true,
+            fmt::format("cells from the future are in {}, where no conditional write was seen", first_items(others))};
 }
 
 bool is_expected(const cluster::ClientName& client, const std::vector<std::string>& patterns) {

@@ -27,9 +27,9 @@ GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::
 
 /// The setting `unmergeable-reads`.
 enum class UnmergeableReads : std::uint8_t { gate, refuse, source };
-/// `leaves_tenants`: the migration is a rest, and tenants that it leaves out are not complete.
-GateResult reads_gate(const Tables& tables, const Migration& migration, const sync::Observations::Seen& seen,
-                      UnmergeableReads choice, WallMicros now, bool leaves_tenants = false);
+/// `tables` are those of the migration in which the source is the primary of other rows.
+GateResult reads_gate(const Tables& tables, const sync::Observations::Seen& seen, UnmergeableReads choice,
+                      WallMicros now);
 
 /// By Side.
 using ClientsOfClusters = std::array<cluster::OtherClients, 2>;
@@ -42,5 +42,12 @@ GateResult clients_gate(const std::vector<std::string>& unexpected);
 /// repeat would then prove no more.
 bool is_freshly_compared(const Migration& migration, WallMicros now);
 GateResult compared_gate(const Migration& migration, bool source_is_up);
+
+/// The part of clocks_agree that is about cells from the future. A server dates a conditional write by its Paxos
+/// ballot, which follows earlier ballots only on the same cluster. On the new primary such a write would lose against
+/// these cells, and still report [applied]. The gate therefore closes for the tables in `conditional`, and names the
+/// others. The detail is empty if there are none.
+GateResult future_cells_gate(const Tables& tables, const Tables& conditional, const Migration& migration,
+                             routing::Side new_primary, const sync::Observations::Seen& seen, WallMicros now);
 
 }  // namespace penumbra::control

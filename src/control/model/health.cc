@@ -52,6 +52,11 @@ class Assessment {
   private:
     ClusterState state_of(routing::Side side) const { return facts_.clusters[static_cast<std::size_t>(side)]; }
     std::uint64_t rejected() const { return facts_.pending[0].set_aside + facts_.pending[1].set_aside; }
+    /// A standby stays with the primary that an operator has chosen. After a failover it is advised to go back.
+    bool is_standing_by() const {
+        return migration_.purpose == Purpose::standby && routing::waits_for_shadow(migration_.phase) &&
+               !sync_.failed_over_at;
+    }
     bool may_retry(const auto& job) const {
         return !job.was_stopped() && job.finished_at.value_or(0) + kRetryAfter < facts_.now;
     }
@@ -85,6 +90,7 @@ void Assessment::assess_shadow() {
     health_.exposed = pending.entries - std::min(pending.entries, pending.tagged(sync::tag::kCompares));
     health_.is_copied = !sync_.is_partial && migration_.copy.outdated.empty();
     health_.is_in_doubt = !sync_.doubt.empty() || facts_.awaits_journal;
+    health_.has_newer_values = sync_.has_newer_values && migration_.verify.state == VerifyState::differences;
     health_.at_risk = std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside);
     if (state_of(shadow_) == ClusterState::replaced) {
         health_.unknown_reason =
@@ -192,11 +198,18 @@ void Assessment::choose_next_step() {
         health_.next_command = "penumbra schema copy";
         return;
     }
+    if (health_.has_newer_values) return advise("discard_newer", "verify", " --discard-newer");
     if (health_.next_job == NextJob::copy) return advise("copy", "copy");
     if (health_.next_job == NextJob::repair && (routing::waits_for_shadow(phase) || !health_.is_copied))
         return advise("repair", "verify", " --repair");
+    if (facts_.soaking_rollout != 0) {
+        health_.next_action = "rollout";
+        health_.next_command = fmt::format("penumbra rollout show {}", facts_.soaking_rollout);
+        return;
+    }
     if (routing::waits_for_shadow(phase)) {
         if (phase == Phase::target_primary && sync_.failed_over_at) return advise("reverse", "reverse");
+        if (is_standing_by()) return;
         if (health_.next_job == NextJob::verify) return advise("verify", "verify");
     }
     if (next == Phase::target_only) return advise("complete", "complete");
@@ -212,6 +225,9 @@ void Assessment::report_state() {
     if (rejected() > 0) return say(Severity::trouble, plural(rejected(), "write") + " rejected");
     if (facts_.at_risk_listed > 0)
         return say(Severity::trouble, plural(facts_.at_risk_listed, "write") + " at risk since a failover");
+    if (health_.has_newer_values && !facts_.job)
+        return say(Severity::trouble,
+                   fmt::format("values are newer on the {}: find their writer first", routing::to_string(shadow_)));
     if (health_.sync == SyncState::unknown) return say(Severity::trouble, health_.unknown_reason);
     if (facts_.client_errors > 0)
         return say(Severity::trouble, plural(facts_.client_errors, "client error") + " in the last minute");
@@ -227,7 +243,11 @@ void Assessment::report_state() {
     if (health_.sync == SyncState::behind)
         return say(Severity::busy, fmt::format("the {} is behind", routing::to_string(shadow_)));
     if (!copy.outdated.empty()) return say(Severity::busy, "copy again: " + copy.outdated);
-    if (!verify.outdated.empty()) say(Severity::busy, "verify again: " + verify.outdated);
+    if (!verify.outdated.empty()) return say(Severity::busy, "verify again: " + verify.outdated);
+    if (facts_.soaking_rollout != 0)
+        return say(Severity::busy, fmt::format("in the soak of rollout {}", facts_.soaking_rollout));
+    if (is_standing_by() && health_.sync == SyncState::in_step)
+        say(Severity::ok, fmt::format("the {} stands by", routing::to_string(shadow_)));
 }
 
 }  // namespace

@@ -92,4 +92,15 @@ Result<VerifyState> parse_verify_state(std::string_view text) {
                  "verify state");
 }
 
+std::string_view to_string(Purpose purpose) {
+    return purpose == Purpose::move ? "move" : "standby";
+}
+
+Result<Purpose> parse_purpose(std::string_view text) {
+    for (const auto purpose : {Purpose::move, Purpose::standby}) {
+        if (text == to_string(purpose)) return purpose;
+    }
+    return fail(Errc::invalid_argument, "the purpose must be move or standby");
+}
+
 }  // namespace penumbra::control

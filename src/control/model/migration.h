@@ -40,6 +40,11 @@ enum class VerifyState : std::uint8_t { none, running, clean, differences, faile
 std::string_view to_string(VerifyState state);
 Result<VerifyState> parse_verify_state(std::string_view text);
 
+/// A move ends in target_only. A standby keeps both clusters in step, for a failover.
+enum class Purpose : std::uint8_t { move, standby };
+std::string_view to_string(Purpose purpose);
+Result<Purpose> parse_purpose(std::string_view text);
+
 /// The error of a job that an operator has stopped.
 inline constexpr std::string_view kStopped = "stopped";
 
@@ -95,6 +100,8 @@ struct SyncRecord {
     bool is_unconfirmed = false;  ///< the phase comes from a backup, and may have changed since
     bool is_rebuilt = false;      ///< Penumbra copies the rows by itself
     bool repair_has_run = false;  ///< the last verify was one with repair
+    /// The last verify left only values that are newer on the shadow, or such values outlasted its repair.
+    bool has_newer_values = false;
 
     bool operator==(const SyncRecord&) const = default;
 };
@@ -139,6 +146,7 @@ struct Migration {
     VerifyRecord verify;
     std::optional<LastSwitch> last_switch;
     SyncRecord sync = {};
+    Purpose purpose = Purpose::move;
 };
 
 /// What a cell gets for a write time where the cluster does not tell (see sync::Pair): one second before shadowing

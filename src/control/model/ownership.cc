@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::control {
 
@@ -57,8 +58,7 @@ std::set<TableName> user_tables(const Schemas& schemas) {
     for (const auto& schema : schemas) {
         if (!schema) continue;
         for (const auto* table : schema->tables()) {
-            if (!table->is_view && !routing::is_system_keyspace(table->keyspace) && !schema->is_servers_own(*table))
-                names.emplace(table->keyspace, table->name);
+            if (routing::is_application_table(*schema, *table)) names.emplace(table->keyspace, table->name);
         }
     }
     return names;

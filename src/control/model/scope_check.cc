@@ -11,6 +11,7 @@
 #include "control/model/scope_tables.h"
 #include "control/model/workflow.h"
 #include "cql/types/value.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::control {
 
@@ -27,7 +28,7 @@ std::vector<std::string> names_like(const cql::Schema& schema, std::string_view 
     const auto has_star = [](std::string_view part) { return part.find('*') != std::string_view::npos; };
     std::vector<std::string> names;
     for (const auto* one : schema.tables()) {
-        if (one->is_view || routing::is_system_keyspace(one->keyspace)) continue;
+        if (!routing::is_application_table(schema, *one)) continue;
         names.push_back(fmt::format("{}.{}", has_star(keyspace) ? keyspace : std::string_view(one->keyspace),
                                     has_star(table) ? table : std::string_view(one->name)));
     }
@@ -44,7 +45,7 @@ Status check_pattern(const cql::Schema& schema, const TablePattern& pattern, con
                      const routing::TenantColumns& tenant_column) {
     const cql::Table* unfit = nullptr;
     for (const auto* table : schema.tables()) {
-        if (routing::is_system_keyspace(table->keyspace) || !pattern.matches(table->keyspace, table->name)) continue;
+        if (routing::belongs_to_server(schema, *table) || !pattern.matches(table->keyspace, table->name)) continue;
         if (!table->is_view && (scope.all_tenants() || has_tenants(scope, *table, tenant_column))) return ok();
         if (!unfit || unfit->is_view || (!table->is_view && tenant_column.column_of(*table))) unfit = table;
     }

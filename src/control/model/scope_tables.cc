@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "control/model/column_guess.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::control {
 
@@ -12,7 +13,7 @@ ScopeTables tables_of(const cql::Schema& schema, const routing::Scope& scope,
                       const routing::TenantColumns& tenant_column) {
     ScopeTables out;
     for (const auto* table : schema.tables()) {
-        if (table->is_view || routing::is_system_keyspace(table->keyspace)) continue;
+        if (!routing::is_application_table(schema, *table)) continue;
         const auto matches = [&](const routing::TablePattern& pattern) {
             return pattern.matches(table->keyspace, table->name);
         };

@@ -80,6 +80,8 @@ class Transition {
         if (verify_.state != VerifyState::running) return;
         verify_ = {job.state, job.rows, job.differences, verify_.started_at, now_, verify_.outdated, job.error};
         sync_.repair_has_run = job.repaired;
+        sync_.has_newer_values = job.state == VerifyState::differences && job.newer_on_shadow > 0 &&
+                                 (job.repaired || job.newer_on_shadow >= job.differences);
         if (!is_shadowed()) return;
         if (job.state == VerifyState::differences) {
             see_differences(
@@ -145,6 +147,8 @@ class Transition {
     }
 
     void operator()(const event::PhaseConfirmed& /*confirmation*/) { sync_.is_unconfirmed = false; }
+
+    void operator()(const event::PurposeChanged& change) { migration_.purpose = change.to; }
 
   private:
     bool is_shadowed() const { return routing::is_shadowed(migration_.phase); }

@@ -68,6 +68,7 @@ struct VerifyEnded {
     std::uint64_t differences = 0;
     std::string error = {};
     bool repaired = false;
+    std::uint64_t newer_on_shadow = 0;  ///< of the differences that it found
 };
 
 /// A sample or the continuous verify has found differences.
@@ -111,13 +112,17 @@ struct StateRestored {
 
 struct PhaseConfirmed {};
 
+struct PurposeChanged {
+    Purpose to = Purpose::move;
+};
+
 }  // namespace event
 
 using Event =
     std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded, event::CopyBegan,
                  event::CopyEnded, event::VerifyBegan, event::VerifyEnded, event::DifferencesSeen, event::TableChanged,
                  event::WriterDied, event::JournalLost, event::WritesLost, event::ClusterRestarted,
-                 event::ClusterRebuilt, event::StateRestored, event::PhaseConfirmed>;
+                 event::ClusterRebuilt, event::StateRestored, event::PhaseConfirmed, event::PurposeChanged>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

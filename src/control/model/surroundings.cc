@@ -142,6 +142,11 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 return std::make_unique<CleanupMover>(std::move(pair), std::move(options), std::move(scan),
                                                       order.started_at);
             case JobKind::verify: {
+                // A full verify from the start finds those again that are still there.
+                options.evidence.observations->erase_if([&](const sync::Observation& one) {
+                    return !is_resumed && order.sample >= 1 && one.scope == order.migration.id &&
+                           one.kind == sync::Observation::future_cells_on(primary);
+                });
                 sync::VerifyOptions verify;
                 verify.work = std::move(options);
                 verify.scan = std::move(scan);

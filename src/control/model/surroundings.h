@@ -40,9 +40,10 @@ struct ClusterStatus {
     std::vector<Down> down = {};
     std::vector<std::string> hosts = {};        ///< host ids of its nodes, sorted
     std::vector<std::string> replacement = {};  ///< host ids of another cluster that answers at its addresses
+    std::string local_datacenter = {};
+    std::vector<std::string> local_nodes = {};  ///< their CQL addresses
+    std::string rack = {};  ///< of one of them
     Nanos round_trip{0};
-    std::string datacenter = {};  ///< the local one
-    std::string rack = {};        ///< of a node in it
 };
 
 /// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.

@@ -130,16 +130,10 @@ Result<Move> plan(Phase from, Command command, std::optional<Phase> to) {
 std::vector<MoveGate> gates_of(const Move& move) {
     // A cancel from target_primary is a reverse as well.
     if (move.from == Phase::target_primary && move.changes_primary())
-        return {MoveGate::clusters_reachable,
-                MoveGate::schemas_agree,
-                MoveGate::no_job_running,
-                MoveGate::nothing_set_aside,
-                MoveGate::journal_drained,
-                MoveGate::ttls_known,
-                MoveGate::in_step,
-                MoveGate::users_ready,
-                MoveGate::statements_ready,
-                MoveGate::indexes_built};
+        return {MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::clocks_agree,
+                MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained,
+                MoveGate::ttls_known,         MoveGate::in_step,           MoveGate::users_ready,
+                MoveGate::statements_ready,   MoveGate::indexes_built};
     // From one phase to one phase, so that a new one has to be thought about here.
     switch (move.to) {
         case Phase::source_only:
@@ -173,8 +167,16 @@ std::vector<MoveGate> gates_of(const Move& move) {
 
 namespace {
 
-GateResult result(MoveGate gate, bool passed, std::string detail) {
-    return {gate, passed, std::move(detail)};
+GateResult result(MoveGate gate, bool passed, std::string detail, Remedy remedy = Remedy::usual) {
+    return {gate, passed, std::move(detail), remedy};
+}
+
+GateResult newer_values(MoveGate gate, const Facts& facts) {
+    return result(gate, false,
+                  fmt::format("{} differences are left, and --repair keeps values that are newer on the shadow. Find "
+                              "their writer; `penumbra verify --discard-newer` then moves them to the undo log",
+                              facts.verify.differences),
+                  Remedy::discard_newer);
 }
 
 std::string millis(Nanos duration) {
@@ -196,10 +198,13 @@ GateResult check_clocks(const Facts& facts) {
                                 apart("target", facts.target_ahead, facts.target_uncertainty)}) {
         if (!problem.empty()) return result(MoveGate::clocks_agree, false, problem);
     }
-    return result(MoveGate::clocks_agree, true,
-                  fmt::format("source {:+.0f} ms, target {:+.0f} ms",
+    auto detail = fmt::format("source {:+.0f} ms, target {:+.0f} ms",
                               std::chrono::duration<double, std::milli>(*facts.source_ahead).count(),
-                              std::chrono::duration<double, std::milli>(*facts.target_ahead).count()));
+                              std::chrono::duration<double, std::milli>(*facts.target_ahead).count());
+    const auto cells = std::ranges::find(facts.decided, MoveGate::clocks_agree, &GateResult::gate);
+    if (cells != facts.decided.end() && !cells->passed) return *cells;
+    if (cells != facts.decided.end() && !cells->detail.empty()) detail += "; " + cells->detail;
+    return result(MoveGate::clocks_agree, true, std::move(detail));
 }
 
 GateResult check_in_step(const Move& move, const Facts& facts) {
@@ -207,16 +212,21 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
     // On the way forward the gates `copied` and `verified` report the rest.
     const bool is_back = move.to != Phase::target_primary;
     if (is_back && facts.health.sync == SyncState::not_copied)
-        return result(MoveGate::in_step, false,
-                      fmt::format("the {} is not refilled yet; run `penumbra copy`", cluster));
+        return result(MoveGate::in_step, false, fmt::format("the {} is not refilled yet; run `penumbra copy`", cluster),
+                      Remedy::copy);
+    if (facts.health.has_newer_values && is_back) return newer_values(MoveGate::in_step, facts);
+    const auto repair = facts.health.has_newer_values ? Remedy::discard_newer : Remedy::repair;
     if (facts.health.sync == SyncState::unknown && (is_back || facts.health.is_in_doubt || facts.health.is_verified))
-        return result(MoveGate::in_step, false,
-                      fmt::format("the {} may lack writes: {}; `penumbra verify --repair` compares the clusters",
-                                  cluster, facts.health.unknown_reason));
+        return result(
+            MoveGate::in_step, false,
+            fmt::format("the {} may lack writes: {}; `penumbra verify {}` compares the clusters", cluster,
+                        facts.health.unknown_reason, repair == Remedy::repair ? "--repair" : "--discard-newer"),
+            repair);
     if (facts.health.is_in_doubt)
         return result(MoveGate::in_step, false,
                       "an unacknowledged write may be on only one cluster; Penumbra verifies and repairs the migration "
-                      "automatically");
+                      "automatically",
+                      repair);
     return result(MoveGate::in_step, true, fmt::format("the journal has tracked all writes for the {}", cluster));
 }
 
@@ -227,13 +237,15 @@ GateResult check_verify(const Facts& facts) {
         case VerifyState::none:
             return result(MoveGate::verified, false, "never verified; run `penumbra verify`");
         case VerifyState::running:
-            return result(MoveGate::verified, false, "a verify is under way");
+            return result(MoveGate::verified, false, "a verify is under way", Remedy::await_job);
         case VerifyState::failed:
             return result(MoveGate::verified, false, fmt::format("the verify that ended at {} failed", when));
         case VerifyState::differences:
+            if (facts.health.has_newer_values) return newer_values(MoveGate::verified, facts);
             return result(MoveGate::verified, false,
                           fmt::format("{} differences found at {}; `penumbra verify --repair` fixes them",
-                                      verify.differences, when));
+                                      verify.differences, when),
+                          Remedy::repair);
         case VerifyState::clean:
             if (facts.health.is_verified)
                 return result(MoveGate::verified, true, fmt::format("{} rows equal at {}", verify.rows, when));
@@ -274,9 +286,11 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
                 return result(gate, true, "a verify has found every row on the shadow");
             switch (facts.copy.state) {
                 case CopyState::none:
+                    // A later doubt asks for a verify, as it does after a copy.
+                    if (facts.health.is_copied) return result(gate, true, "the shadow has got its rows without a copy");
                     return result(gate, false, "not copied since dual writes began; run `penumbra copy`");
                 case CopyState::running:
-                    return result(gate, false, "the copy is under way");
+                    return result(gate, false, "the copy is under way", Remedy::await_job);
                 case CopyState::failed:
                     return result(
                         gate, false,

@@ -117,6 +117,22 @@ class LiveProbe final : public ClusterProbe {
         co_return nodes;
     }
 
+    Task<Result<ServerSettings>> settings(Deadline by) override {
+        cluster::QueryOptions options;
+        options.consistency = cql::Consistency::one;
+        options.by = by;
+        const std::string table = session_->is_scylla() ? "system.config" : "system_views.settings";
+        auto reading = session_->execute("SELECT name, value FROM " + table, {}, options);
+        auto read = co_await std::move(reading);
+        ServerSettings found;
+        if (!read &&
+            (has_code(read.error(), cql::ErrorCode::invalid) || has_code(read.error(), cql::ErrorCode::unauthorized)))
+            co_return found;
+        CO_TRY(const auto rows, std::move(read));
+        for (const auto row : rows) found.emplace(text_of(row[0].bytes()), text_of(row[1].bytes()));
+        co_return found;
+    }
+
   private:
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;

@@ -9,6 +9,7 @@
 
 #include "cluster/identity.h"
 #include "cluster/rights.h"
+#include "control/readiness/server_limits.h"
 #include "cql/schema/schema.h"
 #include "runtime/task.h"
 
@@ -48,6 +49,8 @@ class ClusterProbe {
     /// The cluster's refusal; empty if it prepares the text.
     virtual Task<Result<std::string>> prepare(std::string text, Deadline by) = 0;
     virtual Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) = 0;
+    /// Empty if the server does not show its settings to Penumbra's user.
+    virtual Task<Result<ServerSettings>> settings(Deadline by) = 0;
 };
 
 std::unique_ptr<ClusterProbe> probe_of(cluster::Cluster& cluster);

@@ -1,5 +1,7 @@
 #include "control/readiness/readiness.h"
 
+#include "control/readiness/incidents.h"
+#include "cql/language/parser.h"
 #include "runtime/async.h"
 
 namespace penumbra::control {
@@ -18,6 +20,7 @@ proxy::Logins Readiness::logins_by_name(const std::string& user) const {
 Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::set<proxy::UsedTable> tables,
                                                Nanos timeout) {
     const auto& clock = Shard::here().clock();
+    if (samples_) co_await samples_->await_compared(Deadline::in(clock, std::min<Nanos>(timeout / 4, Seconds(2))));
     auto used = usage_.of(tables, clock.now() - window_);
     for (auto& user : used.users) {
         if (!user.logins[0] && !user.logins[1]) user.logins = logins_by_name(user.name);
@@ -29,7 +32,34 @@ Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::
     judgements.push_back(gates.statements.judge(std::move(used.statements), by));
     // This one asks every node, so a single frozen node takes all of its time.
     judgements.push_back(gates.indexes.judge(std::move(tables), Deadline::in(clock, timeout / 4)));
-    return when_all(std::move(judgements));
+    auto results = co_await when_all(std::move(judgements));
+    // The permission has been granted since.
+    if (gates.users.has_proven_permissions())
+        std::erase_if(used.incidents, [](const auto& one) { return one.kind == proxy::Incident::Kind::forbidden; });
+    add_incidents(results[1], used.incidents, next_primary);
+    co_return results;
+}
+
+Task<Result<std::vector<std::string>>> Readiness::compare_limits(routing::Side next_primary,
+                                                                 std::set<proxy::UsedTable> tables, Deadline by) {
+    const auto used = usage_.of(tables, Shard::here().clock().now() - window_);
+    if (used.statements.empty()) co_return std::vector<std::string>();
+    auto read_current = co_await probe(routing::other(next_primary)).settings(by);
+    CO_TRY(const auto current, std::move(read_current));
+    auto read_next = co_await probe(next_primary).settings(by);
+    CO_TRY(const auto next, std::move(read_next));
+    co_return stricter_limits(current, next, used);
+}
+
+std::vector<const cql::Table*> Readiness::with_conditions(std::vector<const cql::Table*> tables) const {
+    std::set<proxy::UsedTable> found;
+    const auto used = usage_.of(used_names(tables), Shard::here().clock().now() - window_);
+    for (const auto& statement : used.statements) {
+        if (!found.contains(statement->table) && cql::parse(statement->text).conditional())
+            found.insert(statement->table);
+    }
+    std::erase_if(tables, [&](const auto* table) { return !found.contains({table->keyspace, table->name}); });
+    return tables;
 }
 
 std::set<proxy::UsedTable> used_names(const std::vector<const cql::Table*>& tables) {

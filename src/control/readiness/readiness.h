@@ -10,6 +10,7 @@
 #include "control/readiness/statement_gate.h"
 #include "control/readiness/user_gate.h"
 #include "proxy/client/client_identity.h"
+#include "sync/jobs/write_samples.h"
 
 namespace penumbra::control {
 
@@ -27,8 +28,15 @@ class Readiness {
 
     /// The setting usage-window.
     void set_window(Nanos window) { window_ = window; }
+    /// judge() then waits a moment for the comparison of the writes that were sampled before it.
+    void set_samples(std::shared_ptr<sync::WriteSamples> samples) { samples_ = std::move(samples); }
     /// In the order of kGates. Verdicts are kept, so a call that runs out of time leaves less for the next one.
     Task<std::vector<GateResult>> judge(routing::Side next_primary, std::set<proxy::UsedTable> tables, Nanos timeout);
+    /// See stricter_limits().
+    Task<Result<std::vector<std::string>>> compare_limits(routing::Side next_primary, std::set<proxy::UsedTable> tables,
+                                                          Deadline by);
+    /// Those of the tables that got a conditional write within the window.
+    std::vector<const cql::Table*> with_conditions(std::vector<const cql::Table*> tables) const;
 
   private:
     struct Gates {
@@ -48,6 +56,7 @@ class Readiness {
     std::unique_ptr<ClusterProbe> target_;
     Gates to_source_{routing::Side::source, *source_, *target_};
     Gates to_target_{routing::Side::target, *target_, *source_};
+    std::shared_ptr<sync::WriteSamples> samples_;
     Nanos window_ = Seconds(86400);
 };
 

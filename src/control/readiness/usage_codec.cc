@@ -71,6 +71,17 @@ std::vector<UsageEntry> public_entries(const proxy::UsageRecord& record, const W
                                       {"at", wall.of(seen_at)}};
         entries.push_back({shape, wall.of(seen_at), boost::json::serialize(out)});
     }
+    for (const auto& one : record.incidents) {
+        const boost::json::object out{{"incident", static_cast<int>(one.kind)},
+                                      {"side", routing::to_string(one.side)},
+                                      {"of_shape", one.shape},
+                                      {"keyspace", one.table.first},
+                                      {"table", one.table.second},
+                                      {"statement", one.statement},
+                                      {"detail", one.detail},
+                                      {"at", wall.of(one.seen_at)}};
+        entries.push_back({one.shape, wall.of(one.seen_at), boost::json::serialize(out)});
+    }
     for (const auto& user : record.users) encode_user(user, wall, entries);
     return entries;
 }
@@ -117,6 +128,18 @@ Result<proxy::UsageRecord> decode_entries(const boost::json::array& entries, con
             statement->text = text_column(in, "text");
             statement->has_json_condition = in.at("json_condition").as_bool();
             record.statements.push_back({count_column(in, "shape"), std::move(statement), wall.steady(in.at("at"))});
+        } else if (in.contains("incident")) {
+            const auto kind = in.at("incident").to_number<std::uint8_t>();
+            // A later release may know more kinds.
+            if (kind > static_cast<std::uint8_t>(proxy::Incident::Kind::differs)) continue;
+            record.incidents.push_back(
+                {static_cast<proxy::Incident::Kind>(kind),
+                 text_column(in, "side") == "source" ? routing::Side::source : routing::Side::target,
+                 count_column(in, "of_shape"),
+                 {text_column(in, "keyspace"), text_column(in, "table")},
+                 text_column(in, "statement"),
+                 text_column(in, "detail"),
+                 wall.steady(in.at("at"))});
         } else if (in.contains("permissions")) {
             record.users.push_back(decode_user(in, wall));
         } else if (in.contains("login")) {

@@ -14,6 +14,10 @@ Task<Result<LoginProbe>> try_user(ClusterProbe& probe, const cluster::LoginPtr& 
     return login->tokens.empty() ? probe.look_up(login->user, by) : probe.log_in(login, by);
 }
 
+bool is_dse(const cql::SchemaPtr& schema) {
+    return schema && (schema->has_keyspace("dse_security") || schema->has_keyspace("dse_system"));
+}
+
 }  // namespace
 
 std::vector<MissingRight> UserGate::missing(const proxy::Usage::User& user, const LoginProbe& probe) const {
@@ -75,11 +79,35 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
     co_return problems;
 }
 
+Task<std::vector<std::string>> UserGate::lost_restrictions(const proxy::Usage::User* user, Deadline by) {
+    std::vector<std::string> problems;
+    const auto& login = login_of(*user, routing::other(side_));
+    if (!login) co_return problems;
+    const auto here = co_await try_user(current_, login, by);
+    if (!here) {
+        problems.push_back(
+            fmt::format("the DSE restrictions of {} were not checked: {}", login->user, here.error().what));
+    } else if (here.value().rights) {
+        for (const auto& restriction : here.value().rights->given.restrictions())
+            problems.push_back(fmt::format("DSE restricts {} for {}, and the {} cannot. Replace that by plain grants",
+                                           restriction, login->user, routing::to_string(side_)));
+    }
+    co_return problems;
+}
+
 Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline by) {
+    std::vector<std::string> problems;
+    const bool leaves_dse = side_ == routing::Side::target && is_dse(current_.schema()) && !is_dse(next_.schema());
+    for (std::size_t first = 0; leaves_dse && first < users.size() && problems.empty(); first += kAtOnce) {
+        std::vector<Task<std::vector<std::string>>> tries;
+        for (std::size_t i = first; i < std::min(first + kAtOnce, users.size()); ++i)
+            tries.push_back(lost_restrictions(&users[i], by));
+        const auto found = co_await when_all(std::move(tries));
+        for (const auto& some : found) problems.insert(problems.end(), some.begin(), some.end());
+    }
     std::erase_if(users, [this](const auto& user) { return !login_of(user, side_); });
     required_.set_schema(next_.schema());
     const auto to_try = due(users);
-    std::vector<std::string> problems;
     for (std::size_t first = 0; first < to_try.size() && problems.empty(); first += kAtOnce) {
         std::vector<Task<std::vector<std::string>>> tries;
         for (std::size_t i = first; i < std::min(first + kAtOnce, to_try.size()); ++i)
@@ -92,6 +120,7 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
         const auto found = accepted_.find(user.id);
         return found != accepted_.end() && !found->second.probe.rights;
     });
+    has_proven_permissions_ = problems.empty() && unlisted == 0;
     auto detail = users.empty() ? fmt::format("no client login was seen that must be checked on the {}", cluster)
                                 : fmt::format("the {} accepts the logins that were seen ({})", cluster, users.size());
     if (unlisted > 0) detail += fmt::format("; it does not list the permissions of {} of them", unlisted);

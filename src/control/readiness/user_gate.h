@@ -29,6 +29,8 @@ class UserGate {
         : side_(side), next_(next), current_(current) {}
 
     Task<GateResult> judge(std::vector<proxy::Usage::User> users, Deadline by);
+    /// Whether the last judge() passed, and has seen the permissions of every user.
+    bool has_proven_permissions() const { return has_proven_permissions_; }
 
   private:
     struct Accepted {
@@ -43,11 +45,14 @@ class UserGate {
     /// The users that have to be tried now.
     std::vector<const proxy::Usage::User*> due(const std::vector<proxy::Usage::User>& users);
     Task<std::vector<std::string>> problems_of(const proxy::Usage::User* user, Deadline by);
+    /// The restrictions that the user has on a DataStax Enterprise, and would lose.
+    Task<std::vector<std::string>> lost_restrictions(const proxy::Usage::User* user, Deadline by);
 
     const routing::Side side_;
     ClusterProbe& next_;
     ClusterProbe& current_;
     std::unordered_map<std::uint64_t, Accepted> accepted_;  ///< by Usage::User::id
+    bool has_proven_permissions_ = false;
     RequiredRights required_;
     SteadyTime refresh_at_;
 };

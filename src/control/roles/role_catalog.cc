@@ -34,6 +34,8 @@ Status add_roles(const cql::Rows& listed, RoleCatalog& catalog) {
         const auto datacenters = text_or_empty(row, "datacenters");
         if (!datacenters.empty() && datacenters != "ALL" && datacenters != "n/a")
             role.restriction = "the data centres " + datacenters;
+        if (const auto options = row.text_map("options"); options && !options.value().empty())
+            catalog.skipped.push_back("the OPTIONS of role " + text_or_empty(row, "role"));
     }
     return ok();
 }
@@ -67,15 +69,53 @@ Task<Status> add_private_columns(cluster::Session* session, RoleCatalog* catalog
     co_return ok();
 }
 
-/// Returns nothing if the cluster checks no permissions. Fails if the user may not list all roles.
-Task<Result<std::optional<cluster::GrantsByRole>>> read_all_grants(cluster::Session* session, std::string own_user) {
+/// Lists the rows of a table of the role system. `what` says what `column` holds.
+Task<Status> add_skipped(cluster::Session* session, RoleCatalog* catalog, std::string table, std::string column,
+                         std::string what) {
+    const auto schema = session->schema();
+    if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
+    const auto keyspaces = cluster::auth_keyspaces(*schema, table);
+    if (keyspaces.empty()) co_return ok();
+    auto select = fmt::format("SELECT role, {} FROM {}.{}", column, keyspaces.front(), table);
+    auto read = co_await read_auth(session, std::move(select));
+    if (is_refused_as(read, cql::ErrorCode::unauthorized)) {
+        catalog->skipped.push_back(
+            fmt::format("any {} of a role, which only SELECT on {}.{} shows", what, keyspaces.front(), table));
+        co_return ok();
+    }
+    CO_TRY(const auto rows, std::move(read));
+    for (const auto row : rows) {
+        catalog->skipped.push_back(
+            fmt::format("the {} {} of role {}", what, text_or_empty(row, column), text_or_empty(row, "role")));
+    }
+    co_return ok();
+}
+
+/// Returns nothing if the cluster checks no permissions. Fails if the user may not list all roles. Restrictions go into
+/// `catalog`.
+Task<Result<std::optional<cluster::GrantsByRole>>> read_all_grants(cluster::Session* session, std::string own_user,
+                                                                   RoleCatalog* catalog) {
     std::optional<cluster::GrantsByRole> grants;
     const auto listed = co_await read_auth(session, "LIST ALL PERMISSIONS");
     if (listed) {
         grants.emplace();
-        for (const auto row : listed.value())
-            (*grants)[text_or_empty(row, "role")].emplace(text_or_empty(row, "permission"),
-                                                          text_or_empty(row, "resource"));
+        for (const auto row : listed.value()) {
+            const auto role = text_or_empty(row, "role");
+            const auto permission = text_or_empty(row, "permission");
+            const auto resource = text_or_empty(row, "resource");
+            const auto what = fmt::format("{} on {}", permission, resource);
+            switch (cluster::kind_of_listed(row)) {
+                case cluster::Listed::grant:
+                    (*grants)[role].emplace(permission, resource);
+                    break;
+                case cluster::Listed::grantable:
+                    catalog->skipped.push_back(fmt::format("the right of role {} to grant {}", role, what));
+                    break;
+                case cluster::Listed::restriction:
+                    catalog->roles[role].denials.insert(what);
+                    break;
+            }
+        }
         co_return grants;
     }
     if (listed.error().what.find("AllowAllAuthorizer") != std::string::npos) co_return grants;
@@ -102,7 +142,7 @@ Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_
     RoleCatalog catalog;
     catalog.is_scylla = session->is_scylla();
     catalog.has_masks = !catalog.is_scylla && !cluster::version_less(session->release_version(), "5.0");
-    auto read_grants = co_await read_all_grants(session, std::move(own_user));
+    auto read_grants = co_await read_all_grants(session, std::move(own_user), &catalog);
     CO_TRY(const auto grants, std::move(read_grants));
     catalog.checks_permissions = grants.has_value();
     auto listed = co_await read_auth(session, "LIST ROLES");
@@ -119,6 +159,10 @@ Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_
     }
     auto completed = co_await add_private_columns(session, &catalog);
     CO_TRY(std::move(completed));
+    auto identities = co_await add_skipped(session, &catalog, "identity_to_role", "identity", "certificate identity");
+    CO_TRY(std::move(identities));
+    auto attributes = co_await add_skipped(session, &catalog, "role_attributes", "name", "attribute");
+    CO_TRY(std::move(attributes));
     co_return catalog;
 }
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "cluster/session.h"
 
@@ -16,6 +17,7 @@ struct RoleDefinition {
     std::string restriction;  ///< to data centres or networks; empty: none
     std::set<std::string> member_of;
     std::set<std::pair<std::string, std::string>> grants;  ///< permission and resource, as LIST PERMISSIONS prints them
+    std::set<std::string> denials = {};                    ///< see cluster::Listed::restriction
 };
 
 /// The roles of one cluster.
@@ -26,6 +28,7 @@ struct RoleCatalog {
     bool is_scylla = false;
     bool has_function_permissions = true;
     bool has_masks = false;  ///< it knows the permissions UNMASK and SELECT_MASKED
+    std::vector<std::string> skipped = {};  ///< what the cluster has for its roles and no copy carries
 };
 
 /// The session's user must be a superuser, or have DESCRIBE on all roles. On ScyllaDB it then also needs SELECT on the

@@ -30,6 +30,12 @@ class RolePlanner {
         std::map<std::string, RoleDefinition> wanted;  // by the name on the destination
         for (const auto& [name, role] : from_.roles) {
             if (!add_role(name, role)) continue;
+            if (const auto denial = denial_of(name); !denial.empty()) {
+                plan_.manual.push_back(fmt::format(
+                    "role {} gets no grants or memberships, because DSE restricts {} for it; grant them by hand", name,
+                    denial));
+                continue;
+            }
             auto& merged = wanted[name_there(name)];
             for (const auto& parent : role.member_of) merged.member_of.insert(name_there(parent));
             for (const auto& grant : role.grants) merged.grants.insert(grant_there(grant));
@@ -47,10 +53,26 @@ class RolePlanner {
         }
         if (!from_.checks_permissions || !to_.checks_permissions)
             plan_.notes.emplace_back("grants are not compared, because a cluster has authorization turned off");
+        for (const auto& what : from_.skipped) plan_.notes.push_back("not copied: " + what);
         return std::move(plan_);
     }
 
   private:
+    /// A restriction of the role or of one that it is a member of. Without it the role's grants would allow more.
+    std::string denial_of(const std::string& name) const {
+        std::set<std::string> seen{name};
+        for (std::vector<std::string> open{name}; !open.empty();) {
+            const auto role = from_.roles.find(open.back());
+            open.pop_back();
+            if (role == from_.roles.end()) continue;
+            if (!role->second.denials.empty()) return *role->second.denials.begin();
+            for (const auto& parent : role->second.member_of) {
+                if (seen.insert(parent).second) open.push_back(parent);
+            }
+        }
+        return {};
+    }
+
     std::string name_there(const std::string& name) const {
         const auto mapped = options_.names.find(name);
         return mapped == options_.names.end() ? name : mapped->second;
@@ -163,8 +185,8 @@ class RolePlanner {
             if (present.grants.contains(grant)) continue;
             const auto& [permission, resource] = grant;
             const auto object = resource_cql(resource);
-            if (is_about_masks(permission) && !to_.has_masks) continue;
-            if (object.empty() || (to_.is_scylla && is_of_kind(resource, "mbean")) ||
+            if (object.empty() || (is_about_masks(permission) && !to_.has_masks) ||
+                (to_.is_scylla && is_of_kind(resource, "mbean")) ||
                 (!to_.has_function_permissions && is_of_kind(resource, "function"))) {
                 plan_.notes.push_back(fmt::format("{} on {} for {} has no equivalent on the destination cluster",
                                                   permission, resource, name));

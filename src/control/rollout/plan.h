@@ -36,6 +36,8 @@ struct RolloutSpec {
     std::vector<TimeWindow> windows;  ///< for the switch to target_primary; none: always
     bool waits = false;               ///< at any closed gate
     bool repairs = false;
+    bool is_preloaded = false;    ///< the target has the rows already, so a verify with repair takes the copy's place
+    bool allows_empty = false;    ///< a migration whose tenants have no row
     bool discards_newer = false;  ///< never stored: after a restart there may be values that no operator has seen
     std::optional<std::uint64_t> rows_per_second;
     std::optional<std::uint64_t> parallelism;

@@ -42,6 +42,9 @@ Result<Rollout> plan_from(const boost::json::object& row) {
     spec.allowed_errors = count_column(row, "allowed_errors");
     spec.waits = row.at("waits").as_bool();
     spec.repairs = row.at("repairs").as_bool();
+    // An earlier release stored neither.
+    spec.is_preloaded = row.contains("preloaded") && row.at("preloaded").as_bool();
+    spec.allows_empty = !row.contains("allows_empty") || row.at("allows_empty").as_bool();
     spec.rows_per_second = optional_count(row, "rows_per_second");
     spec.parallelism = optional_count(row, "parallelism");
     for (const auto& text : row.at("windows").as_array()) {
@@ -93,6 +96,11 @@ std::string_view to_string(MemberState state) {
     return kMemberStates.at(static_cast<std::size_t>(state));
 }
 
+Status Rollout::check_active() const {
+    if (is_active()) return ok();
+    return fail(Errc::conflict, fmt::format("rollout {} has ended: {}", id, summary()));
+}
+
 void Rollout::add(RolloutEvent event) {
     constexpr std::size_t kKept = 500;
     const auto now = static_cast<std::uint64_t>(Shard::here().clock().wall_micros());
@@ -134,6 +142,8 @@ std::string encode_plan(const Rollout& rollout) {
                                                       {"allowed_errors", spec.allowed_errors},
                                                       {"waits", spec.waits},
                                                       {"repairs", spec.repairs},
+                                                      {"preloaded", spec.is_preloaded},
+                                                      {"allows_empty", spec.allows_empty},
                                                       {"rows_per_second", or_null(spec.rows_per_second)},
                                                       {"parallelism", or_null(spec.parallelism)},
                                                       {"windows", std::move(windows)},

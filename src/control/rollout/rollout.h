@@ -81,6 +81,8 @@ struct Rollout {
     std::deque<RolloutEvent> events;
 
     bool is_active() const { return state == RolloutState::running || state == RolloutState::paused; }
+    /// Why a pause, resume or cancel would be refused.
+    Status check_active() const;
     void add(RolloutEvent event);
     /// One sentence for people.
     std::string summary() const;

@@ -42,6 +42,7 @@ Task<Status> Rollouts::start() {
         const auto id = rollout.id;
         rollouts_[id] = std::make_shared<Rollout>(std::move(rollout));
     }
+    coordinator_.watch_soaks([this](const Migration& migration) { return soak_of(migration); });
     for (const auto& entry : rollouts_) {
         if (entry.second->is_active() || !entry.second->is_notified) gate_.spawn(drive(entry.second, true));
     }
@@ -52,6 +53,7 @@ Task<void> Rollouts::stop() {
     gate_.close();
     stop_.request();
     co_await gate_.drained();
+    coordinator_.watch_soaks({});
 }
 
 Result<Rollouts::RolloutPtr> Rollouts::find(std::uint64_t id) const {
@@ -88,6 +90,14 @@ std::set<std::string> Rollouts::unproven() const {
             names.insert(waves[rollout->wave].names.begin(), waves[rollout->wave].names.end());
     }
     return names;
+}
+
+std::uint64_t Rollouts::soak_of(const Migration& migration) const {
+    for (const auto& [id, rollout] : rollouts_) {
+        if (!rollout->is_active() || rollout->spec.soak == Millis(0) || migration.phase != rollout->spec.goal) continue;
+        if (std::ranges::count(rollout->members, migration.name, &WaveMember::name) > 0) return id;
+    }
+    return 0;
 }
 
 Status Rollouts::check_free(const WavePlan& plan) const {
@@ -197,8 +207,7 @@ Task<Result<Rollouts::RolloutPtr>> Rollouts::order(std::uint64_t id, Order order
     auto found = find(id);
     CO_TRY(auto shown, std::move(found));
     const auto rollout = rollouts_.at(id);
-    if (!rollout->is_active())
-        co_return fail(Errc::conflict, fmt::format("rollout {} has ended: {}", id, rollout->summary()));
+    CO_TRY(rollout->check_active());
     rollout->state = order == Order::pause    ? RolloutState::paused
                      : order == Order::resume ? RolloutState::running
                                               : RolloutState::cancelled;

@@ -37,6 +37,7 @@ class Rollouts {
 
     Rollouts(Coordinator& coordinator, Webhook webhook, RolloutTiming timing = {})
         : coordinator_(coordinator), webhook_(std::move(webhook)), timing_(timing) {}
+    Rollouts(const Rollouts&) = delete;
 
     Task<Status> start();
     /// The step under way ends. The next process continues the active rollouts.
@@ -54,6 +55,8 @@ class Rollouts {
     Result<std::vector<Migration>> migrations_named(const std::vector<std::string>& names) const;
     /// The migrations whose last soak failed.
     std::set<std::string> unproven() const;
+    /// See HealthMonitor::SoakOf.
+    std::uint64_t soak_of(const Migration& migration) const;
     Status check_free(const WavePlan& plan) const;
     Task<Status> store_new(Owned rollout);
     Task<Status> store_progress(const Owned& rollout);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "config/codec.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 
@@ -18,11 +19,11 @@ const GateResult* closed_gate(const ChangeReport& report) {
 }
 
 /// The job that is due before the next change. A shadow in shadow_sync is a standby, so that goal requires proof.
-std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof) {
+std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof, bool is_preloaded) {
     const bool is_about_rows = gate != nullptr && (gate->gate == MoveGate::copied || gate->gate == MoveGate::verified ||
                                                    gate->gate == MoveGate::in_step);
     if (!is_about_rows && !(needs_proof && health.next_job == NextJob::repair)) return std::nullopt;
-    return gate != nullptr && gate->gate == MoveGate::copied ? JobKind::copy : JobKind::verify;
+    return gate != nullptr && gate->gate == MoveGate::copied && !is_preloaded ? JobKind::copy : JobKind::verify;
 }
 
 bool opens_unaided(const GateResult& gate) {
@@ -39,7 +40,32 @@ std::string job_obstacle(const JobRecord& job) {
     return fmt::format("{} left {} differences", what, job.report.differences - job.report.repaired);
 }
 
+std::string no_rows_text(const std::string& migration) {
+    return fmt::format(
+        "the tenants of {0} match no row. If they are misspelt, run `penumbra cancel {0}` and edit the migration. If "
+        "they have no rows yet, add --allow-empty",
+        migration);
+}
+
 }  // namespace
+
+Task<bool> WaveMover::matches_no_row(Migration migration) {
+    auto& source = coordinator_.surroundings().source;
+    const auto schema = source.schema();
+    const bool has_rows = migration.copy.rows > 0 || migration.verify.rows > 0;
+    if (has_rows || migration.scope.all_tenants() || migration.sync.failed_over_at || !schema) co_return false;
+    const auto& options = coordinator_.options();
+    const auto by = Deadline::in(Shard::here().clock(), options.look_timeout);
+    const auto tables = sync::tables_in_scope(*schema, migration.scope, options.tenant_column);
+    for (const auto* table : tables) {
+        RowQuestion any_row;
+        any_row.keyspace = table->keyspace;
+        any_row.table = table->name;
+        const auto found = co_await source.find_row(std::move(any_row), by);
+        if (!found || found.value()) co_return true;
+    }
+    co_return false;
+}
 
 bool WaveMover::is_in_window() const {
     const auto now = Shard::here().clock().wall_micros();
@@ -157,8 +183,16 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
         const auto* gate = closed_gate(looked);
         const auto now = coordinator_.find(member->name);
         const auto health = now ? coordinator_.health().of(now.value()) : Health();
-        const auto kind = job_before(gate, health, !gate && next == spec.goal && next == routing::Phase::shadow_sync);
+        const auto kind = job_before(gate, health, !gate && next == spec.goal && next == routing::Phase::shadow_sync,
+                                     spec.is_preloaded);
         if (kind && !member->tried.contains(*kind)) co_return kind;
+        if (now && !gate && next == spec.goal && next != routing::Phase::shadow_async && !spec.allows_empty) {
+            const bool is_unmatched = co_await matches_no_row(now.value());
+            if (is_unmatched) {
+                fail_member(*member, Error(Errc::conflict, no_rows_text(member->name)));
+                break;
+            }
+        }
         if (next == spec.goal && rollout_.plan.waves[rollout_.wave].prepares) {
             member->state = MemberState::arrived;
             break;

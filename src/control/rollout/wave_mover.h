@@ -33,6 +33,9 @@ class WaveMover {
     /// False if the phase has not changed.
     Task<bool> change(WaveMember* member, ChangeOrder order);
     Task<void> go_back(WaveMember* member);
+    /// Whether the jobs found no row of the migration's tenants, although its tables are not seen to be empty. A
+    /// misspelt tenant passes every gate, because both clusters agree that it has no rows.
+    Task<bool> matches_no_row(Migration migration);
 
     bool may_advance() const { return !stop_.requested() && rollout_.state == RolloutState::running; }
     bool is_in_window() const;

@@ -81,6 +81,23 @@ std::vector<const Migration*> Book::pointers() const {
     return all;
 }
 
+const Migration* Book::catch_all() const {
+    const auto is_everything = [](const routing::TablePattern& pattern) { return pattern.text() == "*.*"; };
+    for (const auto id : index_.wide()) {
+        const auto& migration = migrations_.at(id);
+        const auto& scope = migration.scope;
+        if (scope.all_tenants() && scope.deny.empty() &&
+            (scope.allow.empty() || std::ranges::any_of(scope.allow, is_everything)))
+            return &migration;
+    }
+    return nullptr;
+}
+
+bool Book::has_moved_everything() const {
+    const auto is_complete = [](const auto& one) { return one.second.phase == routing::Phase::target_only; };
+    return catch_all() != nullptr && std::ranges::all_of(migrations_, is_complete);
+}
+
 std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, const routing::Scope& scope) const {
     if (scope.all_tenants()) return migrations_;
     std::map<routing::ScopeId, Migration> rivals;

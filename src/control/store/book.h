@@ -56,6 +56,11 @@ class Book {
     std::map<routing::ScopeId, Migration> rivals_of(std::string_view name, const routing::Scope& scope) const;
     const std::map<routing::ScopeId, Migration>& all() const { return migrations_; }
     std::vector<const Migration*> pointers() const;
+    /// The migration that has every row which no other one has, also in future tables. If there is one, no row follows
+    /// the default phase.
+    const Migration* catch_all() const;
+    /// Whether every row is in a completed migration.
+    bool has_moved_everything() const;
 
     /// Stores the result of the event with `write`, and applies the event if that succeeds. The default stores it under
     /// the next epoch.

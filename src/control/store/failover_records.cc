@@ -37,6 +37,7 @@ std::string encode_sync(const SyncRecord& record) {
                                         {"unconfirmed", record.is_unconfirmed},
                                         {"rebuilt", record.is_rebuilt},
                                         {"repaired", record.repair_has_run},
+                                        {"newer_values", record.has_newer_values},
                                         {"promoting", record.is_promoting},
                                         {"cleaned_at", record.cleaned_at},
                                         {"doubt", record.doubt},
@@ -56,6 +57,7 @@ Result<SyncRecord> decode_sync(std::string_view text) {
         record.has_only_copy = etcd::flag(in, "only_copy");
         record.is_unconfirmed = etcd::flag(in, "unconfirmed");
         record.is_rebuilt = etcd::flag(in, "rebuilt");
+        record.has_newer_values = etcd::flag(in, "newer_values");
         record.repair_has_run = etcd::flag(in, "repaired");
         if (const auto* at = in.as_object().if_contains("cleaned_at")) record.cleaned_at = at->as_int64();
         for (std::size_t cause = 0; cause < kCauses.size(); ++cause) {

@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::string_view kPaceNotes = "notes/job_pace:", kSyncNotes = "notes/sync:";
 constexpr std::string_view kRestNotes = "notes/rest:";
+constexpr std::string_view kStandbyNotes = "notes/standby:";
 /// A cleanup is stored as a verify with this note. An older release can read that, and does not resume it.
 constexpr std::string_view kCleanupJobNotes = "notes/job_cleanup:";
 /// A migration without this note splits partitions.
@@ -83,6 +84,7 @@ Status decode_migration_notes(const Rows& notes, Migration& migration) {
     }
     migration.scope.splits_partitions = !notes.contains(row_key(kWholePartitionsNotes, id));
     migration.scope.is_rest = notes.contains(row_key(kRestNotes, id));
+    if (notes.contains(row_key(kStandbyNotes, id))) migration.purpose = Purpose::standby;
     TRY(const auto sync_note, read_note(notes, row_key(kSyncNotes, id)));
     TRY(migration.sync, decode_sync(sync_note));
     // An older release writes its own members only, also over a later record.
@@ -210,6 +212,7 @@ Rows rows_of(const Migration& migration) {
     for (const auto& [prefix, text] : text_notes(migration)) set_note(rows, row_key(prefix, id), *text);
     set_note(rows, row_key(kWholePartitionsNotes, id), migration.scope.splits_partitions ? "" : "yes");
     set_note(rows, row_key(kRestNotes, id), migration.scope.is_rest ? "yes" : "");
+    set_note(rows, row_key(kStandbyNotes, id), migration.purpose == Purpose::standby ? "yes" : "");
     set_note(rows, row_key(kSyncNotes, id), encode_sync(migration.sync));
     return rows;
 }

@@ -54,6 +54,7 @@ constexpr std::array kCounts{Count{"rows", &sync::Report::rows},
                              Count{"expired", &sync::Report::expired},
                              Count{"unread", &sync::Report::unread},
                              Count{"unknown_fate", &sync::Report::unknown_fate},
+                             Count{"future_cells", &sync::Report::future_cells},
                              Count{"retries", &sync::Report::retries}};
 
 constexpr std::array kDifferenceKinds{sync::DifferenceKind::schema,     sync::DifferenceKind::missing,

@@ -183,7 +183,11 @@ Result<RoutingState> back_up_state(const StatePlace& place, const std::filesyste
     if (!rows.contains(kEpochNote))
         return fail(Errc::not_found, fmt::format("there is no state in {}", to_string(place)));
     TRY(auto state, routing_state_in(rows));
-    TRY(storage::write_whole(std::filesystem::absolute(file), pack_rows(kBackupKind, rows)));
+    // A backup must be durable, which write_output() does not promise. A link keeps pointing to it.
+    const auto linked = std::filesystem::canonical(file, unknown);
+    if (unknown && std::filesystem::is_symlink(file, unknown))
+        return fail(Errc::conflict, fmt::format("{} is a link to nothing; name another file", file.string()));
+    TRY(storage::write_whole(linked.empty() ? std::filesystem::absolute(file) : linked, pack_rows(kBackupKind, rows)));
     return state;
 }
 

@@ -222,6 +222,7 @@ struct FakeWork {
     std::atomic<bool> fails{false};
     std::atomic<std::uint64_t> differences{0};
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
+    std::atomic<bool> differences_are_newer{false};
     std::atomic<std::uint64_t> rejected{0};
     std::atomic<std::uint64_t> unread{0};
     std::atomic<std::uint64_t> started{0};
@@ -263,6 +264,7 @@ class FakeMover final : public Mover {
         report.unread = work_.unread;
         if (order_.kind == JobKind::verify) {
             report.differences = work_.differences;
+            if (work_.differences_are_newer) report.newer_on_shadow = report.differences;
             if (report.differences > 0) {
                 report.samples.push_back({"shop.orders", "id=1", "total", sync::DifferenceKind::value, "1", "2"});
             }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,20 @@ std::string why_scylla_lacks(std::string_view option, PropertyOf of, const State
 /// Why a CREATE KEYSPACE that does not choose must get vnodes.
 std::string why_without_tablets(const Statement& statement, const Dialect& to, const Options& options);
 
+/// Whether this is a CREATE KEYSPACE on a cluster that enforces tablets.
+bool must_have_tablets(const Statement& statement, const Options& options);
+/// Why ScyllaDB refuses to create this table, view or index, whatever its options.
+std::string why_scylla_refuses(const Statement& statement, const Dialect& to, const Options& options);
+
+struct FittedOption {
+    std::string value;  ///< as CQL
+    std::string why;
+};
+/// The nearest value that ScyllaDB accepts, if it refuses the property's own.
+std::optional<FittedOption> fit_table_option(std::string_view name, const Property& property,
+                                             const Statement& statement, const Dialect& to, const Options& options);
+/// Lowers a chunk length that ScyllaDB would refuse, and returns the reason.
+std::string fit_chunk_length(OptionMap& compression, const Dialect& to);
 /// Changes compaction options that ScyllaDB would refuse, and returns the reasons.
 std::vector<std::string> fit_compaction(OptionMap& compaction, std::string_view strategy, std::int64_t default_ttl,
                                         const Dialect& to);

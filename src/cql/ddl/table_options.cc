@@ -208,6 +208,9 @@ std::optional<std::string> Translator::compression() {
     });
     if (options->entries().size() != before && why.empty())
         why = fmt::format("{} refuses sub-options that it does not support", to_string(to_));
+    // A change of spelling is not reported as a loss, so this reason replaces it.
+    if (auto limited = fit_chunk_length(*options, to_); !limited.empty())
+        why = why.empty() || why.starts_with("how ") ? limited : why + "; " + limited;
     return why.empty() ? asked : becomes(options->to_cql(), why);
 }
 
@@ -288,7 +291,8 @@ std::optional<std::string> Translator::replication(const Options& mapping, std::
         if (!why.empty()) why += "; ";
         why += reason;
     };
-    if (strategy == "SimpleStrategy" && to_.has(feature::kTablets) && asks_for_tablets(statement_)) {
+    if (strategy == "SimpleStrategy" && to_.has(feature::kTablets) &&
+        (asks_for_tablets(statement_) || must_have_tablets(statement_, mapping))) {
         options->set("class", "NetworkTopologyStrategy");
         also("tablets require NetworkTopologyStrategy, which gives each data centre that many replicas");
     }
@@ -381,6 +385,8 @@ std::optional<std::string> translate_property(const Statement& statement, const 
     }
     if (auto why = why_scylla_lacks(name, of, statement, to, options); !why.empty()) return t.left_out(std::move(why));
     if (of == PropertyOf::keyspace) return name == "replication" ? t.replication(options, refusal) : t.as_is();
+    if (auto fitted = fit_table_option(name, property, statement, to, options))
+        return t.becomes(std::move(fitted->value), std::move(fitted->why));
     if (name == "compaction") return t.compaction(options);
     if (name == "compression") return t.compression();
     if (name == "caching") return t.caching();

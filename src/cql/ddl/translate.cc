@@ -591,6 +591,7 @@ Translation Work::run() {
             } else if (change.verb == Verb::alter) {
                 alter();
             } else if (change.verb == Verb::create) {
+                refuse(why_scylla_refuses(s_, to_, options_));
                 switch (change.object) {
                     case Object::keyspace:
                         create_keyspace();

@@ -29,6 +29,7 @@ struct Options {
     /// The other cluster's schema. May be null.
     SchemaPtr there = nullptr;
     std::string keyspace = {};  ///< completes the names in the statement
+    bool tablets_enforced = false;  ///< the other cluster has tablets_mode_for_new_keyspaces: enforced
 };
 
 /// One difference between what was asked and what the other cluster is sent.

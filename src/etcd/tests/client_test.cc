@@ -122,10 +122,25 @@ TEST_F(EtcdClientTest, AFullEtcdIsReportedAndCanBeRead) {
     EXPECT_TRUE(is_full(refused.error()));
     EXPECT_TRUE(may_have_applied(refused.error()));
     EXPECT_EQ(client_.get("/kept").value().value, "v");
-    EXPECT_TRUE(client_.health().value().is_full);
-    EXPECT_GT(client_.health().value().bytes, 800'000U);
+    EXPECT_TRUE(client_.health("/probe").value().is_full);
+    EXPECT_GT(client_.health("/probe").value().bytes, 800'000U);
     server.make_room();
-    EXPECT_FALSE(client_.health().value().is_full);
+    EXPECT_FALSE(client_.health("/probe").value().is_full);
+}
+
+TEST_F(EtcdClientTest, HealthDoesNotRequireRoot) {
+    const testing::EtcdServer server({"--quota-backend-bytes=1000000"});
+    const FakeMember for_root(403, R"({"code":7,"message":"etcdserver: permission denied"})");
+    client_.set_addresses({for_root.address(), look_up(server.state("hidden")).value().front()});
+    const auto health = client_.health("/probe");
+    ASSERT_TRUE(health) << health.error().what;
+    EXPECT_FALSE(health.value().is_full);
+    EXPECT_EQ(health.value().bytes, std::nullopt);
+    server.fill();
+    EXPECT_TRUE(client_.health("/probe").value().is_full);
+    server.make_room();
+    EXPECT_FALSE(client_.health("/probe").value().is_full);
+    EXPECT_EQ(client_.get("/probe").value().revision, 0);
 }
 
 }  // namespace

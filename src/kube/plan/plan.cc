@@ -101,8 +101,10 @@ class Planner {
     }
 
     void verdicts() {
-        if (!plan_.target_type) return;
-        const auto sizing = size_for(*plan_.target_type, in().workload);
+        // Without a type, any candidate names the inputs that are missing.
+        const auto sizing = plan_.target_type          ? size_for(*plan_.target_type, in().workload)
+                            : plan_.candidates.empty() ? Sizing()
+                                                       : plan_.candidates.front().sizing;
         std::set<std::int64_t> counts;
         for (const auto count : {in().target_nodes, in().claim_target_nodes}) {
             if (count > 0) counts.insert(count);
@@ -110,10 +112,15 @@ class Planner {
         for (const auto count : counts) {
             NodesVerdict verdict;
             verdict.nodes = count;
-            verdict.support = judge_nodes(sizing, count, verdict.why);
+            verdict.why = "no instance type is chosen; name one with --target-type";
+            if (plan_.target_type || (!sizing.nodes && !sizing.constraints.empty()))
+                verdict.support = judge_nodes(sizing, count, verdict.why);
             if (in().workload.racks > 1 && count % in().workload.racks != 0)
                 verdict.why += fmt::format(". {} nodes do not fill {} racks equally", count, in().workload.racks);
-            verdict.capacity = capacity_of(*plan_.target_type, count, in().workload);
+            if (plan_.target_type) {
+                verdict.type = plan_.target_type->name;
+                verdict.capacity = capacity_of(*plan_.target_type, count, in().workload);
+            }
             plan_.verdicts.push_back(std::move(verdict));
         }
     }
@@ -138,7 +145,8 @@ class Planner {
     void licence() {
         if (!plan_.target_type || !plan_.target_nodes || prices().licence_free_vcpu <= 0) return;
         const auto vcpu = *plan_.target_nodes * Range(static_cast<double>(plan_.target_type->vcpu));
-        const auto disk = *plan_.target_nodes * Range(plan_.target_type->disk_gb / 1000);
+        const auto disk = target_needs_volumes() ? target_volume_bytes().value_or(Range(0)) / Range(1e12)
+                                                 : *plan_.target_nodes * Range(plan_.target_type->disk_gb / 1000);
         const auto fits = [&](double v, double d) {
             return v <= prices().licence_free_vcpu && d <= prices().licence_free_disk_tb;
         };
@@ -168,6 +176,43 @@ class Planner {
                 fmt::format("The free tier ends at {} node{} of {}.", most, most == 1 ? "" : "s", plan_.target_type->name));
     }
 
+    bool target_needs_volumes() const { return plan_.target_type && plan_.target_type->disk_gb <= 0; }
+
+    /// Of all the target's nodes. Nothing if the data's size is unknown.
+    std::optional<Range> target_volume_bytes() const {
+        const auto stored = in().workload.stored_bytes();
+        return stored ? std::optional(volume_bytes(*stored)) : std::nullopt;
+    }
+
+    /// `how` is empty if neither side has network volumes.
+    CostLine volume_line() const {
+        CostLine line{"network volumes", Range(0), Range(0), {}};
+        const bool has_volumes = in().current_volume_gb > 0 && in().current_nodes > 0;
+        const double price = prices().volume_gb_month;
+        const auto explain = [&line](const std::string& how) { line.how += (line.how.empty() ? "" : "; ") + how; };
+        if (price <= 0 && (has_volumes || target_needs_volumes()))
+            explain("the price file has no volume price: set volumes.gb_month in your own file (--prices)");
+        if (has_volumes && price > 0) {
+            line.current = Range(static_cast<double>(in().current_nodes) * in().current_volume_gb * price * 12);
+            explain(fmt::format("{} x {} x {} per GB-month x 12", in().current_nodes,
+                                bytes(in().current_volume_gb * 1e9), number_rate(price)));
+            if (!target_needs_volumes()) explain("local NVMe is in the machines' price");
+        } else if (has_volumes || (plan_.current_type && plan_.current_type->disk_gb <= 0)) {
+            line.current.reset();
+            if (!has_volumes)
+                explain("the current instances have no local disks: give their volume size with --current-volume");
+        }
+        if (!target_needs_volumes()) return line;
+        line.target.reset();
+        if (const auto size = target_volume_bytes(); !size) {
+            explain("the new instances have no local disks: give the size of the data with --data");
+        } else if (price > 0) {
+            line.target = *size * Range(price * 12 / 1e9);
+            explain(fmt::format("{} x {} per GB-month x 12 for ScyllaDB", bytes(*size), number_rate(price)));
+        }
+        return line;
+    }
+
     Costs costs(const Basis& basis) const {
         Costs out;
         out.basis = basis;
@@ -194,24 +239,10 @@ class Planner {
             }
         }
         line("machines", current_machines, target_machines, how);
-        std::optional<Range> current_volumes;
-        const bool has_volumes = in().current_volume_gb > 0 && in().current_nodes > 0;
-        if (has_volumes && prices().volume_gb_month > 0) {
-            const double per_year =
-                static_cast<double>(in().current_nodes) * in().current_volume_gb * prices().volume_gb_month * 12;
-            current_volumes = Range(per_year);
-            line(
-                "network volumes", current_volumes, Range(0),
-                fmt::format("{} x {} x {} per GB-month x 12; local NVMe is in the machines' price", in().current_nodes,
-                            bytes(in().current_volume_gb * 1e9), number_rate(prices().volume_gb_month)));
-        } else if (has_volumes || (plan_.current_type && plan_.current_type->disk_gb <= 0)) {
-            line("network volumes", std::nullopt, Range(0),
-                 has_volumes
-                     ? "the price file has no volume price: set volumes.gb_month in your own file (--prices)"
-                     : "the current instances have no local disks: give their volume size with --current-volume");
-            out.complete = false;
-            out.current_complete = false;
-        }
+        const auto volumes = volume_line();
+        if (!volumes.how.empty()) out.lines.push_back(volumes);
+        if (!volumes.current || !volumes.target) out.complete = false;
+        if (!volumes.current) out.current_complete = false;
         std::optional<Range> licence_cost;
         if (plan_.target_type && plan_.target_nodes) {
             if (licence_free_high_) {
@@ -254,8 +285,10 @@ class Planner {
             }
             return total;
         };
-        if (current_machines) out.current = sum({current_machines, current_volumes, support_current, traffic});
-        if (target_machines) out.target = sum({target_machines, licence_cost, support_target, traffic});
+        if (current_machines) out.current = sum({current_machines, volumes.current, support_current, traffic});
+        // Machines without their storage would show a saving that does not exist.
+        if (target_machines && volumes.target)
+            out.target = sum({target_machines, volumes.target, licence_cost, support_target, traffic});
         if (out.current && out.target) {
             out.saving = *out.current - *out.target;
             if (out.current->low > 0)
@@ -339,6 +372,7 @@ class Planner {
                         type.on_demand * hours);
             }
         }
+        if (check.cases.empty()) return;
         if (check.has_money) conclude(check);
         plan_.claim = std::move(check);
     }
@@ -417,6 +451,22 @@ class Planner {
 };
 
 }  // namespace
+
+std::string title_of(const NodesVerdict& verdict) {
+    return fmt::format("{} nodes{}: {}", verdict.nodes, verdict.type.empty() ? "" : " of " + verdict.type,
+                       to_string(verdict.support));
+}
+
+std::string capacity_text(const Plan& plan, const NodesVerdict& verdict) {
+    if (!plan.target_type) return {};
+    const auto& capacity = verdict.capacity;
+    return fmt::format(
+        "With one node down, they handle {} replica operations/s at the peak ({} writes/s at RF {} with no other "
+        "load){}.",
+        number(capacity.replica_ops_one_lost), number(capacity.writes_one_lost), plan.inputs.workload.rf,
+        plan.target_type->disk_gb > 0 ? fmt::format(" and hold {} of data (one copy)", bytes(capacity.data_one_copy))
+                                      : "");
+}
 
 Result<Plan> make_plan(PlanInputs inputs, Prices prices) {
     return Planner(std::move(inputs), std::move(prices)).run();

@@ -86,6 +86,7 @@ struct ClaimCheck {
 
 struct NodesVerdict {
     std::int64_t nodes = 0;
+    std::string type;  ///< empty if none is given and the inputs choose none; `capacity` is then unknown
     Support support = Support::no_inputs;
     std::string why;
     Capacity capacity;
@@ -110,6 +111,11 @@ Result<Plan> make_plan(PlanInputs inputs, Prices prices);
 
 /// Of each family of types the size that costs least, and the type that the money is for.
 std::vector<Candidate> best_of_families(const Plan& plan);
+
+/// "3 nodes of i3.2xlarge: contradicted"
+std::string title_of(const NodesVerdict& verdict);
+/// A sentence on what the nodes carry. Empty without a type.
+std::string capacity_text(const Plan& plan, const NodesVerdict& verdict);
 
 std::string plan_text(const Plan& plan);
 Node plan_json(const Plan& plan);

@@ -380,12 +380,9 @@ std::string plan_html(const Plan& plan) {
         "class=\"lead\">{}</p></header>\n{}\n",
         escape_html(headline(plan)), escape_html(lead(plan)), cards(plan));
     for (const auto& verdict : plan.verdicts) {
-        out += fmt::format(
-            "<div class=\"verdict {}\"><b>{} nodes of {}: {}</b>{}. With one node down they handle {} replica "
-            "operations a second, and {} of data (one copy).</div>\n",
-            verdict_class(verdict.support), verdict.nodes, escape_html(plan.target_type->name),
-            to_string(verdict.support), escape_html(sentence(verdict.why)),
-            number(verdict.capacity.replica_ops_one_lost), bytes(verdict.capacity.data_one_copy));
+        out += fmt::format("<div class=\"verdict {}\"><b>{}</b>{}. {}</div>\n", verdict_class(verdict.support),
+                           escape_html(title_of(verdict)), escape_html(sentence(verdict.why)),
+                           escape_html(capacity_text(plan, verdict)));
     }
     out += charts(plan) + "\n";
 

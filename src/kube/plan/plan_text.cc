@@ -114,13 +114,8 @@ std::string plan_text(const Plan& plan) {
         "  * in ScyllaDB's list of recommended types. The cheapest size of each family is shown; --format json lists\n "
         "   all sizes. A ? marks a value that requires a missing input.\n";
     for (const auto& verdict : plan.verdicts) {
-        out += fmt::format("\n{} nodes of {}: {}\n", verdict.nodes, plan.target_type->name, to_string(verdict.support));
-        out += bullets(
-            {verdict.why + ".",
-             fmt::format("With one node down, they handle {} replica operations/s at the peak ({} writes/s at RF {} "
-                         "with no other load) and hold {} of data (one copy).",
-                         number(verdict.capacity.replica_ops_one_lost), number(verdict.capacity.writes_one_lost),
-                         in.workload.rf, bytes(verdict.capacity.data_one_copy))});
+        out += fmt::format("\n{}\n", title_of(verdict)) + bullets({verdict.why + "."});
+        if (plan.target_type) out += bullets({capacity_text(plan, verdict)});
     }
 
     for (const auto& costs : plan.costs) {
@@ -245,7 +240,7 @@ Node plan_json(const Plan& plan) {
     for (const auto& verdict : plan.verdicts) {
         Node& node = verdicts.push(Node::map());
         node.set("nodes", Node::integer(verdict.nodes));
-        node.set("type", Node::string(plan.target_type->name));
+        node.set("type", Node::string(verdict.type));
         node.set("verdict", Node::string(to_string(verdict.support)));
         node.set("why", Node::string(verdict.why));
         node.set("carries_replica_ops_per_second_one_node_lost", range_node(verdict.capacity.replica_ops_one_lost));

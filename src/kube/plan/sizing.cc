@@ -25,7 +25,22 @@ Range ops_per_vcpu(const InstanceType& type) {
     return kOpsPerCore * Range(type.cores_per_vcpu());
 }
 
+/// The rule that requires the most nodes in the best case. The racks only round that up, so they come last.
+std::string refuting_rule(const Sizing& sizing, double nodes) {
+    std::string rule = "racks";
+    for (const auto& constraint : sizing.constraints) {
+        if (constraint.rule == "racks" || !constraint.nodes || constraint.nodes->low <= nodes) continue;
+        nodes = constraint.nodes->low;
+        rule = constraint.rule;
+    }
+    return rule;
+}
+
 }  // namespace
+
+Range volume_bytes(const Range& stored) {
+    return stored / kFill;
+}
 
 const std::vector<Rule>& sizing_rules() {
     static const std::vector<Rule> rules{
@@ -97,9 +112,13 @@ Sizing size_for(const InstanceType& type, const Workload& workload) {
     }
     Constraint disk{"disk", std::nullopt, "needs the size of the data"};
     Constraint memory{"memory", std::nullopt, "needs the size of the data"};
-    if (stored && type.disk_gb > 0) {
+    if (type.disk_gb <= 0) {
+        disk = {"disk", Range(1), "network volumes are sized for the data"};
+    } else if (stored) {
         disk.nodes = up(*stored / (Range(type.disk_gb * 1e9) * kFill));
         disk.how = fmt::format("{} stored / ({} x {})", bytes(*stored), bytes(type.disk_gb * 1e9), percent(kFill));
+    }
+    if (stored) {
         const Range per_node(type.scylla_memory_gib() * kGib * kRatioRecommended,
                              type.scylla_memory_gib() * kGib * kRatioMost);
         memory.nodes = up(*stored / per_node);
@@ -176,7 +195,7 @@ Support judge_nodes(const Sizing& sizing, std::int64_t nodes, std::string& why) 
     }
     const auto n = static_cast<double>(nodes);
     const auto asked = fmt::format("the inputs require {} nodes of {} (rule: {})", number(*sizing.nodes),
-                                   sizing.type.name, sizing.binding);
+                                   sizing.type.name, n < sizing.nodes->low ? refuting_rule(sizing, n) : sizing.binding);
     if (n >= sizing.nodes->high) {
         why = fmt::format("{}, and {} are claimed", asked, nodes);
         return Support::supported;

@@ -68,6 +68,9 @@ struct Sizing {
 
 Sizing size_for(const InstanceType& type, const Workload& workload);
 
+/// The size of all volumes that hold these bytes, with room for compaction.
+Range volume_bytes(const Range& stored);
+
 /// What a number of nodes carries, whether the inputs ask for it or not.
 struct Capacity {
     Range replica_ops_one_lost;  ///< with one node down

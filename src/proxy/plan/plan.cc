@@ -14,6 +14,7 @@
 #include "proxy/plan/mergeable.h"
 #include "proxy/plan/read_back_plan.h"
 #include "proxy/plan/schema_select.h"
+#include "proxy/plan/server_rules.h"
 #include "proxy/plan/server_times.h"
 #include "proxy/plan/shape_hash.h"
 #include "proxy/topology/virtual_tables.h"
@@ -141,6 +142,8 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         part.key_only = key_only_of(statement, finder, *table, part);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
         part.deletes_rows = statement.kind == cql::StatementKind::delete_ && statement.deletions.empty();
+        part.json_statics = json_statics_of(statement, *table, finder);
+        plan.has_json_statics |= part.json_statics != nullptr;
         add_observations(statement, finder, *table, plan);
     }
     plan.parts.push_back(std::move(part));
@@ -233,6 +236,7 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
         for (const auto& part : statement.parts()) {
             if (part.table) add_part(part, finder, keyspace, *plan);
         }
+        plan_transaction(statement, keyspace, *plan);
         const bool system = !plan->parts.empty() && std::ranges::all_of(plan->parts, [](const auto& part) {
             return routing::is_system_keyspace(part.keyspace);
         });
@@ -249,8 +253,10 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
                             (table && table->keyspace == "system_schema" && table->table == "keyspaces");
         plan->reads_borrowed_schema = plan->router->borrowed_schema() && plan->is_select && table &&
                                       table->keyspace == "system_schema" && is_plain_schema_select(statement);
+        if (plan->is_select && table) plan->estimated = estimated_table_of(statement, *table, finder);
     }
-    plan->needs_screening = plan->reads_borrowed_schema || may_be_closed(*plan);
+    plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
+                            plan->estimated || may_be_closed(*plan);
     if (plan->kind == Plan::Kind::write) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);
         for (const auto& part : statement.parts()) add_timestamp(part, finder, *plan);

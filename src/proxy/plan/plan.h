@@ -56,6 +56,18 @@ using ReadBackPtr = std::shared_ptr<const ReadBack>;
 
 bool is_unfrozen_list(const cql::ColumnDef* column);
 
+/// An INSERT JSON into a table with static columns: see writes_json_statics().
+struct JsonStatics {
+    const cql::Table* table = nullptr;
+    std::optional<ValueSource> document = std::nullopt;  ///< set if the bound document decides
+};
+
+/// The table or keyspace whose size a SELECT of system.size_estimates or system.table_estimates asks for.
+struct EstimatedTable {
+    ValueSource keyspace;
+    std::optional<ValueSource> table;
+};
+
 /// One table's share of a statement: a DML statement, or one child of a batch.
 struct PlanPart {
     const routing::TableRoutes* routes = nullptr;  ///< lives in the plan's router
@@ -75,6 +87,7 @@ struct PlanPart {
     std::uint64_t shape = 0;                      ///< see shape_hash()
     std::vector<std::string> restricted;          ///< the columns that a SELECT searches by; empty without closures
     bool deletes_rows = false;                    ///< a DELETE that names no columns
+    std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).
@@ -122,7 +135,11 @@ struct Plan {
     bool has_json_condition = false;
     /// A SELECT of system_schema whose rows come from both clusters: see schema_read().
     bool reads_borrowed_schema = false;
-    /// That, or it may touch closed rows. Other requests pay one branch for both.
+    /// Cassandra's BEGIN TRANSACTION. Its parts have only a table and its routes.
+    bool is_transaction = false;
+    bool has_json_statics = false;                    ///< in one of its parts
+    std::shared_ptr<const EstimatedTable> estimated;  ///< null for most
+    /// One of those four, or it may touch closed rows. Other requests pay one branch for all.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;

@@ -155,7 +155,7 @@ void Exchange::plan_pieces() {
             needs_keyspace_ |= piece.plan->needs_keyspace;
         }
         repeats_names_ |= piece.plan->repeated_names != nullptr;
-        binds_json_ |= !piece.plan->json.empty();
+        binds_json_ |= !piece.plan->json.empty() || piece.plan->has_json_statics;
         has_observations_ |= !piece.plan->observations.empty();
         needs_screening_ |= piece.plan->needs_screening;
         has_json_condition_ |= piece.plan->has_json_condition;
@@ -309,6 +309,8 @@ bool Exchange::screen() {
         finish();
         return true;
     }
+    if (refuse_unsafe()) return true;
+    if (kind_ == Plan::Kind::read && pieces_.front().plan->estimated) route_estimates();
     if (kind_ != Plan::Kind::read || !pieces_.front().plan->reads_borrowed_schema || has_cursor()) return false;
     is_split_ = true;
     shard_.tasks().spawn(run_split(this));
@@ -386,7 +388,8 @@ bool Exchange::needs_split(const Phases& phases) const {
     if (kind_ == Plan::Kind::write) return !routing::share_clusters(phases) && touches_rows();
     if (kind_ != Plan::Kind::read || !touches_rows() || !pieces_.front().plan->is_select) return false;
     // A trace may be on either cluster.
-    const bool follows_old_primary = page_side_ && *page_side_ != routing::primary_of(phase_) &&
+    const auto issuer = page_side_.value_or(issuer_of_untagged(phase_));
+    const bool follows_old_primary = has_cursor() && issuer != routing::primary_of(phase_) &&
                                      !routing::is_system_keyspace(pieces_.front().plan->parts.front().keyspace);
     return !routing::share_primary(phases) || follows_old_primary ||
            (parameters_.paging_state && is_merged_paging_state(parameters_.paging_state->bytes()));
@@ -453,7 +456,8 @@ void Exchange::dispatch() {
     if (refuse_lost_condition() || refuse_cdc_read()) return;
     mirrored_ = kind_ == Plan::Kind::write && routing::is_shadowed(phase_);
     if (mirrored_ && mirroring_ == Mirroring::resync && !subrequest_ && !evaluate_volatiles()) return;
-    if (mirrored_ && binds_json_ && mirroring_ != Mirroring::resync && binds_server_time())
+    if (mirrored_ && binds_json_ && mirroring_ != Mirroring::resync && json_differs()) mirroring_ = Mirroring::resync;
+    if (mirrored_ && shard_.context().write_samples->any_differs() && is_known_to_differ()) [[unlikely]]
         mirroring_ = Mirroring::resync;
     // Also where one cluster takes the write alone: a server orders its own timestamps per connection and by
     // milliseconds, and one client's writes leave on several of ours.
@@ -479,11 +483,6 @@ void Exchange::note_conditions() const {
         if (!piece.plan->is_conditional || std::exchange(piece.plan->condition_noted, true)) continue;
         for (const auto& part : piece.plan->parts) shard_.context().condition_use->note(part.keyspace, part.table);
     }
-}
-
-bool Exchange::binds_server_time() const {
-    return std::ranges::any_of(pieces_,
-                               [](const Piece& piece) { return proxy::binds_server_time(*piece.plan, piece.values); });
 }
 
 void Exchange::send_legs() {
@@ -617,7 +616,7 @@ void Exchange::note_usage() {
 bool Exchange::looks_for_trace(const cql::FrameView* frame) {
     const bool is_trace = pieces_.size() == 1 && pieces_.front().plan->reads_traces && opcode_ != cql::Opcode::prepare;
     const bool late = !request_hook_.is_linked();
-    if (!is_trace || asked_both_ || late || page_side_ || shard_.router()->is_retired(routing::other(primary_.side)))
+    if (!is_trace || asked_both_ || late || has_cursor() || shard_.router()->is_retired(routing::other(primary_.side)))
         return false;
     if (frame && frame->header.opcode == cql::Opcode::result) {
         const auto rows = cql::decode_rows(*frame);
@@ -664,6 +663,8 @@ void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
     }
     if (has_strange_piece_ && primary_.outcome == Outcome::ok) report_strange_pieces();
     if (primary_.outcome == Outcome::ok && opcode_ != cql::Opcode::prepare) note_usage();
+    if (binds_json_ && primary_.outcome == Outcome::ok) [[unlikely]]
+        note_json_statics();
     if (has_observations_ && primary_.outcome == Outcome::ok) [[unlikely]] {
         for (const auto& piece : pieces_) shard_.observe(piece.plan->observations);
     }
@@ -705,7 +706,9 @@ void Exchange::shadow_ended(const cql::FrameView* frame, const Error* error) {
     bool answered = shadow_.outcome == Outcome::ok;
     if (!answered && frame) {
         const auto code = cql::peek_error_code(*frame);
-        if (shadow_refused_text_) {
+        shadow_forbids_ = code && code.value() == cql::ErrorCode::unauthorized &&
+                          client_->identity().login(shadow_.side, Role::shadow) != nullptr;
+        if (shadow_refused_text_ || shadow_forbids_) {
             const auto refusal = cql::decode_error(*frame);
             shadow_refusal_ = refusal ? refusal.value().message : std::string_view();
         }
@@ -827,6 +830,7 @@ void Exchange::advance() {
         while (carry_out(step)) step = next_step(merge_state());
         advancing_ = false;
         if (step != MergeStep::finish) return;
+        if (shadow_.outcome == Outcome::ok && primary_.outcome == Outcome::ok) sample_write();
         settle_or_release();
     } else if (!answered_ || primary_.outcome == Outcome::unused) {
         return;
@@ -947,7 +951,7 @@ void Exchange::leave_gates() {
 void Exchange::finish() {
     if (mirrored_ && may_come_late()) [[unlikely]]
         expect_late_writes();
-    if (shadow_refused_text_ && primary_.outcome == Outcome::ok && !direct_effect_) [[unlikely]]
+    if ((shadow_refused_text_ || shadow_forbids_) && primary_.outcome == Outcome::ok) [[unlikely]]
         note_refused_text();
     if (mirroring_ != Mirroring::exact) [[unlikely]] {
         if (conditional_) std::exchange(conditional_, nullptr)->cancel();
@@ -974,7 +978,7 @@ void Exchange::finish() {
         failure_ = {};
     }
     meets_repair_ = mirrored_ = answered_ = shadow_refused_text_ = nothing_changed_ = refreshed_ = is_held_ =
-        asked_both_ = needs_lease_ = false;
+        asked_both_ = needs_lease_ = shadow_forbids_ = false;
     if (is_awaited_) [[unlikely]]
         shard_.awaited_ended(*this);
     unprepared_.reset();

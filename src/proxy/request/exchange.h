@@ -187,8 +187,17 @@ class Exchange {
     /// What would differ on two clusters (now(), uuid()) becomes values, in our copy of the frame.
     /// False: the request has been answered.
     bool evaluate_volatiles();
-    /// Whether the clusters would make different times of a value that is bound.
-    bool binds_server_time() const;
+    /// exchange_servers.cc. Whether the clusters may make different times of bound JSON, or only one writes its
+    /// statics.
+    bool json_differs() const;
+    void note_json_statics() const;
+    /// Answers a write that its clusters cannot execute as the application expects.
+    bool refuse_unsafe();
+    void route_estimates();
+    /// Whether sync::WriteAudit has seen the clusters store different rows for one of its statements.
+    bool is_known_to_differ() const;
+    /// Offers a write that both clusters have acknowledged to the audit.
+    void sample_write() const;
     void note_conditions() const;
     void find_token();
     bool pass_gates();
@@ -353,7 +362,7 @@ class Exchange {
     bool needs_keyspace_ = false;
     bool has_strange_piece_ = false;   ///< that our parser does not understand
     bool repeats_names_ = false;       ///< some statement of it names a marker twice
-    bool binds_json_ = false;          ///< some statement of it binds JSON that may hold a timestamp
+    bool binds_json_ = false;          ///< some statement of it has JSON that may hold a timestamp or a static
     bool has_json_condition_ = false;  ///< some statement of it is an INSERT JSON with a condition
     bool has_observations_ = false;
     bool needs_screening_ = false;
@@ -361,6 +370,7 @@ class Exchange {
     bool asked_both_ = false;           ///< a read that the first cluster had nothing for
     bool refreshed_ = false;            ///< the schema was loaded anew for an unknown table
     bool shadow_refused_text_ = false;  ///< invalid there: sending it again would be refused again
+    bool shadow_forbids_ = false;       ///< the client's own user lacks a permission there
     bool nothing_changed_ = false;      ///< a condition that did not hold
     bool waiting_for_schema_ = false;
     bool is_held_ = false;       ///< or was, at some fence, since it came

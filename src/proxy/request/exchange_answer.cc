@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/paging.h"
 #include "proxy/proxy_shard.h"
 #include "proxy/request/exchange.h"
 
@@ -36,7 +37,7 @@ bool has_detail(cql::ErrorCode code) {
 void Exchange::reply(const cql::FrameView& frame, routing::Side side) {
     if (subrequest_) [[unlikely]]
         return reply_to_split(copy_of(frame.whole));
-    client_->reply(stream_, frame, side);
+    client_->reply(stream_, frame, side == issuer_of_untagged(phase_) ? std::nullopt : std::optional(side));
 }
 
 void Exchange::reply_error(cql::ErrorCode code, std::string_view message, cql::ErrorDetail detail) {

@@ -10,6 +10,7 @@
 #include "proxy/request/effect_writes.h"
 #include "proxy/request/exchange.h"
 #include "proxy/request/request_encoder.h"
+#include "proxy/request/usage_report.h"
 #include "sync/io/row_stream.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/ring_slice.h"
@@ -115,7 +116,7 @@ std::int64_t Exchange::effect_timestamp() const {
 
 bool Exchange::has_unrepeatable_values() const {
     return std::ranges::any_of(pieces_, [](const Piece& piece) { return piece.plan->is_volatile; }) ||
-           (binds_json_ && binds_server_time());
+           (binds_json_ && json_differs()) || is_known_to_differ();
 }
 
 sync::Effect Exchange::effect() const {
@@ -277,6 +278,8 @@ void Exchange::expect_late_writes() const {
 }
 
 void Exchange::note_refused_text() const {
+    // A shadow that is behind refuses an index that its list does not have yet. That says nothing of the statement.
+    if (direct_effect_ && direct_effect_->changes_lists()) return;
     std::string shapes;
     for (const auto& piece : pieces_) {
         const auto shape = cql::shape(piece.prepared ? piece.prepared->text->text() : piece.text);
@@ -284,6 +287,14 @@ void Exchange::note_refused_text() const {
         if (!shapes.empty()) shapes += "; ";
         shapes += shape;
     }
+    const auto kind = shadow_forbids_ ? Incident::Kind::forbidden : Incident::Kind::refused;
+    const Plan* reported = nullptr;
+    for (const auto& piece : pieces_) {
+        if (std::exchange(reported, piece.plan.get()) == piece.plan.get()) continue;
+        report_refusal(*shard_.context().usage, *piece.plan,
+                       {kind, shadow_.side, 0, {}, shapes, shadow_refusal_, Shard::here().now()});
+    }
+    if (shadow_forbids_) return;
     shard_.context().refused_texts->add(owing_scopes(), shadow_.side, shapes, shadow_refusal_,
                                         Shard::here().clock().wall_micros());
 }

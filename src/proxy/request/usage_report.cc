@@ -1,9 +1,12 @@
 #include "proxy/request/usage_report.h"
 
 #include <algorithm>
+#include <array>
+#include <cctype>
 #include <string>
 #include <vector>
 
+#include "base/redact.h"
 #include "cql/language/lexer.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
@@ -56,7 +59,31 @@ std::vector<UsedPermission> required_permissions(const cql::Statement& statement
     return required;
 }
 
+/// The words of Cassandra 3.0 to 5.0 and of ScyllaDB. Any other refusal counts.
+bool is_passing(std::string message) {
+    constexpr auto kWords = std::to_array<std::string_view>(
+        {"unconfigured table", "does not exist", "doesn't exist", "can't find a keyspace", "undefined column",
+         "undefined name", "unknown identifier", "unknown field", "unknown function", "unrecognized name",
+         "unrecognized column", "might involve data filtering", "disk usage"});
+    for (auto& c : message) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    return std::ranges::any_of(kWords,
+                               [&](std::string_view words) { return message.find(words) != std::string::npos; });
+}
+
 }  // namespace
+
+void report_refusal(Usage& usage, const Plan& plan, Incident incident) {
+    const auto& schema = plan.router->schema();
+    if (!schema || is_passing(incident.detail)) return;
+    incident.detail = without_values(incident.detail);
+    for (const auto& part : plan.parts) {
+        const auto* table = schema->table(part.keyspace, part.table);
+        if (!table) continue;
+        incident.shape = part.shape;
+        incident.table = {part.keyspace, table->is_view ? table->base : table->name};
+        usage.add_incident(incident);
+    }
+}
 
 void report_login(Usage& usage, const ClientIdentity& client, SteadyTime now) {
     const Logins logins{client.login(routing::Side::source, Role::primary),

@@ -16,6 +16,11 @@ void report_login(Usage& usage, const ClientIdentity& client, SteadyTime now);
 void report_usage(Usage& usage, const ClientIdentity& client, const cql::Statement& statement, const PlanPart& part,
                   const cql::Schema* schema, SteadyTime now);
 
+/// Records for the plan's tables that the shadow has refused a request which the primary executed. `incident` has the
+/// kind, the side, the statement, the time, and the server's message as its detail. A refusal that follows from the
+/// shadow's schema or disk space is left out: it passes, and other gates report it while it lasts.
+void report_refusal(Usage& usage, const Plan& plan, Incident incident);
+
 /// Counts `requests` for the tenant in the part's partition key, if it names one.
 void report_tenant(TenantTraffic& traffic, const routing::Router& router, const PlanPart& part,
                    const cql::ValuesView& values, std::uint32_t requests, SteadyTime now);

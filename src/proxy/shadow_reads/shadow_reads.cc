@@ -11,6 +11,7 @@
 #include "cql/protocol/write_error.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/request/usage_report.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/range_orders.h"
 
@@ -334,6 +335,13 @@ ReadResult ShadowReads::why_no_rows(const DrawnRead& read, const Answered& answe
     tell(refused_log_, "the shadow refuses a read statement; after a switch, clients will get this error", read);
     shard_.context().refused_texts->add(read.scopes, routing::other(read.primary), shape_of(read), why,
                                         Shard::here().clock().wall_micros());
+    const bool is_forbidden = code == cql::ErrorCode::unauthorized;
+    // The permissions of Penumbra's own user say nothing about the client's.
+    if (!is_forbidden || shard_.options().logins.shadow == LoginPolicy::Shadow::client) {
+        const auto kind = is_forbidden ? Incident::Kind::forbidden : Incident::Kind::refused;
+        report_refusal(*shard_.context().usage, *read.plan,
+                       {kind, routing::other(read.primary), 0, {}, shape_of(read), why, Shard::here().now()});
+    }
     return ReadResult::refused;
 }
 

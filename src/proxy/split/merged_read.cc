@@ -112,6 +112,14 @@ Task<SplitResponse> continue_read(SplitRequest* request, Side side) {
     co_return response;
 }
 
+/// Whether the response is the refusal of Cassandra's guardrail page_size_fail_threshold.
+bool refuses_page_size(const Bytes& response) {
+    const auto frame = cql::view_frame(response, cql::Direction::response);
+    if (!frame || frame.value().header.opcode != cql::Opcode::error) return false;
+    const auto error = cql::decode_error(frame.value());
+    return error && error.value().message.find("Guardrail page_size") != std::string_view::npos;
+}
+
 /// Produces one page of a merged read. Rows of both clusters are consumed in order, including the rows that are
 /// dropped. Both clusters therefore stay at one position, and a switch between two pages loses or repeats no row.
 class PageMerger {
@@ -132,10 +140,13 @@ class PageMerger {
                                     [side](const auto& route) { return routing::primary_of(route.phase) == side; }))
                 inputs_.push_back({side, &position});
         }
-        if (!counts() && request.parameters.page_size > 0)
-            page_size_ = static_cast<std::uint64_t>(*request.parameters.page_size);
-        fetch_rows_ =
-            std::clamp(std::min(page_size_.value_or(kMaxFetchRows), query_.limit()), kMinFetchRows, kMaxFetchRows);
+        if (request.parameters.page_size > 0) {
+            const auto asked = static_cast<std::uint64_t>(*request.parameters.page_size);
+            // A guardrail may refuse pages that are larger than the client's.
+            max_fetch_rows_ = std::clamp(asked, kMinFetchRows, kMaxFetchRows);
+            if (!counts()) page_size_ = asked;
+        }
+        fetch_rows_ = std::clamp(query_.limit(), kMinFetchRows, max_fetch_rows_);
     }
 
     Task<SplitResponse> run() {
@@ -208,10 +219,15 @@ class PageMerger {
             cql::encode_query(frame, {.version = request_.frame.version()}, query_.text().text, parameters);
             running.emplace_back(&input, request_.send(input.side, std::move(frame)));
         }
+        const auto asked = fetch_rows_;
         // A further page is needed when many rows are dropped.
-        if (has_consumed_) fetch_rows_ = std::min(fetch_rows_ * 2, kMaxFetchRows);
+        if (has_consumed_) fetch_rows_ = std::min(fetch_rows_ * 2, max_fetch_rows_);
         for (const auto& one : running) {
             auto response = co_await one.second->response;
+            if (asked > 1 && refuses_page_size(response)) {
+                fetch_rows_ = max_fetch_rows_ = asked / 2;
+                continue;
+            }
             if (one.second->primary.outcome != LegOutcome::ok) co_return SplitResponse{std::move(response)};
             if (const auto loaded = load(*one.first, response); !loaded)
                 co_return request_.refusal(read_refusal(request_, loaded.error().what));
@@ -302,6 +318,7 @@ class PageMerger {
     std::vector<cql::Column> columns_;
     std::optional<std::uint64_t> page_size_;
     std::uint64_t fetch_rows_ = 0;
+    std::uint64_t max_fetch_rows_ = kMaxFetchRows;
     std::uint64_t returned_ = 0;
     std::size_t bytes_ = 0;
     bool has_consumed_ = false;
@@ -327,7 +344,7 @@ Task<SplitResponse> merged_read(SplitRequest* request) {
     auto query = plan_merge(*request);
     if (!is_merged_paging_state(state) && (!query || !state.empty())) {
         const auto tagged = untag_paging_state(state);
-        // A state without a tag is from before the application used Penumbra.
+        // Some rows are not target_only here, so a state without a tag is the source's.
         const auto side = tagged ? tagged->side : Side::source;
         const bool is_unmergeable = !query && (state.empty() || has_two_primaries(*request));
         Task<SplitResponse> reading =

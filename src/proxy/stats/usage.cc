@@ -31,6 +31,27 @@ void Usage::add_statement(std::uint64_t shape, UsedStatement statement, SteadyTi
         ++additions_;
     }
     touch(entry, now);
+    const auto difference = incidents_.find(Incident::key_of(Incident::Kind::differs, routing::Side::target, shape));
+    if (difference == incidents_.end()) return;
+    touch(difference->second, now);
+    difference->second.incident.seen_at = difference->second.seen_at;
+}
+
+void Usage::add_incident(Incident incident) {
+    constexpr std::size_t kMaxIncidentText = 1024;
+    for (auto* text : {&incident.statement, &incident.detail}) {
+        if (text->size() <= kMaxIncidentText) continue;
+        // The stored form is JSON, so the cut must not split a character.
+        auto end = kMaxIncidentText;
+        while (end > 0 && (static_cast<unsigned char>((*text)[end]) & 0xC0U) == 0x80U) --end;
+        text->resize(end);
+    }
+    const std::lock_guard lock(mutex_);
+    auto& entry = entry_within(kMaxIncidents, incidents_, incident.key());
+    if (entry.version == 0) ++additions_;
+    touch(entry, incident.seen_at);
+    entry.incident = std::move(incident);
+    entry.incident.seen_at = entry.seen_at;
 }
 
 void Usage::add_login(std::uint64_t id, const std::string& user, const Logins& logins, SteadyTime now) {
@@ -52,6 +73,7 @@ void Usage::add_permission(const std::string& user, UsedPermission permission, S
 
 void Usage::merge(const UsageRecord& record) {
     for (const auto& one : record.statements) add_statement(one.shape, *one.statement, one.seen_at);
+    for (const auto& one : record.incidents) add_incident(one);
     for (const auto& one : record.logins) add_login(one.id, one.user, one.logins, one.seen_at);
     for (const auto& user : record.users) {
         for (const auto& [permission, seen_at] : user.permissions) add_permission(user.name, permission, seen_at);
@@ -64,6 +86,9 @@ Usage::Snapshot Usage::of(const std::set<UsedTable>& tables, SteadyTime since) c
     for (const auto& [shape, entry] : statements_) {
         if (entry.seen_at >= since && tables.contains(entry.statement->table))
             found.statements.push_back(entry.statement);
+    }
+    for (const auto& [key, entry] : incidents_) {
+        if (entry.seen_at >= since && tables.contains(entry.incident.table)) found.incidents.push_back(entry.incident);
     }
     std::unordered_multimap<std::string_view, std::uint64_t> passwords;
     for (const auto& [id, login] : logins_) {
@@ -94,6 +119,9 @@ UsageRecord Usage::changes_after(std::uint64_t version) const {
     if (version == version_) return record;
     for (const auto& [shape, entry] : statements_) {
         if (entry.version > version) record.statements.push_back({shape, entry.statement, entry.seen_at});
+    }
+    for (const auto& [key, entry] : incidents_) {
+        if (entry.version > version) record.incidents.push_back(entry.incident);
     }
     for (const auto& [id, entry] : logins_) {
         if (entry.version > version) record.logins.push_back({id, entry.user, entry.logins, entry.seen_at});

@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "cluster/identity.h"
+#include "routing/phase.h"
 
 namespace penumbra::proxy {
 
@@ -29,6 +30,28 @@ struct UsedStatement {
     bool has_json_condition = false;
 };
 using UsedStatementPtr = std::shared_ptr<const UsedStatement>;
+
+/// Something that went wrong with a statement shape on the shadow, and that applications would meet after a switch.
+struct Incident {
+    /// The numbers are stored.
+    enum class Kind : std::uint8_t {
+        refused = 0,    ///< for a limit or a guardrail
+        forbidden = 1,  ///< the client's own user lacks a permission
+        differs = 2,    ///< both clusters accept it and store different rows
+    };
+    Kind kind = Kind::refused;
+    routing::Side side = routing::Side::target;  ///< the cluster that must not become the primary
+    std::uint64_t shape = 0;
+    UsedTable table;
+    std::string statement;  ///< without values
+    std::string detail;     ///< the server's error, or an example of the difference
+    SteadyTime seen_at = {};
+
+    std::uint64_t key() const { return key_of(kind, side, shape); }
+    static constexpr std::uint64_t key_of(Kind kind, routing::Side side, std::uint64_t shape) {
+        return shape * 8 + static_cast<std::uint64_t>(kind) * 2 + static_cast<std::uint64_t>(side);
+    }
+};
 
 /// The numbers are stored.
 enum class Permission : std::uint8_t { select = 0, modify = 1, unmask = 2, select_masked = 3, execute = 4 };
@@ -66,6 +89,7 @@ struct UsageRecord {
     std::vector<Statement> statements;
     std::vector<User> users;
     std::vector<Login> logins;
+    std::vector<Incident> incidents;
     std::uint64_t version = 0;  ///< of the Usage when the record was taken
 };
 
@@ -76,6 +100,7 @@ class Usage {
     /// Past a limit the entry that was seen least recently is dropped.
     static constexpr std::size_t kMaxStatements = 4096;
     static constexpr std::size_t kMaxUsers = 4096;
+    static constexpr std::size_t kMaxIncidents = 512;
     /// Of a longer statement only the permissions are recorded.
     static constexpr std::size_t kMaxText = 16 << 10;
 
@@ -90,17 +115,20 @@ class Usage {
     struct Snapshot {
         std::vector<UsedStatementPtr> statements;
         std::vector<User> users;
+        std::vector<Incident> incidents;
     };
 
     void add_statement(std::uint64_t shape, UsedStatement statement, SteadyTime now);
     void add_login(std::uint64_t id, const std::string& user, const Logins& logins, SteadyTime now);
     void add_permission(const std::string& user, UsedPermission permission, SteadyTime now);
+    /// A difference counts as seen again with each use of its shape, because Penumbra resyncs such writes from then on.
+    void add_incident(Incident incident);
     void merge(const UsageRecord& record);
 
     Snapshot of(const std::set<UsedTable>& tables, SteadyTime since) const;
     /// The entries that were seen again after UsageRecord::version was `version`. Zero returns all.
     UsageRecord changes_after(std::uint64_t version) const;
-    /// Grows with each new shape and each new permission of a user.
+    /// Grows with each new shape, incident and permission of a user.
     std::uint64_t additions() const;
 
   private:
@@ -115,6 +143,9 @@ class Usage {
         std::string user;
         Logins logins;
     };
+    struct IncidentEntry : Sighting {
+        Incident incident;
+    };
     struct UserEntry : Sighting {
         std::map<UsedPermission, SteadyTime> permissions;
     };
@@ -125,6 +156,7 @@ class Usage {
     std::unordered_map<std::uint64_t, StatementEntry> statements_;
     std::unordered_map<std::uint64_t, LoginEntry> logins_;
     std::unordered_map<std::string, UserEntry> users_;
+    std::unordered_map<std::uint64_t, IncidentEntry> incidents_;
     std::uint64_t version_ = 0;
     std::uint64_t additions_ = 0;
 };

@@ -116,7 +116,7 @@ TEST_F(ProxyTest, ThePageAfterASwitchComesFromWhereTheFirstOneCame) {
     const auto first = Client::rows(client->run(text));
     EXPECT_EQ(first[0].text("v").value(), "source");
     ASSERT_TRUE(first.paging_state());
-    EXPECT_NE(*first.paging_state(), state);
+    EXPECT_EQ(*first.paging_state(), state) << "an instance that uses the source directly can continue it";
     world.set_phase(Phase::target_primary);
     world.context().whole_shadows->set({kAcme});
     cql::Parameters parameters;
@@ -124,6 +124,23 @@ TEST_F(ProxyTest, ThePageAfterASwitchComesFromWhereTheFirstOneCame) {
     EXPECT_EQ(Client::rows(client->run(text, parameters))[0].text("v").value(), "source");
     EXPECT_EQ(world.source->asked.back().paging_state, state) << "as the cluster gave it";
     EXPECT_EQ(Client::rows(client->run(text))[0].text("v").value(), "target");
+}
+
+TEST_F(ProxyTest, TheTargetsCursorHasATagUntilTheSourceIsLeft) {
+    const Bytes state{1, 2, 3};
+    world.target->on_request = [state](const auto& asked) { asked.server->rows(asked, asked.server->name(), state); };
+    world.set_phase(Phase::target_primary);
+    auto client = world.client();
+    const auto* text = "SELECT v FROM app.rows WHERE tenant = 'acme'";
+    const auto tagged = *Client::rows(client->run(text)).paging_state();
+    EXPECT_NE(tagged, state);
+    world.set_phase(Phase::target_only);
+    for (const auto* given : {&tagged, &state}) {
+        cql::Parameters parameters;
+        parameters.paging_state = cql::CellView(*given);
+        EXPECT_EQ(*Client::rows(client->run(text, parameters)).paging_state(), state);
+        EXPECT_EQ(world.target->asked.back().paging_state, state);
+    }
 }
 
 TEST(PagingTag, ComesBackAndNothingElseDoes) {

@@ -16,8 +16,10 @@ void Observations::add(Observation observation, std::int64_t now) {
             observation.scope = routing::kDefaultScope;  // the number of tables bounds the other kinds
         }
     }
+    const bool is_exact = observation.kind == Observation::Kind::future_cells_on_source ||
+                          observation.kind == Observation::Kind::future_cells_on_target;
     const auto [entry, is_new] = seen_.try_emplace(std::move(observation), now);
-    if (!is_new && now - entry->second < kResolution) return;
+    if (!is_new && now - entry->second < (is_exact ? 1 : kResolution)) return;
     entry->second = now;
     ++version_;
 }

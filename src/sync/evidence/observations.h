@@ -22,6 +22,9 @@ struct Observation {
         unknown_ttl_on_source = 2,  ///< elements that may expire were written to the source without a TTL
         unknown_ttl_on_target = 3,
         row_without_cells = 4,  ///< a copy found such a row in a table with a default TTL; the row's TTL is unknown
+        /// A job read cells with a future timestamp there. The value in Observations::Seen is the latest timestamp.
+        future_cells_on_source = 5,
+        future_cells_on_target = 6,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;
@@ -31,6 +34,9 @@ struct Observation {
 
     static constexpr Kind unknown_ttl_on(routing::Side side) {
         return side == routing::Side::source ? Kind::unknown_ttl_on_source : Kind::unknown_ttl_on_target;
+    }
+    static constexpr Kind future_cells_on(routing::Side side) {
+        return side == routing::Side::source ? Kind::future_cells_on_source : Kind::future_cells_on_target;
     }
     auto operator<=>(const Observation&) const = default;
 };

@@ -7,6 +7,7 @@
 
 #include "sync/reconcile/compare.h"
 #include "sync/reconcile/element_expiry.h"
+#include "sync/reconcile/future_cells.h"
 #include "sync/reconcile/row_markers.h"
 #include "sync/rows/row_writes.h"
 #include "sync/rows/schema_check.h"
@@ -94,7 +95,9 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
     if (!copied.has_rows) co_return copied;
     std::vector<RowRef> refs;
     refs.reserve(page.rows.size());
+    const auto now = work->wall_seconds();
     for (auto& row : page.rows) {
+        note_future_cells(*work, *shape, row.image, now);
         refs.push_back({&row.key, &row.image});
         copied.rows += row.key.is_static ? 0 : 1;
     }

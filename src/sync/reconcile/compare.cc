@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "sync/reconcile/future_cells.h"
+
 namespace penumbra::sync {
 
 namespace {
@@ -65,6 +67,7 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
             if (p != nullptr) {
                 rows += p->key.is_static ? 0 : 1;
                 work.report.cells += p->image.cells.size() + p->image.wholes.size();
+                note_future_cells(work, shape, p->image, now);
                 last = primary.take().key;
             }
             if (s != nullptr) last = shadow.take().key;

@@ -194,10 +194,12 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
 bool shows_fragments(const GuardedSession& session, const cql::Table& table) {
     const auto schema = session.schema();
     if (!schema) return false;
-    // MUTATION_FRAGMENTS has no feature of its own. It came with 5.4, as the check of compaction options did. With
-    // tablets Penumbra must search for the replicas, and some 6.x releases abort when asked for a foreign partition.
-    return schema->features().contains(schema->uses_tablets(table.keyspace) ? cql::feature::kTabletOptions
-                                                                            : cql::feature::kCheckedCompactionOptions);
+    // MUTATION_FRAGMENTS has no feature of its own, so one of 6.0 stands for it. 5.4 has the statement, but uses freed
+    // memory if it is sent without paging. With tablets Penumbra must search for the replicas, and some 6.x releases
+    // abort when asked for a foreign partition.
+    return schema->features().contains(schema->uses_tablets(table.keyspace)
+                                           ? cql::feature::kTabletOptions
+                                           : cql::feature::kUncheckedTombstoneCompaction);
 }
 
 Task<Result<std::vector<RowRef>>> date_by_fragments(Work* work, ShapePtr shape, std::vector<RowRef> rows) {

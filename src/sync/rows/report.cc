@@ -49,6 +49,7 @@ void Report::add(Report other) {
     unknown_fate += other.unknown_fate;
     markers_ended += other.markers_ended;
     markers_left += other.markers_left;
+    future_cells += other.future_cells;
     retries += other.retries;
     foreign_bytes += other.foreign_bytes;
     for (std::size_t kind = 0; kind < by_kind.size(); ++kind) by_kind[kind] += other.by_kind[kind];

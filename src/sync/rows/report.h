@@ -70,6 +70,7 @@ struct Report {
     std::uint64_t unknown_fate = 0;   ///< counter updates that may or may not have happened: verify again
     std::uint64_t markers_ended = 0;  ///< rows of the target that were their key alone, and had ended on the source
     std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
+    std::uint64_t future_cells = 0;   ///< of the primary: see note_future_cells()
     std::uint64_t retries = 0;
     std::uint64_t foreign_bytes = 0;  ///< of rows that were read and belong to other tenants
     std::array<std::uint64_t, kDifferenceKindCount> by_kind{};  ///< of `differences`

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "routing/own_tables.h"
+
 namespace penumbra::sync {
 
 std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const routing::Scope& scope,
@@ -14,7 +16,7 @@ std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const 
     for (const auto* table : schema.tables()) {
         // Views follow from their base tables on each cluster, and what a server keeps for itself is of no use
         // elsewhere.
-        if (table->is_view || schema.is_servers_own(*table) || !scope.moves(*table, tenant_column)) continue;
+        if (!routing::is_application_table(schema, *table) || !scope.moves(*table, tenant_column)) continue;
         tables.push_back(table);
     }
     return tables;
@@ -33,6 +35,16 @@ std::string compact_problem(const cql::Table& table, const cql::Table* twin) {
         "{0} uses COMPACT STORAGE on only one cluster. A row whose cells are all deleted would disappear there and "
         "remain on the other. Use the same definition on both, or run ALTER TABLE {0} DROP COMPACT STORAGE",
         table.cql_name());
+}
+
+/// Empty unless Accord orders the table's writes.
+std::string accord_problem(const cql::Table& table) {
+    const auto mode = table.options.find("transactional_mode");
+    if (mode == table.options.end() || mode->second == "'off'") return {};
+    return fmt::format(
+        "{} uses Accord (transactional_mode = {}), which ignores the timestamps that keep both clusters equal. Set the "
+        "mode to 'off' on both clusters for the move",
+        table.cql_name(), mode->second);
 }
 
 /// A remark if `to` seems to have the table's keyspace under another name.
@@ -94,6 +106,7 @@ std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema
         for (auto& problem : cql::differences(wanted ? *wanted : *table, twin)) problems.push_back(std::move(problem));
         for (const auto* one : {table, twin}) {
             if (one == nullptr) continue;
+            if (auto problem = accord_problem(*one); !problem.empty()) problems.push_back(std::move(problem));
             if (auto problem = cql::mask_problem(*one); !problem.empty()) problems.push_back(std::move(problem));
         }
         if (auto problem = compact_problem(*table, twin); !problem.empty()) problems.push_back(std::move(problem));

@@ -18,7 +18,7 @@ constexpr double kLargeShare = 0.75;
 /// Neighbouring ranges have the same replicas, so a scan advances at several places of the ring.
 constexpr std::size_t kStripes = 8;
 /// Keys from other scans must not scatter the checkpoint over more ranges than this.
-constexpr std::size_t kMaxFragments = 32;
+constexpr std::size_t kMaxUnplannedRanges = 32;
 /// Each running split and each difference leaves a gap in the checkpoint. Earlier releases stored more ranges.
 constexpr std::size_t kMaxDoneRanges = 128;
 
@@ -112,7 +112,7 @@ bool TableScan::wants_keys(const TokenRange& range, std::size_t room) const {
     if (reads_ranges() || planned_keys_ >= room) return false;
     auto rest = unplanned_;
     if (rest.remove(range).empty()) return false;
-    return rest.ranges().size() <= std::max(kMaxFragments, unplanned_.ranges().size());
+    return rest.ranges().size() <= std::max(kMaxUnplannedRanges, unplanned_.ranges().size());
 }
 
 std::vector<TokenRange> TableScan::claim(const TokenRange& range) {

@@ -24,6 +24,7 @@ class FakeTable {
         std::size_t size = 10;
         bool deleted = false;
         bool broken = false;  ///< no read of it ends well
+        std::int64_t written = 10;
     };
     std::size_t most_deleted = 100;
     std::size_t largest_page = 0;  ///< bytes of values
@@ -86,7 +87,7 @@ class FakeTable {
             out.add(cql::encode_int(c));
             if (!with_value) continue;
             out.add(Bytes(row.size));
-            out.add(cql::encode_bigint(10));
+            out.add(cql::encode_bigint(row.written));
             out.add(cql::CellView::null());
         }
         largest_page = std::max(largest_page, bytes);

@@ -12,7 +12,7 @@ from faults.history import History
 from faults.stage import HarnessError, Stage
 from support import eventually
 
-from .schema import Table
+from .schema import FLUSH_OFTEN, FLUSH_ON_SCYLLA, Table
 
 
 def new_client(addresses: list[str], version: int = 4) -> Client:
@@ -38,11 +38,14 @@ def answers(address: str, text: str) -> bool:
 @contextlib.contextmanager
 def keyspace_on_both(stage: Stage, keyspace: str, tables: list[Table], replicas: int) -> Iterator[None]:
     def create(address: str) -> None:
-        replication = f"{{'class': 'SimpleStrategy', 'replication_factor': {replicas}}}"
+        # A default ScyllaDB has tablets, which refuse SimpleStrategy. It also flushes at most once a minute.
+        is_scylla = answers(address, "SELECT version FROM system.versions")
+        strategy = "NetworkTopologyStrategy" if is_scylla else "SimpleStrategy"
+        replication = f"{{'class': '{strategy}', 'replication_factor': {replicas}}}"
         execute(address, f"CREATE KEYSPACE {keyspace} WITH replication = {replication}")
         for table in tables:
             for text in table.definitions():
-                execute(address, text)
+                execute(address, text.replace(FLUSH_OFTEN, FLUSH_ON_SCYLLA) if is_scylla else text)
         probes = [f"SELECT v FROM {table.name} WHERE v = 0" for table in tables if table.index]
         eventually(lambda: all(answers(address, probe) for probe in probes), "the indexes are built", 60)
 

@@ -31,9 +31,9 @@ NUMBERS = (0, 1, 2, 3)  # The values of id, c and v.
 GRACE_SECONDS = 1
 SHORT_GRACE = f"gc_grace_seconds = {GRACE_SECONDS}"
 # The server flushes and compacts such a table by itself. That purges tombstones without the cost of nodetool.
-_COMPACT_OFTEN = (
-    "memtable_flush_period_in_ms = 1000 AND compaction = {'class': 'SizeTieredCompactionStrategy', 'min_threshold': 2}"
-)
+FLUSH_OFTEN = "memtable_flush_period_in_ms = 1000"
+FLUSH_ON_SCYLLA = "memtable_flush_period_in_ms = 60000"
+_COMPACT_OFTEN = FLUSH_OFTEN + " AND compaction = {'class': 'SizeTieredCompactionStrategy', 'min_threshold': 2}"
 
 
 @dataclass(eq=False)

@@ -108,6 +108,10 @@ void Cluster::refuse_writes(Nanos duration) {
         faults_of(*state_, node).refuses_writes = state_->now() + duration;
 }
 
+void Cluster::ignore_writes_with(std::string words) {
+    state_->ignored_words = std::move(words);
+}
+
 void Cluster::overload(std::size_t node, Nanos duration) {
     faults_of(*state_, node).overloaded = state_->now() + duration;
 }

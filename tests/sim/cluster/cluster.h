@@ -64,6 +64,8 @@ class Cluster {
     void overload(std::size_t node, Nanos duration);
     /// Every node answers Invalid to writes, as the guardrail for disk usage does.
     void refuse_writes(Nanos duration);
+    /// Every node acknowledges a statement that contains `words`, and does not apply it. heal() does not end this.
+    void ignore_writes_with(std::string words);
     /// A hint is delivered this long after its write, or after its replica is marked up. The default is 10 s. Without
     /// a delay, no new hints are kept.
     void set_hint_delay(std::optional<Nanos> delay);

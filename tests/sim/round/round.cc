@@ -194,9 +194,20 @@ void Round::finish_move(const std::string& name) {
         const auto* const found = world_.view.find(name);
         if (!found || found->phase == routing::Phase::target_only) return;
         const auto migration = *found;
+        if (migration.is_standby) {
+            if (migration.next_command.starts_with("penumbra complete"))
+                return world_.history.violate({"advice_ends_nowhere", name + " is a standby; next: complete"});
+            world_.command({"migration", "edit", name, "--purpose", "move"});
+        }
         repeats = std::exchange(last_advice, migration.next_command) == migration.next_command ? repeats + 1 : 0;
         // A RENAME that one cluster applied after its timeout is the operator's to finish, as `schema copy` says.
         if (world_.application.has_unanswered_rename && last_answer.find("column") != std::string::npos) return;
+        // A conditional write would lose against a cell from the future until its time has come.
+        if (!world_.application.with_future_cells.empty() &&
+            last_answer.find("Switch after that time") != std::string::npos)
+            return;
+        // A tombstone from the future hides a write on one cluster only, which looks like a fault of its statement.
+        if (!future.empty() && last_answer.find("store different rows") != std::string::npos) return;
         if (count == kMostAdvice || repeats > kMostRepeats) {
             const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
                                           migration.sync, migration.next_command, one_line(last_answer));

@@ -282,5 +282,27 @@ TEST(Authority, ATenantWithACellFromTheFutureMovesAgainAfterACleanup) {
     });
 }
 
+TEST(Authority, AStatementThatTheTargetExecutesOtherwiseIsFoundResyncedAndNamed) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        succeed(world, {"verify", "acme"});
+        world.site(Side::target).cluster().ignore_writes_with("n = 0, item");
+        Dice dice(1);
+        for (int row = 0; row < kRows; ++row) {
+            const Mutation update{
+                fmt::format("UPDATE shop.orders SET n = 0, item = 'new' WHERE tenant_id = ? AND id = {}", row)};
+            ASSERT_TRUE(world.session.write(scenario.partition("acme"), update, dice));
+            std::this_thread::sleep_for(Seconds(2));
+        }
+        succeed(world, {"verify", "acme"});
+        const auto refused = world.command({"switch", "acme", "--to", "target_primary"});
+        EXPECT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.output + refused.errors,
+                    testing::AllOf(testing::HasSubstr("statements_ready"), testing::HasSubstr("store different rows")));
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

@@ -41,7 +41,9 @@ Step command_step(std::string_view name, int percent, int weight, const Migratio
         const auto migration = pick_migration(world, dice, test);
         if (!migration) return;
         auto words = verb;
-        words.push_back(migration->name);
+        // Names differ in their numbers, so the pattern selects this one.
+        const bool by_pattern = verb[0] != "run" && dice.percent(10);
+        words.push_back(by_pattern ? "?" + migration->name.substr(1) : migration->name);
         if (flags) std::ranges::copy(flags(dice, *migration), std::back_inserter(words));
         // The exit status of a job tells its result, which no dry run knows.
         const bool awaits_job = (verb[0] == "copy" || verb[0] == "verify" || verb[0] == "run") &&
@@ -118,6 +120,7 @@ void start_rollout(World& world, Dice& dice) {
         if (is_before_switch(migration)) words.push_back(migration.name);
     }
     if (words.size() == 1) return;
+    if (dice.percent(15)) words = {"run", "--all", "--create", "--prepare"};
     words.insert(words.end(), {"--detach", "--wave", dice.pick({"1", "2"}), "--soak", dice.pick({"2s", "20s"})});
     if (dice.percent(30)) words.insert(words.end(), {"--copy-batch", "2"});
     if (dice.percent(30)) words.emplace_back("--wait");
@@ -141,6 +144,8 @@ Words draw_run_flags(Dice& dice, const MigrationView& migration) {
                                  Phase::target_primary, Phase::target_primary});
     Words flags{"--until", std::string(to_string(goal > migration.phase ? goal : Phase::target_primary))};
     if (dice.percent(25)) flags.emplace_back("--repair");
+    if (dice.percent(10)) flags.emplace_back("--preloaded");
+    if (dice.percent(80)) flags.emplace_back("--allow-empty");
     return flags;
 }
 
@@ -174,6 +179,10 @@ Steps migration_steps() {
         {"create_first", 100, 200, has_none, create, {"createMigration"}},
         {"create", 85, 8, has_room, create, {"createMigration"}},
         {"edit", 30, 4, some_migration(is_in(Phase::source_only)), edit, {"editMigration"}},
+        command_step("purpose", 25, 4, is_shadowed, {"migration", "edit"}, "editMigration",
+                     [](Dice&, const MigrationView& migration) {
+                         return Words{"--purpose", migration.is_standby ? "move" : "standby"};
+                     }),
         command_step("delete", 30, 3, is_in(Phase::source_only), {"migration", "delete"}, "deleteMigration"),
         {"follow_advice", 80, 12, some_migration(has_advice), advise},
         command_step("run", 100, 40, is_before_switch, {"run"}, "createRollout", draw_run_flags),

@@ -24,6 +24,7 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.allowed = patterns_of(cli::list(json, "tables/allow"));
     migration.denied = patterns_of(cli::list(json, "tables/deny"));
     migration.is_rest = cli::truth(json, "rest");
+    migration.is_standby = cli::text(json, "purpose") == "standby";
     migration.phase = routing::parse_phase(cli::text(json, "phase")).value();
     migration.epoch = cli::count(json, "epoch");
     migration.sync = cli::text(json, "health/sync");

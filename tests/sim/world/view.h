@@ -17,6 +17,7 @@ struct MigrationView {
     std::vector<routing::TablePattern> allowed;
     std::vector<routing::TablePattern> denied;
     bool is_rest = false;
+    bool is_standby = false;
     routing::Phase phase = routing::Phase::source_only;
     std::uint64_t epoch = 0;
     std::string sync;  ///< health.sync

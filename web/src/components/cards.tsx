@@ -12,7 +12,7 @@ const NODES_SHOWN = 5;
 export function ClusterCard({ side, cluster }: { side: Side; cluster: Cluster }) {
   const { name, nodes, nodes_up, down, state, latency, scylla_version, release_version } = cluster;
   if (state === "retired") return <section class="card"><h2>{capitalised(side)}</h2><p><Dot severity="done" />retired</p></section>;
-  const severity = state !== "up" ? "trouble" : nodes_up < nodes ? "busy" : "ok";
+  const severity = state !== "up" || nodes_up < nodes ? "trouble" : "ok";
   return (
     <section class="card" data-severity={severity}>
       <h2>{capitalised(side)}</h2>
@@ -36,7 +36,7 @@ export function PendingCard({ status: { journal, fleet } }: { status: Status }) 
       {isUnknown && <p>A journal is missing. The leader has {known}.</p>}
       {journal.owed > 0 && <p>The oldest is {duration(journal.oldest_owed_seconds)} old.</p>}
       {journal.set_aside > 0 && <p>{count(journal.set_aside)} rejected: <code>penumbra rejected list</code></p>}
-      <p class="quiet">In the journal, to be replayed</p>
+      {journal.owed > 0 && <p class="quiet">In the journal, to be replayed</p>}
     </section>
   );
 }

@@ -23,7 +23,7 @@ export function ErrorsByMigration({ errors: { total, migrations, worst } }: { er
       {total ? (
         <p>
           All clients got {plural(total, "error")}.{" "}
-          <span class="quiet">This total includes tenants outside migrations.</span>
+          <span class="quiet">This total includes tenants outside migrations. A request without a tenant counts for each migration of its table.</span>
         </p>
       ) : null}
       {migrations > worst.length && <p><a href={links.overview({ sort: "errors" })}>Show all {count(migrations)} migrations with errors</a></p>}

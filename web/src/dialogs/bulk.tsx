@@ -98,7 +98,10 @@ export function BulkChangeDialog({ names, verb }: { names: string[]; verb: "reve
 }
 
 export function BulkJobDialog({ names, kind }: { names: string[]; kind: "copy" | "verify" }) {
-  const { command, view } = useExecution(kind, names, async (name) => `started as job ${(await api[kind](name)).id}`);
+  const { command, view } = useExecution(kind, names, async (name) => {
+    const answer = await api[kind](name);
+    return "id" in answer ? `started as job ${answer.id}` : answer.summary;
+  });
   const title = `${capitalised(kind)} ${plural(names.length, "migration")}`;
   return (
     <Dialog title={title} submit={view ? null : { label: title, isEnabled: true, command }}>

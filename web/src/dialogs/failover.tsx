@@ -19,10 +19,18 @@ const VERDICTS: Record<Row["verdict"], Severity> =
 const rankOf = ({ verdict }: Row): number => Object.keys(VERDICTS).indexOf(verdict);
 const moves = ({ verdict }: Row): boolean => verdict !== "not_copied" && verdict !== "already";
 
+function countsOf(rows: Row[]): string {
+  return Object.keys(VERDICTS).flatMap((wanted) => {
+    const found = rows.filter(({ verdict }) => verdict === wanted).length;
+    return found > 0 ? [`${count(found)} ${wanted === "already" ? "already there" : words(wanted)}`] : [];
+  }).join(", ");
+}
+
 function Plan({ plan: { to, notes, migrations } }: { plan: Failover }) {
   const lacking = migrations.filter(({ verdict }) => verdict === "not_copied").length;
   return <>
     <p>{count(migrations.filter(moves).length)} of {plural(migrations.length, "migration")} would fail over. Nothing has changed yet.</p>
+    {migrations.length > 1 && <p>{countsOf(migrations)}</p>}
     {lacking > 0 && (
       <p class="error">The {to} has no complete copy of {plural(lacking, "migration")}. Those clients get errors while their primary is down.</p>
     )}

@@ -19,8 +19,14 @@ export function currentRollouts({ rollouts }: Overview): Rollout[] {
   return rollouts.filter((one, at) => isActive(one) || (at === 0 && one.state === "stopped"));
 }
 
-export function problemsOf(overview: Overview): Finding[] {
-  const { status: { clusters, default_phase, rest_served, fleet, journal }, errors } = overview;
+/** The server counts errors for about a minute. */
+export function hasJustFailedOver({ status: { serving } }: Overview, now = Date.now()): boolean {
+  return serving?.failed_over_at ? now - Date.parse(serving.failed_over_at) < 75_000 : false;
+}
+
+/** `down` is shown in red, and means that someone must act now. */
+export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
+  const { status: { clusters, default_phase, rest_served, rest_migration, serving, fleet, journal }, errors } = overview;
   const found: Finding[] = [];
   const add = (severity: Severity, text: string, link?: string): void => {
     found.push(link ? { severity, text, link } : { severity, text });
@@ -28,34 +34,40 @@ export function problemsOf(overview: Overview): Finding[] {
 
   const down = countOf(overview, ({ severity }) => severity === "down");
   if (down > 0) add("down", `${plural(down, "migration has", "migrations have")} no database`, links.overview({ severity: "down" }));
+  if (!rest_served && !rest_migration && clusters[primaryOf(default_phase)].state !== "retired")
+    add("down", "Tenants and tables outside migrations have no database");
+  // The errors of the minute before a failover are explained, and require nothing.
+  const severity = hasJustFailedOver(overview, now) ? "trouble" : "down";
+  if (errors.migrations > 0)
+    add(severity, `Clients of ${plural(errors.migrations, "migration")} got errors in the last minute`, links.overview({ sort: "errors" }));
+  else if (errors.total) add(severity, `Clients got ${plural(errors.total, "error")} in the last minute`);
   for (const side of SIDES) {
     const { state } = clusters[side];
     if (state === "replaced") add("trouble", `A different cluster has the ${side}’s address`);
     if (state === "down") add("trouble", `The ${side} is unreachable`);
   }
-  if (!rest_served && clusters[primaryOf(default_phase)].state !== "retired")
-    add("down", "Tenants and tables outside migrations have no database");
-  if (errors.migrations > 0)
-    add("trouble", `Clients of ${plural(errors.migrations, "migration")} got errors in the last minute`, links.overview({ sort: "errors" }));
-  else if (errors.total) add("trouble", `Clients got ${plural(errors.total, "error")} in the last minute`);
+  if (serving?.exposure) add("trouble", `Exposed: ${serving.exposure}`);
   for (const { summary } of fleet?.problems ?? []) add("trouble", `Fleet: ${summary}`);
   for (const { id, state, stage } of currentRollouts(overview)) {
     if (state === "stopped") add("trouble", `Rollout ${id} has stopped`, links.rollout(id));
     else if (stage === "reversing") add("trouble", `Rollout ${id} is reversing a wave`, links.rollout(id));
   }
   const troubled = countOf(overview, ({ severity }) => severity === "trouble");
-  if (troubled > 0)
+  // An outage puts every shadowed migration into trouble, and the exposure has counted them.
+  if (troubled > 0 && SIDES.every((side) => clusters[side].state !== "down"))
     add("trouble", `${plural(troubled, "migration needs", "migrations need")} attention`, links.overview({ severity: "trouble" }));
   if (journal.set_aside > 0) add("trouble", `${plural(journal.set_aside, "write was", "writes were")} rejected`);
   for (const side of SIDES) {
     const { state, nodes, nodes_up } = clusters[side];
-    if (state === "up" && nodes_up < nodes) add("busy", `Nodes of the ${side} are down: ${count(nodes - nodes_up)} of ${count(nodes)}`);
+    if (state === "up" && nodes_up < nodes) add("trouble", `Nodes of the ${side} are down: ${count(nodes - nodes_up)} of ${count(nodes)}`);
   }
   return found;
 }
 
-export function headlineOf(overview: Overview): Finding {
-  const worst = problemsOf(overview)[0];
+export function headlineOf(overview: Overview, now = Date.now()): Finding {
+  const worst = problemsOf(overview, now)[0];
+  const { serving } = overview.status;
+  if (serving?.failed_over_at && worst?.severity !== "down") return { severity: "ok", text: serving.summary };
   if (worst) return worst;
   const rollout = overview.rollouts.find(isActive);
   if (rollout) return { severity: "busy", text: `Rollout ${rollout.id} is ${rollout.state}` };

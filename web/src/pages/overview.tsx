@@ -10,7 +10,7 @@ import { STALE } from "../components/header.js";
 import { type ListProps, MigrationList } from "../components/migration_list.js";
 import { RolloutCard } from "../components/rollout_card.js";
 import { FailoverDialog } from "../dialogs/failover.js";
-import { countOf, currentRollouts, type Finding, headlineOf, problemsOf } from "../lib/findings.js";
+import { countOf, currentRollouts, type Finding, hasJustFailedOver, headlineOf, problemsOf } from "../lib/findings.js";
 import type { TrafficSample } from "../lib/history.js";
 import { primaryOf, shadowOf, SIDES } from "../lib/phases.js";
 import { words } from "../lib/text.js";
@@ -31,13 +31,17 @@ function FailoverButtons({ overview }: { overview: Overview }) {
 }
 
 function Headline({ overview, isLive }: { overview: Overview; isLive: boolean }) {
-  const first: Finding = isLive ? headlineOf(overview) : { severity: "trouble", text: STALE };
-  const others = problemsOf(overview).slice(isLive ? 1 : 0);
+  const first: Finding = isLive ? headlineOf(overview) : { severity: "down", text: STALE };
+  const others = problemsOf(overview).filter(({ text }) => text !== first.text);
+  const { serving, clusters } = overview.status;
+  const isAllMoved = countOf(overview) > 0 && countOf(overview, ({ phase }) => phase !== "target_only") === 0;
   const line = ({ severity, text, link }: Finding) => <><Dot severity={severity} />{link ? <a href={link}>{text}</a> : text}</>;
   return (
     <div class="bar headline">
       <div>
         <h1 data-severity={first.severity}>{line(first)}</h1>
+        {isLive && serving && serving.summary !== first.text && <p class="figure">{serving.summary}</p>}
+        {isAllMoved && clusters.source.state !== "retired" && <p>Every migration is complete. Next: <code>penumbra finish</code></p>}
         {others.length > 0 && <ul class="findings">{others.map((one) => <li>{line(one)}</li>)}</ul>}
       </div>
       <FailoverButtons overview={overview} />
@@ -61,7 +65,10 @@ export function OverviewPage({ traffic, isLive, ...list }: ListProps & { traffic
   const { overview } = list;
   const { status } = overview;
   const hasFleetProblems = Boolean(status.fleet?.problems.length);
+  const isAfterFailover = hasJustFailedOver(overview);
   const rest = status.default_phase;
+  const restIs = status.rest_migration ? `are in the migration ${status.rest_migration}`
+    : shadowOf(rest) ? `are in ${words(rest)}` : `use only the ${primaryOf(rest)}`;
   return <>
     <Headline overview={overview} isLive={isLive} />
     <div class="cards">
@@ -70,16 +77,15 @@ export function OverviewPage({ traffic, isLive, ...list }: ListProps & { traffic
       <PhasesCard overview={overview} />
     </div>
     {hasFleetProblems && <FleetSection fleet={status.fleet} />}
-    <ErrorsByMigration errors={overview.errors} />
+    {!isAfterFailover && <ErrorsByMigration errors={overview.errors} />}
     {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} />)}
     <TrafficCharts samples={traffic} />
     {status.fleet && (
       <p class="quiet">Requests and errors are the leader’s. It serves every tenant that has a shadow; each proxy’s metrics have the rest.</p>
     )}
     <MigrationList {...list} />
-    <p class="quiet">
-      {countOf(overview) > 0 ? "All other tenants" : "All tenants"} and tables {shadowOf(rest) ? `are in ${words(rest)}` : `use only the ${primaryOf(rest)}`}.
-    </p>
+    {isAfterFailover && <ErrorsByMigration errors={overview.errors} />}
+    <p class="quiet">{countOf(overview) > 0 ? "All other tenants" : "All tenants"} and tables {restIs}.</p>
     {!hasFleetProblems && <FleetSection fleet={status.fleet} />}
   </>;
 }

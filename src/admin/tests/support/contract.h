@@ -7,8 +7,8 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/handlers/route_table.h"
 #include "admin/routes/pages.h"
-#include "admin/routes/routes.h"
 #include "http/message.h"
 
 namespace penumbra::admin::testing {

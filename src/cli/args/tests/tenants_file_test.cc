@@ -29,6 +29,10 @@ TEST(TenantsFile, IsReadAsPeopleSaveIt) {
              "\n tenant_id\n-----------\n    globex\n   initech\n\n(2 rows)\n\nWarnings :\nslow\n"sv,
              " n | tenant_id\n---+---\n 1 | globex\n---MORE---\n  n | tenant_id\n---+---\n 2 | initech\n(2 rows)"sv,
              "Tenant_ID\nglobex\ninitech\n"sv,
+             "Tenant ID\r\nglobex\r\ninitech\r\n"sv,
+             "name,tenant_id\nGlobex,globex\nInitech,initech\n,\n,\n"sv,
+             "tenant_id,notes\nglobex,\"call first\n\n# then, move\"\ninitech,a 3\" disk\n"sv,
+             "sep=|\nname|tenant_id\nGlobex|globex\nInitech|initech\n"sv,
              "\"globex\"\n'initech' # quoted\n"sv,
              "name,tenant_id\n\"Globex, \"\"the\"\" Corp\",globex\nInitech, initech\n"sv,
              "\"tenant_id\";\"name\"\nglobex;a,b\ninitech;c\n"sv,
@@ -53,6 +57,9 @@ TEST(TenantsFile, IsRefusedWithLineAndCause) {
     EXPECT_THAT(listed_in("a\nm\xFCller\n"), HasSubstr("t.txt:2: 'm\\x"));
     EXPECT_THAT(listed_in("g\0l\0\n\0"sv), HasSubstr("is not UTF-8"));
     EXPECT_THAT(listed_in("id\n----\na\n(2 rows)"), HasSubstr("t.txt:4: the table above has 1 rows"));
+    EXPECT_THAT(listed_in("tenant_id,note\na,\"x\nb,y\n"), HasSubstr("t.txt:2: a quote is not closed"));
+    EXPECT_THAT(listed_in("sep=;\nname;plan\na;b\n"), HasSubstr("t.txt:2: no column is called tenant_id"));
+    EXPECT_THAT(listed_in("TENANT  TABLES  ROWS  SIZE\nacme\n"), HasSubstr("t.txt:2: the row does not fit"));
     EXPECT_THAT(listed_in("tenant_id\n"), HasSubstr("names no tenant"));
 }
 

@@ -33,7 +33,7 @@ std::vector<std::string> names_of(const boost::json::array& migrations) {
 }
 
 TEST(Waves, APatternStandsForAnyRun) {
-    for (const auto* fits : {"*", "shop-*", "*-17", "sh*-*7", "shop-17", "s**7"})
+    for (const auto* fits : {"*", "shop-*", "*-17", "sh*-*7", "shop-17", "s**7", "shop-?7", "shop-[0-4]*"})
         EXPECT_TRUE(matches(fits, "shop-17")) << fits;
     for (const auto* other : {"", "shop", "shop-1", "*-8", "hop*", "shop-17*7"})
         EXPECT_FALSE(matches(other, "shop-17")) << other;

@@ -58,10 +58,5 @@ TEST(Health, AnUnreachablePrimaryPointsToFailover) {
     EXPECT_THAT(remedy("shadow_async", "shadow_sync"), Not(HasSubstr("failover")));
 }
 
-TEST(Health, TheDetailOfInStepSelectsTheJob) {
-    EXPECT_EQ(opens("in_step", "not refilled yet; `penumbra copy` does it", "acme"), "penumbra copy acme");
-    EXPECT_EQ(opens("in_step", "crash: penumbra verify acme --repair", "acme"), "penumbra verify acme --repair");
-}
-
 }  // namespace
 }  // namespace penumbra::cli

@@ -290,5 +290,21 @@ TEST(Words, AgesForANarrowColumn) {
     EXPECT_EQ(seconds_of("-"), std::nullopt);
 }
 
+TEST(Top, AnOutageAndItsCommandAreNeverCut) {
+    auto lost = data();
+    const std::string name = "5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10";
+    const auto command = "penumbra failover " + name + " --to source";
+    lost.status.as_object()["serving"] = json::object{{"summary", "No tenant is served"}};
+    const auto health = fmt::format(
+        R"("health": {{"severity": "down", "summary": "no database: the target is down", "next_command": "{}"}})",
+        command);
+    lost.migrations.at("migrations").as_array().push_back(with(migration(name, "target_primary"), health));
+    for (const std::size_t width : {80U, 120U}) {
+        EXPECT_THAT(joined(shown(lost, {}, width)),
+                    AllOf(HasSubstr("  no database: the target is down\n"), HasSubstr(command + "\n"),
+                          HasSubstr("\nNo tenant is served\n")));
+    }
+}
+
 }  // namespace
 }  // namespace penumbra::cli

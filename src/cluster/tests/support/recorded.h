@@ -23,7 +23,7 @@ struct Recorded {
     std::string_view scenario() const { return std::string_view(step).substr(0, step.find('/')); }
 };
 
-inline constexpr const char* kRecordedServers[] = {"cassandra-4.1", "cassandra-5.0", "scylla-5.2"};
+inline constexpr const char* kRecordedServers[] = {"cassandra-4.1", "cassandra-5.0", "scylla-5.2", "scylla-2026.2"};
 
 inline std::vector<Recorded> recorded(const std::string& server) {
     auto in = cql::open_golden(server + ".exchanges.txt");

@@ -25,6 +25,7 @@ TEST(ServerVersions, EachIsJudgedByItsReleaseLine) {
         {true, {"5.2.0-rc1"}, Verdict::good, "ScyllaDB 5.2.0-rc1, which"},
         {false, {"3.11.19"}, Verdict::advice, "Cassandra 3.11.19 is supported but not tested"},
         {false, {"4.0.13"}, Verdict::advice, "is supported but not tested (tested: 4.1 and 5.0)"},
+        {true, {"2026.2.5"}, Verdict::good, "ScyllaDB 2026.2.5, which"},
         {true, {"2026.1.10"}, Verdict::advice, "ScyllaDB 2026.1.10 is supported but not"},
         {true, {"2023.1.0"}, Verdict::advice, "ScyllaDB 2023.1.0 is supported"},
         {false, {"3.0.29"}, Verdict::advice, "Cassandra 3.0.29 is older than 3.11"},

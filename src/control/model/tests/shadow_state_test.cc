@@ -34,7 +34,7 @@ struct State {
 
     /// Equal keys mean equal futures. A text or a time matters only as present or absent.
     std::string key() const {
-        const auto& [id, name, scope, phase, epoch, created, since, copy, verify, last, sync] = migration;
+        const auto& [id, name, scope, phase, epoch, created, since, copy, verify, last, sync, purpose] = migration;
         const bool changed_in_doubt =
             last && last->at >= sync.doubt_since && routing::primary_of(last->from) != routing::primary_of(last->to);
         std::string key = fmt::format("{} {} {} {} ", fmt::underlying(phase), fmt::underlying(copy.state),
@@ -101,6 +101,7 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"writes_lost", event::WritesLost{"why"}, damage},
         {"restored", event::StateRestored{"why", false}, stop_jobs},
         {"confirmed", event::PhaseConfirmed{}},
+        {"standby", event::PurposeChanged{Purpose::standby}},
     };
     for (const auto phase : routing::kPhases)
         letters.push_back({std::string(to_string(phase)), event::PhaseChanged{phase}});

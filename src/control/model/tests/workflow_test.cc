@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "control/model/data_gates.h"
 #include "control/model/shadow_state.h"
 
 namespace penumbra::control {
@@ -102,12 +103,12 @@ TEST(Gates, OfEveryMove) {
     EXPECT_THAT(gates_of({tp, to}),
                 ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside, journal_drained,
                             lifetimes_over, reads_mergeable, other_clients, source_compared));
-    EXPECT_THAT(gates_of({tp, ss}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known, in_step, users_ready, statements_ready,
-                                                indexes_built));
-    EXPECT_THAT(gates_of({tp, so}), ElementsAre(clusters_reachable, schemas_agree, no_job_running, nothing_set_aside,
-                                                journal_drained, ttls_known, in_step, users_ready, statements_ready,
-                                                indexes_built));
+    EXPECT_THAT(gates_of({tp, ss}),
+                ElementsAre(clusters_reachable, schemas_agree, clocks_agree, no_job_running, nothing_set_aside,
+                            journal_drained, ttls_known, in_step, users_ready, statements_ready, indexes_built));
+    EXPECT_THAT(gates_of({tp, so}),
+                ElementsAre(clusters_reachable, schemas_agree, clocks_agree, no_job_running, nothing_set_aside,
+                            journal_drained, ttls_known, in_step, users_ready, statements_ready, indexes_built));
     for (const auto& move : {Move{sa, so}, Move{ss, so}})
         EXPECT_THAT(gates_of(move), ElementsAre(nothing_set_aside, journal_drained));
     EXPECT_THAT(gates_of({ss, sa}), IsEmpty());
@@ -215,6 +216,31 @@ TEST(Jobs, RunWhileShadowed) {
         EXPECT_FALSE(may_run(kind, to));
     }
     EXPECT_THAT(may_run(JobKind::copy, so).error().what, HasSubstr("switch to shadow_async first"));
+}
+
+TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
+    using routing::Side;
+    const cql::Table accounts{"shop", "accounts"};
+    const Migration migration;
+    sync::Observations::Seen seen;
+    const auto see = [&](Side side, WallMicros until) {
+        seen[{sync::Observation::future_cells_on(side), "shop", "accounts", {}, migration.id}] = until;
+    };
+    const auto gate = [&](Move move, const Tables& conditional, WallMicros now) {
+        return with(MoveGate::clocks_agree, move, [&](Facts& f) {
+            f.decided = {
+                future_cells_gate({&accounts}, conditional, migration, routing::primary_of(move.to), seen, now)};
+        });
+    };
+    see(Side::source, 2000);
+    EXPECT_FALSE(gate({ss, tp}, {&accounts}, 1000).passed);
+    EXPECT_TRUE(gate({ss, tp}, {&accounts}, 2000).passed);
+    EXPECT_TRUE(gate({ss, tp}, {}, 1000).passed);
+    EXPECT_THAT(gate({ss, tp}, {}, 1000).detail, HasSubstr("cells from the future are in shop.accounts"));
+    see(Side::target, 2000);
+    EXPECT_TRUE(gate({tp, ss}, {&accounts}, 1000).passed) << "they came from the source";
+    see(Side::target, 3000);
+    EXPECT_FALSE(gate({tp, ss}, {&accounts}, 1000).passed);
 }
 
 }  // namespace

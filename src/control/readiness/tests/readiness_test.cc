@@ -41,6 +41,7 @@ struct PlayedProbe final : ClusterProbe {
         ++requests;
         co_return nodes;
     }
+    Task<Result<ServerSettings>> settings(Deadline) override { co_return ServerSettings(); }
 
     cql::SchemaPtr tables = testing::shop_schema();
     std::map<std::string, cluster::OwnRights> users;
@@ -226,6 +227,89 @@ TEST_F(ReadinessGates, FurtherSwitchesAskAlmostNothing) {
     for (int i = 0; i < 50; ++i) EXPECT_TRUE(judged(MoveGate::users_ready).passed);
     EXPECT_LE(target->requests, 200 + static_cast<int>(UserGate::kAtOnce));
     EXPECT_EQ(source->requests, 0);
+}
+
+TEST_F(ReadinessGates, WhatTheShadowRefusedClosesTheGateToItAcrossARestart) {
+    for (const auto side : routing::kSides) {
+        proxy::Usage before;
+        before.add_incident({proxy::Incident::Kind::refused,
+                             side,
+                             7,
+                             {"shop", "orders"},
+                             "insert",
+                             "Batch too large",
+                             shard.clock().now() - Seconds(120)});
+        EXPECT_TRUE(judged(MoveGate::statements_ready, side).passed) << "only the other cluster has refused it";
+        for (const auto& text : usage_messages(before.changes_after(0), shard.clock()))
+            usage.merge(decode_usage("usage", text, shard.clock()).value());
+        const auto gate = judged(MoveGate::statements_ready, side);
+        EXPECT_FALSE(gate.passed);
+        EXPECT_THAT(gate.detail, HasSubstr("refused `insert` as the shadow (Batch too large)"));
+    }
+    readiness.set_window(Seconds(60));
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST_F(ReadinessGates, AMissingPermissionCountsUntilTheClusterListsIt) {
+    writes("app", "orders");
+    source->users["app"].unlimited = true;
+    target->users["app"] = {};
+    usage.add_incident({proxy::Incident::Kind::forbidden,
+                        routing::Side::target,
+                        7,
+                        {"shop", "orders"},
+                        "insert",
+                        "no MODIFY permission",
+                        shard.clock().now()});
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("no MODIFY permission"));
+    target->users["app"].given.add("MODIFY", "<keyspace shop>");
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST_F(ReadinessGates, ADifferenceCountsWhileItsStatementIsInUse) {
+    const std::string text = "UPDATE shop.orders SET total = ?";
+    usage.add_incident({proxy::Incident::Kind::differs,
+                        routing::Side::target,
+                        std::hash<std::string>()(text),
+                        {"shop", "orders"},
+                        "update",
+                        "total",
+                        shard.clock().now() - Seconds(120)});
+    readiness.set_window(Seconds(60));
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    sends(text);
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("store different rows for `update` (total)"));
+}
+
+TEST_F(ReadinessGates, ARestrictionOfDseIsNotGivenUpSilently) {
+    auto dse = std::make_shared<cql::Schema>(*source->tables);
+    dse->add_keyspace("dse_security", "");
+    source->tables = dse;
+    writes("app", "orders");
+    source->users["app"].given.add("MODIFY", "<keyspace shop>");
+    target->users = source->users;
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    source->users["app"].given.restrict("MODIFY on <table shop.settings>");
+    EXPECT_THAT(judged(MoveGate::users_ready).detail,
+                HasSubstr("DSE restricts MODIFY on <table shop.settings> for app"));
+}
+
+TEST_F(ReadinessGates, AStricterLimitIsNamedWithAStatementThatCanMeetIt) {
+    const ServerSettings current{{"batch_size_fail_threshold_in_kb", "1024"}, {"page_size_fail_threshold", "100"}};
+    const ServerSettings next{{"batch_size_fail_threshold", "50KiB"},
+                              {"page_size_fail_threshold", "500"},
+                              {"items_per_collection_fail_threshold", "-1"},
+                              {"allow_filtering_enabled", "false"},
+                              {"group_by_enabled", "false"}};
+    const auto found = [&] {
+        return stricter_limits(current, next, usage.of({{"shop", "orders"}}, SteadyTime::min()));
+    };
+    sends("SELECT * FROM shop.orders WHERE total = ? ALLOW FILTERING");
+    EXPECT_THAT(found(), ::testing::IsEmpty()) << "guardrails apply only to users";
+    writes("app", "orders");
+    sends("DELETE FROM shop.orders WHERE id = ?");
+    EXPECT_THAT(found(), ::testing::ElementsAre(HasSubstr("= 50KiB (now batch_size_fail_threshold_in_kb = 1024) may"),
+                                                HasSubstr("allow_filtering_enabled = false may refuse `select")));
 }
 
 }  // namespace

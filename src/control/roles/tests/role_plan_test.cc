@@ -91,5 +91,19 @@ TEST(RoleResources, BecomeCql) {
     EXPECT_EQ(resource_cql("<service_level gold>"), "");
 }
 
+TEST_F(RolePlans, ARoleThatDseRestrictsGetsNoGrants) {
+    from.roles["readers"].denials = {"SELECT on <table shop.cards>"};
+    from.roles["App"].grants = {{"SELECT", "<all keyspaces>"}};
+    EXPECT_THAT(shown(), ::testing::Each(::testing::StartsWith("CREATE ROLE")));
+    EXPECT_THAT(plan().manual, ElementsAre(HasSubstr("role App gets no grants"), HasSubstr("<table shop.cards>")));
+}
+
+TEST_F(RolePlans, WhatIsSkippedIsListed) {
+    from.skipped = {"the attribute service_level of role App"};
+    from.roles["App"].grants = {{"UNMASK", "<keyspace shop>"}};
+    EXPECT_THAT(plan().notes, ::testing::IsSupersetOf({HasSubstr("not copied: the attribute service_level"),
+                                                       HasSubstr("UNMASK on <keyspace shop> for App has no")}));
+}
+
 }  // namespace
 }  // namespace penumbra::control

@@ -120,6 +120,7 @@ Task<void> is_judged_by_its_own_errors(Rig& rig) {
     rig.outcomes("b").refusals = 1;
     co_await rig.begin();
     co_await rig.until(Rig::soaks);
+    EXPECT_EQ(rig.world.coordinator->health().of(rig.world.migration("a")).next_command, "penumbra rollout show 1");
     rig.outcomes("c").failures = rig.outcomes("b").refusals = 50;
     rig.outcomes("a").failures = rig.outcomes("a").refusals = 1;
     rig.world.data_plane.samples = -2;
@@ -239,6 +240,38 @@ Task<void> copies_ahead_and_awaits_the_window(Rig& rig) {
 }
 TEST(Rollouts, CopyABatchAheadAndSwitchOnlyInAWindow) {
     testing::in_world(on_rig<copies_ahead_and_awaits_the_window>);
+}
+
+Task<void> finds_the_target_loaded(Rig& rig) {
+    rig.request.spec.is_preloaded = rig.request.spec.repairs = true;
+    rig.world.work.differences = 2;
+    rig.world.work.waits = true;
+    co_await rig.begin();
+    co_await rig.until(Rig::copies);
+    co_await rig.restart();
+    rig.world.work.waits = false;
+    co_await rig.until(Rig::has_ended);
+    EXPECT_THAT(rig.phases(), ElementsAre(kTarget, kTarget, kTarget));
+    for (const auto* name : {"a", "c"}) EXPECT_EQ(rig.world.migration(name).copy.state, CopyState::none);
+}
+TEST(Rollouts, APreloadedTargetIsVerifiedAndNotCopied) {
+    testing::in_world(on_rig<finds_the_target_loaded>);
+}
+
+Task<void> finds_no_rows(Rig& rig) {
+    rig.world.work.portions = 0;
+    rig.world.source.rows["shop.orders"].emplace_back("A-id");
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        co_await rig.run();
+        EXPECT_THAT(rig.last().summary(), HasSubstr("stopped in wave 1 of 2: the tenants of a match no row"));
+        EXPECT_THAT(rig.phases(), ElementsAre(kSync, kSync, kSource));
+    }
+    rig.request.spec.allows_empty = true;
+    co_await rig.run();
+    EXPECT_THAT(rig.phases(), ElementsAre(kTarget, kTarget, kTarget));
+}
+TEST(Rollouts, TenantsWithoutRowsAreNoSuccess) {
+    testing::in_world(on_rig<finds_no_rows>);
 }
 
 TEST(WavePlans, AnInterruptedWaveIsTakenUpFirst) {

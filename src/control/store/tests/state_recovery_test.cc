@@ -70,6 +70,20 @@ TEST_P(StateBackup, ForceDoesNotReturnATenant) {
     EXPECT_EQ(add(store, "later").id.value(), 3U);
 }
 
+TEST_P(StateBackup, ALinkStaysALink) {
+    auto running = open();
+    add(running, "acme");
+    const auto link = elsewhere_.path() / "latest";
+    std::filesystem::create_symlink(file_, link);
+    EXPECT_THAT(why_not(back_up_state(place_, link)), HasSubstr("is a link to nothing"));
+    must(back_up_state(place_, file_));
+    add(running, "globex");
+    const auto size = std::filesystem::file_size(file_);
+    must(back_up_state(place_, link));
+    EXPECT_TRUE(std::filesystem::is_symlink(link));
+    EXPECT_GT(std::filesystem::file_size(file_), size);
+}
+
 TEST_P(StateBackup, BadFilesAreRefused) {
     EXPECT_THAT(why_not(back_up_state(place_, file_)), HasSubstr("there is no state"));
     EXPECT_THAT(why_not(restore_state(place_, file_, {}, 9)), HasSubstr("No such file"));

@@ -154,5 +154,65 @@ TEST(Losses, EachIsNamedWithItsConsequence) {
                 ElementsAre(R"(ALTER TABLE k.t ALTER "W" MASKED WITH mask_default())", R"(ALTER TABLE k.t TTL "W")"));
 }
 
+TEST(ScyllaRules, AValueBeyondALimitBecomesTheNearestOne) {
+    const auto fitted = [](const std::string& option) {
+        return sent("ALTER TABLE k.t WITH " + option, release("2026.2"));
+    };
+    EXPECT_THAT(fitted("compression = {'class': 'LZ4Compressor', 'chunk_length_in_kb': '256'}"),
+                HasSubstr("'chunk_length_in_kb': '128'"));
+    EXPECT_THAT(fitted("memtable_flush_period_in_ms = 30000"), EndsWith("= 60000"));
+    EXPECT_EQ(fitted("memtable_flush_period_in_ms = 0"), "same");
+    EXPECT_THAT(fitted("bloom_filter_fp_chance = 1e-05"), EndsWith("= 0.0001"));
+    EXPECT_THAT(fitted("compaction = {'class': 'TimeWindowCompactionStrategy', 'timestamp_resolution': 'SECONDS', "
+                       "'bucket_low': '0', 'tombstone_compaction_interval': '0', 'enabled': 'TRUE'}"),
+                EndsWith("{'class': 'TimeWindowCompactionStrategy', 'enabled': 'true'}"));
+    EXPECT_EQ(sent("ALTER TABLE k.t WITH memtable_flush_period_in_ms = 30000", Dialect::cassandra(5, 0)), "same");
+    const auto long_name = "CREATE TABLE k." + std::string(49, 't') + " (k int PRIMARY KEY)";
+    EXPECT_THAT(sent(long_name, release("5.2")), HasSubstr("at most 48 characters"));
+    EXPECT_EQ(sent(long_name, release("2026.2")), "same");
+}
+
+TEST(ScyllaRules, WhereTabletsAreEnforcedEveryKeyspaceGetsThem) {
+    auto options = three_racks();
+    options.tablets_enforced = true;
+    EXPECT_EQ(sent("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+                   release("2026.2"), options),
+              keyspace_with("'replication_factor': 1"));
+    EXPECT_EQ(sent(keyspace_with("'eu': 2") + std::string(kVnodes), release("2026.2"), options),
+              keyspace_with("'eu': 2"));
+
+    auto source = std::make_shared<Schema>();
+    source->add_keyspace("k", "{'class': 'NetworkTopologyStrategy', 'eu': '5'}");
+    Table hits{"k", "hits"};
+    hits.is_counter = true;
+    source->add_table(hits);
+    options.tables = source;
+    const std::string create = "CREATE TABLE k.hits (k int PRIMARY KEY, n counter)";
+    EXPECT_THAT(sent(create, release("2025.1"), options), HasSubstr("refused: the keyspace has tablets"));
+    EXPECT_EQ(sent(create, release("2026.2"), options), "same");
+    EXPECT_THAT(sent("CREATE INDEX i ON k.t (v)", release("2026.2"), options), HasSubstr("a rack for each replica"));
+}
+
+TEST(ScyllaRules, AViewBesideItsTablesTabletsCannotWaitForRepairs) {
+    const auto integer = scalar(TypeKind::int_);
+    auto source = std::make_shared<Schema>();
+    Table table{"k", "t", {{"p", integer, ColumnKind::partition_key, 0}, {"v", integer, ColumnKind::clustering, 0}}};
+    source->add_table(table);
+    table.is_view = true;
+    table.base = std::exchange(table.name, "by_v");
+    table.where_clause = "p IS NOT NULL AND v IS NOT NULL";
+    table.options["tombstone_gc"] = "{'mode': 'repair'}";
+    source->add_table(table);
+    auto target = std::make_shared<Schema>();
+    target->add_keyspace("k", "");
+    Options options;
+    options.tables = source;
+    options.there = target;
+    const auto create = create_view(table, *target);
+    EXPECT_EQ(sent(create, release("2026.2"), options), "same");
+    target->edit_keyspace_options("k")["tablets"] = "{'enabled': true}";
+    EXPECT_THAT(sent(create, release("2026.2"), options), EndsWith("tombstone_gc = {'mode': 'timeout'}"));
+}
+
 }  // namespace
 }  // namespace penumbra::cql::ddl

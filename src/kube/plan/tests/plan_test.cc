@@ -176,6 +176,31 @@ TEST(Plan, WhatUsersWriteIsTextOnThePage) {
     EXPECT_THAT(bad.out, Not(HasSubstr("<b>AWS")));
 }
 
+TEST(Plan, AVerdictNamesTheRuleThatRefutesTheClaim) {
+    const auto ran =
+        run("penumbra plan --reads 15k..25k --writes 6k --data 1.2TB --peak-factor 2 --growth 20% --target-nodes 3 "
+            "--target-type i8g.2xlarge --format json");
+    EXPECT_THAT(ran.out, HasSubstr("(rule: disk); 3 are too few"));
+    const auto bare = run("penumbra plan --current-nodes 12 --target-nodes 3");
+    EXPECT_THAT(bare.out, HasSubstr("3 nodes: not supported by the inputs"));
+    EXPECT_THAT(bare.out, Not(HasSubstr("Check of the claimed costs")));
+}
+
+TEST(Plan, MachinesWithoutLocalDisksPayForVolumes) {
+    PlanInputs inputs;
+    inputs.target_type = "m5.2xlarge";
+    inputs.target_nodes = 3;
+    EXPECT_FALSE(make_plan(inputs, builtin()).value().costs.front().target) << "the volumes' size is unknown";
+    inputs.workload.data = Range(7e11);
+    inputs.workload.growth = Range(0);
+    const auto costs = make_plan(inputs, builtin()).value().costs.front();
+    const auto volumes = std::ranges::find(costs.lines, "network volumes", &CostLine::what);
+    ASSERT_NE(volumes, costs.lines.end());
+    // Three replicas of 700 GB fill 3,000 GB to 70 %.
+    EXPECT_NEAR(volumes->target->low, 3000 * builtin().volume_gb_month * 12, 1);
+    EXPECT_NEAR(costs.target->low, costs.lines.front().target->low + volumes->target->low, 1);
+}
+
 TEST(Plan, LicenceTiersEndWhereTheyEnd) {
     const auto small = run("penumbra plan --reads 1k --writes 1k --data 100GB --target-type i3.2xlarge --racks 1");
     EXPECT_THAT(small.out, HasSubstr("Fits the free tier: 24 vCPU and 5.7 TB"));

@@ -165,7 +165,7 @@ TEST(Forward, TheNextPageIsAskedOfTheSameClusterByAnyProxy) {
     EXPECT_EQ(fleet.world.source->asked.back().paging_state, (Bytes{1, 2, 3}));
     fleet.set_phase(Phase::target_only);
     const auto forwarded = fleet.forwarded();
-    EXPECT_EQ(Client::error(client->run(kSelect, next)), cql::ErrorCode::invalid);
+    EXPECT_EQ(Client::rows(client->run(kSelect, next))[0].text("v").value(), "target");
     EXPECT_EQ(fleet.forwarded(), forwarded);
 }
 

@@ -20,7 +20,7 @@ bool is_forwarded(const cql::Statement& statement) {
     });
 }
 
-/// Paging states are the proxy's own: it notes in them which cluster has the next page.
+/// The proxy may note in a paging state which cluster has the next page.
 void expect_same_rows(const Bytes& answer, const Bytes& was, const std::string& step) {
     const auto ours = cql::Rows::from(Client::view(answer)), theirs = cql::Rows::from(Client::view(was));
     ASSERT_TRUE(ours && theirs) << step;

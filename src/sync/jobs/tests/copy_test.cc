@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster/tests/support/loop.h"
+#include "sync/jobs/verify.h"
 #include "sync/tests/fake_table.h"
 
 namespace penumbra::sync {
@@ -149,6 +150,26 @@ TEST_F(CopyTest, AColumnThatIsDroppedIsNotAskedForAgain) {
     EXPECT_EQ(report.refused, 0U);
     EXPECT_EQ(done(), TokenSet(TokenRange{}));
     EXPECT_GE(written, 200U);
+}
+
+TEST_F(CopyTest, ACopyAndAVerifyCountCellsFromTheFuture) {
+    const auto tomorrow = Clock::system().wall_micros() + Micros(Seconds(86400)).count();
+    table.row(3, 1).written = tomorrow;
+    table.row(4, 1).written = tomorrow + 1;
+    EXPECT_EQ(run().future_cells, 2U);
+    const Observation seen{Observation::Kind::future_cells_on_source, "ks", "t", {}, routing::ScopeId(1)};
+    EXPECT_EQ(options.evidence.observations->all(), (Observations::Seen{{seen, tomorrow + 1}}));
+
+    to.answer = from.answer;
+    std::unique_ptr<Verify> verify;
+    const auto verified = loop.run<Result<Report>>([&] {
+        verify = std::make_unique<Verify>(
+            Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1},
+            VerifyOptions());
+        return verify->run(*stop);
+    });
+    EXPECT_EQ(verified.value().future_cells, 2U);
+    loop.on([&] { verify.reset(); });
 }
 
 }  // namespace

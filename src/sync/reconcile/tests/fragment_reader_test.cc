@@ -109,6 +109,8 @@ TEST_F(FragmentReplicas, TabletsRequireALaterRelease) {
     from.schema_now = [&] { return schema; };
     EXPECT_FALSE(shows_fragments(from, table));
     schema->set_features({std::string(cql::feature::kCheckedCompactionOptions)});
+    EXPECT_FALSE(shows_fragments(from, table)) << "5.4";
+    schema->set_features({std::string(cql::feature::kUncheckedTombstoneCompaction)});
     EXPECT_TRUE(shows_fragments(from, table));
     schema->edit_keyspace_options("ks")["tablets"] = "{'enabled': true}";
     EXPECT_FALSE(shows_fragments(from, table));

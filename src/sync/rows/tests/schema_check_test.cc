@@ -202,5 +202,20 @@ TEST(SchemaCheck, ACopyNeedsNoIndex) {
     EXPECT_EQ(check_schema(pair.from, pair.to, {}, "", Derived::ignored), Texts{});
 }
 
+TEST(SchemaCheckOfAccord, SuchATableIsRefusedOnEitherCluster) {
+    cql::Schema plain;
+    plain.add_keyspace("shop", "");
+    auto accord = plain;
+    cql::Table table{"shop", "accounts"};
+    plain.add_table(table);
+    table.options["transactional_mode"] = "'full'";
+    accord.add_table(table);
+    EXPECT_TRUE(check_schema(plain, plain, {}, {}).empty());
+    for (const auto& problems : {check_schema(plain, accord, {}, {}), check_schema(accord, plain, {}, {})}) {
+        ASSERT_EQ(problems.size(), 1U);
+        EXPECT_TRUE(problems[0].starts_with("shop.accounts uses Accord (transactional_mode = 'full')")) << problems[0];
+    }
+}
+
 }  // namespace
 }  // namespace penumbra::sync

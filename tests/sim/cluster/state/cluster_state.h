@@ -58,6 +58,7 @@ struct ClusterState {
     std::map<cql::Uuid, std::int64_t> truncated_at;  ///< microseconds, by table id
     Replication replication{*this};
     WriteTimeouts write_timeouts;
+    std::string ignored_words;  ///< see Cluster::ignore_writes_with()
     Nanos build_time{};
     std::int64_t last_timestamp = 0;
 

@@ -68,6 +68,9 @@ Result<Answer> change_schema(ClusterState& cluster, const Plan& plan, std::int64
 Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, ReplicaAccess& access,
                    const Options& options) {
     TRY(plan.check_values(options.values));
+    const auto& ignored = cluster.ignored_words;
+    if (plan.is_write() && !ignored.empty() && plan.statement.text().find(ignored) != std::string::npos)
+        return Answer();
     if (plan.is_write()) return write(cluster, plan.write_request(options.values), access, options);
     const auto& statement = *plan.statement;
     switch (statement.kind) {

@@ -20,6 +20,7 @@ import tarfile
 from pathlib import Path
 
 SERVERS = ["cassandra-5.0", "scylla-5.2", "cassandra-4.1"]
+ONLY_EXCHANGES = ["scylla-2026.2"]
 STARTUP, READY, OPTIONS, QUERY = "01", "02", "05", "07"
 
 
@@ -65,7 +66,7 @@ def main():
     archive, out = tarfile.open(sys.argv[1]), Path(sys.argv[2])
     out.mkdir(parents=True, exist_ok=True)
     requests, compressed, segments = {}, [], []
-    for server in SERVERS:
+    for server in SERVERS + ONLY_EXCHANGES:
         responses, agreed, exchanges = {}, {}, []
         for step, answers in steps(archive, server):
             request = step.get("request")
@@ -76,11 +77,13 @@ def main():
             if request[8:10] == STARTUP:
                 agreed[conn] = agreed_compression(request, answers)
             codec = agreed.get(conn, "none")
-            if request:
+            if request and server in SERVERS:
                 requests.setdefault(request[:4] + request[8:], (step["step"], error_code(answers), request))
             if version == "04" and len(answers) == 1 and codec == "none" and request[8:10] in (OPTIONS, QUERY):
                 text = "OPTIONS" if request[8:10] == OPTIONS else step.get("cql", "")
                 exchanges.append(f"{step['step']} {text.encode().hex()} {answers[0]}\n" if text else "")
+            if server in ONLY_EXCHANGES:
+                continue
             for n, answer in enumerate(answers):
                 responses.setdefault(answer[:4] + answer[8:], (f"{step['step']}#{n}", answer))
             if version in ("03", "04") and codec != "none":
@@ -94,6 +97,8 @@ def main():
                 if isinstance(wire, str) and envelopes:
                     segments.append((server, step["step"], direction, codec, wire, ",".join(envelopes)))
         (out / f"{server}.exchanges.txt").write_text("".join(exchanges))
+        if server in ONLY_EXCHANGES:
+            continue
         (out / f"{server}.txt").write_text("".join(f"{step} {hex_}\n" for step, hex_ in responses.values()))
     (out / "requests.txt").write_text("".join(" ".join(line) + "\n" for line in requests.values()))
     (out / "compressed.txt").write_text("".join(" ".join(line) + "\n" for line in compressed))

@@ -1,4 +1,4 @@
-#include "admin/routes/routes.h"
+#include "admin/handlers/route_table.h"
 
 #include <set>
 

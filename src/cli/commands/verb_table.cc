@@ -1,32 +1,51 @@
-#include "cli/args/verbs.h"
+#include "cli/commands/verb_table.h"
+
+#include "cli/commands/at_risk.h"
+#include "cli/commands/cleanup.h"
+#include "cli/commands/cluster.h"
+#include "cli/commands/debug_bundle.h"
+#include "cli/commands/discover.h"
+#include "cli/commands/failover.h"
+#include "cli/commands/job_verbs.h"
+#include "cli/commands/rehearse.h"
+#include "cli/commands/roles.h"
+#include "cli/commands/rollout.h"
+#include "cli/commands/run_verb.h"
+#include "cli/commands/single_request.h"
+#include "cli/commands/top_verb.h"
+#include "cli/commands/undo.h"
 
 namespace penumbra::cli {
 
 namespace {
 
-constexpr VerbHelp kVerbs[] = {
-    {Verb::status, "status", "", "Show clusters, clients, pending writes and migrations",
+constexpr VerbRow kVerbs[] = {
+    {Verb::status, Topic::inspect, Takes::nothing, run_single_request, "status", "",
+     "Show clusters, clients, pending writes and migrations",
      "Examples:\n  penumbra status\n  penumbra status -o json | jq .journal.owed"},
-    {Verb::top, "top", "", "Show status, latency and jobs live",
+    {Verb::top, Topic::inspect, Takes::nothing, run_top, "top", "", "Show status, latency and jobs live",
      "Requires 80 columns. Keys: arrows select a migration, Enter opens it, s sorts, / filters, Tab shows the\n"
      "jobs, q quits. Without a terminal it prints one snapshot.\n\n"
      "Examples:\n"
      "  penumbra top\n"
      "  ssh -t HOST penumbra top"},
-    {Verb::fleet, "fleet", "", "Show the proxies, their leader and versions, missing journals, and etcd",
+    {Verb::fleet, Topic::inspect, Takes::nothing, run_single_request, "fleet", "",
+     "Show the proxies, their leader and versions, missing journals, and etcd",
      "The proxy at --admin gives its own view, so the command works without a leader and without etcd.\n"
      "Each problem is printed with its remedy. The exit status is 0 whenever the proxy responds.\n\n"
      "Examples:\n"
      "  penumbra fleet\n"
      "  penumbra fleet -o json | jq -e '.problems == []'"},
-    {Verb::check, "check", "", "Check clusters, versions, schemas, clocks, permissions and disk",
+    {Verb::check, Topic::prepare, Takes::nothing, run_single_request, "check", "",
+     "Check clusters, versions, schemas, clocks, permissions and disk",
      "It changes nothing, and prints the GRANT statements that Penumbra's user lacks. A problem blocks migrations and\n"
      "gives exit status 1. Advice does not, but read it: a tenant column that no table has is advice.\n\n"
      "Examples:\n"
      "  penumbra check\n"
      "  penumbra check -o html > check.html\n"
      "  penumbra check -o json | jq '.checks[] | select(.verdict == \"problem\")'"},
-    {Verb::rehearse, "rehearse", "", "Move a test tenant to the target and back, and measure RPO and RTO",
+    {Verb::rehearse, Topic::prepare, Takes::nothing, run_rehearsal, "rehearse", "",
+     "Move a test tenant to the target and back, and measure RPO and RTO",
      "Creates the keyspace penumbra_rehearsal and migrates it to target_primary and back under load. It then removes\n"
      "the keyspace and the migration, even when interrupted. Other tenants are not touched.\n"
      "RPO: acknowledged writes that are missing or differ on a cluster. RTO: the slowest request during a phase "
@@ -36,23 +55,28 @@ constexpr VerbHelp kVerbs[] = {
      "  penumbra rehearse\n"
      "  penumbra rehearse --rate 2000 --max-wait 150ms -o json | jq .rto_ms\n"
      "  penumbra rehearse --clean      remove what a killed rehearsal left"},
-    {Verb::migration_list, "migration list", "", "List all migrations with their status",
-     "Example:\n  penumbra migration list"},
-    {Verb::migration_show, "migration show", "NAME", "Show one migration and its next step",
+    {Verb::migration_list, Topic::inspect, Takes::nothing, run_single_request, "migration list", "",
+     "List all migrations with their status", "Example:\n  penumbra migration list"},
+    {Verb::migration_show, Topic::inspect, Takes::each, run_single_request, "migration show", "NAME",
+     "Show one migration and its next step",
      "Examples:\n  penumbra migration show acme\n  penumbra migration show acme -o json | jq -r .phase"},
-    {Verb::tenant_discover, "tenant discover", "", "List the tenants of the source, with size, traffic and phase",
+    {Verb::tenant_discover, Topic::inspect, Takes::nothing, run_discover, "tenant discover", "",
+     "List the tenants of the source, with size, traffic and phase",
      "It lists the partition keys of the source within the limits of background reads. Sizes are estimates.\n"
      "Traffic is that of the last minute, through the leader.\n\n"
      "Examples:\n"
      "  penumbra tenant discover\n"
-     "  penumbra tenant discover -o json | jq -r '.tenants[] | select(.migration == null).tenant' > tenants.txt"},
-    {Verb::tenant_list, "tenant list", "", "List the tenants that migrations name", "Example:\n  penumbra tenant list"},
-    {Verb::tenant_show, "tenant show", "T", "Show a tenant's migration, phase and pending writes",
+     "  penumbra tenant discover > tenants.txt      a list for --tenants-file"},
+    {Verb::tenant_list, Topic::inspect, Takes::nothing, run_single_request, "tenant list", "",
+     "List the tenants that migrations name", "Example:\n  penumbra tenant list"},
+    {Verb::tenant_show, Topic::inspect, Takes::word, run_single_request, "tenant show", "T",
+     "Show a tenant's migration, phase and pending writes",
      "Example:\n  penumbra tenant show 5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10"},
-    {Verb::audit, "audit", "[NAME]", "Show who changed what and when, including refused commands",
+    {Verb::audit, Topic::inspect, Takes::each_or_server, run_single_request, "audit", "[NAME]",
+     "Show who changed what and when, including refused commands",
      "Prints the latest 1,000 entries of one migration, or of all.\n\n"
      "Examples:\n  penumbra audit\n  penumbra audit acme"},
-    {Verb::schema_report, "schema report", "",
+    {Verb::schema_report, Topic::inspect, Takes::nothing, run_single_request, "schema report", "",
      "List the applications' schema changes and their outcome on the other cluster",
      "Prints the latest 256 since the server started, oldest first. Exit status 1 if one has not reached the other\n"
      "cluster. Penumbra retries a change that is `owed` (pending). Apply a `refused` one yourself; Penumbra detects "
@@ -60,7 +84,8 @@ constexpr VerbHelp kVerbs[] = {
      "Examples:\n"
      "  penumbra schema report\n"
      "  penumbra schema report -o json | jq '.schema_changes[] | select(.outcome == \"refused\")'"},
-    {Verb::schema_diff, "schema diff", "", "Compare the other cluster's schema with the primary's",
+    {Verb::schema_diff, Topic::inspect, Takes::nothing, run_single_request, "schema diff", "",
+     "Compare the other cluster's schema with the primary's",
      "Compares tables, columns, keys, types, indexes, views, functions and default TTLs, but no server-internal "
      "tables.\n"
      "Other options are listed as not carried. Exit status 1 when there is a difference, or a loss of masks,\n"
@@ -68,84 +93,99 @@ constexpr VerbHelp kVerbs[] = {
      "Examples:\n"
      "  penumbra schema diff\n"
      "  penumbra schema diff -o json | jq -r '.differences[]'"},
-    {Verb::schema_copy, "schema copy", "", "Create missing keyspaces, tables and types on the target, translating CQL",
+    {Verb::schema_copy, Topic::prepare, Takes::nothing, run_single_request, "schema copy", "",
+     "Create missing keyspaces, tables and types on the target, translating CQL",
      "It drops nothing. An existing table only gets the columns, masks and default TTL that it lacks.\n"
      "If the setting `phase` makes the target primary, it copies to the source.\n"
      "Exit status 1 when something was refused or is left to do by hand.\n\n"
      "Examples:\n"
      "  penumbra schema copy --dry-run\n"
      "  penumbra schema copy"},
-    {Verb::roles_diff, "roles diff", "", "List the roles, memberships and grants that the other cluster lacks",
+    {Verb::roles_diff, Topic::inspect, Takes::nothing, run_roles, "roles diff", "",
+     "List the roles, memberships and grants that the other cluster lacks",
      "It also lists what a role may do only there. Passwords are not compared: the gate users_ready tries real "
      "logins.\n"
      "Exit status 1 when there is a difference.\n\n"
      "Examples:\n  penumbra roles diff\n  penumbra roles diff --to source"},
-    {Verb::roles_copy, "roles copy", "", "Copy roles, memberships and grants, with password hashes where possible",
+    {Verb::roles_copy, Topic::prepare, Takes::nothing, run_roles, "roles copy", "",
+     "Copy roles, memberships and grants, with password hashes where possible",
      "Run it after `penumbra schema copy`, because a grant requires its keyspace or table. It revokes and drops "
      "nothing.\n"
      "Exit status 1 when something was refused or is left to do by hand.\n\n"
      "Examples:\n  penumbra roles copy --dry-run\n  penumbra roles copy"},
-    {Verb::journal_status, "journal status", "", "Show each cluster's pending writes and their replay rate",
+    {Verb::journal_status, Topic::inspect, Takes::nothing, run_single_request, "journal status", "",
+     "Show each cluster's pending writes and their replay rate",
      "With --state DIR instead of --admin it reads the directory of a stopped server, as `journal verify`,\n"
      "`journal dump` and `journal replay` do: `penumbra journal --help`.\n\n"
      "Examples:\n"
      "  penumbra journal status\n"
      "  penumbra journal status -o json | jq .oldest_owed_seconds"},
-    {Verb::set_aside_list, "rejected list", "[NAME]", "List the writes that a cluster rejected, with the reason",
+    {Verb::set_aside_list, Topic::rejected, Takes::each_or_server, run_single_request, "rejected list", "[NAME]",
+     "List the writes that a cluster rejected, with the reason",
      "Rejected writes are kept until you retry, resync or drop them, and close the gate nothing_set_aside.\n"
      "`penumbra set-aside` is an alias of `penumbra rejected`.\n\n"
      "Examples:\n"
      "  penumbra rejected list\n"
      "  penumbra rejected list acme -o json | jq '.set_aside[].reason'"},
-    {Verb::set_aside_export, "rejected export", "[NAME]", "Print rejected writes as CQL for cqlsh, or as JSON",
+    {Verb::set_aside_export, Topic::rejected, Takes::each_or_server, run_single_request, "rejected export", "[NAME]",
+     "Print rejected writes as CQL for cqlsh, or as JSON",
      "A write that CQL cannot express becomes a comment.\n\n"
      "Example:\n"
      "  penumbra rejected export acme > acme.cql"},
-    {Verb::set_aside_retry, "rejected retry", "[NAME]", "Send rejected writes to the cluster again",
+    {Verb::set_aside_retry, Topic::rejected, Takes::each_or_server, run_single_request, "rejected retry", "[NAME]",
+     "Send rejected writes to the cluster again",
      "Fix the cause first, such as a missing table. A write that is rejected again returns to the list.\n\n"
      "Examples:\n"
      "  penumbra rejected retry acme\n"
      "  penumbra rejected retry acme --entry 4711"},
-    {Verb::set_aside_resync, "rejected resync", "[NAME]", "Copy the rows of rejected writes from the primary instead",
+    {Verb::set_aside_resync, Topic::rejected, Takes::each_or_server, run_single_request, "rejected resync", "[NAME]",
+     "Copy the rows of rejected writes from the primary instead",
      "Use it for statements that the cluster will never accept.\n\n"
      "Example:\n"
      "  penumbra rejected resync acme --entry 4711"},
-    {Verb::set_aside_drop, "rejected drop", "[NAME]", "Discard rejected writes; they never reach the cluster",
+    {Verb::set_aside_drop, Topic::rejected, Takes::each_or_server, run_single_request, "rejected drop", "[NAME]",
+     "Discard rejected writes; they never reach the cluster",
      "Requires --entry or --all, and --confirm with the migration's name ('all migrations' without NAME).\n"
      "The audit log records it. `penumbra verify NAME --repair` fixes the resulting differences.\n\n"
      "Example:\n"
      "  penumbra rejected drop acme --entry 4711 --confirm acme --reason 'table was dropped on purpose'"},
-    {Verb::undo_list, "undo list", "NAME", "List the values that repairs deleted or overwrote",
+    {Verb::undo_list, Topic::undo, Takes::each_or_all, run_undo, "undo list", "[NAME]",
+     "List the values that repairs deleted or overwrote",
      "A repair saves each value with its timestamp and TTL before it changes the shadow.\n\n"
      "Example:\n  penumbra undo list acme"},
-    {Verb::undo_export, "undo export", "NAME", "Print the saved values as CQL",
+    {Verb::undo_export, Topic::undo, Takes::each, run_undo, "undo export", "NAME", "Print the saved values as CQL",
      "Each statement has the value's original timestamp and its remaining TTL.\n\n"
      "Example:\n  penumbra undo export acme > acme.cql"},
-    {Verb::undo_restore, "undo restore", "NAME", "Write saved values to both clusters",
+    {Verb::undo_restore, Topic::undo, Takes::each, run_undo, "undo restore", "NAME",
+     "Write saved values to both clusters",
      "A value never replaces a later write. If the primary does not show it afterwards, it stays in the log.\n"
      "A counter that would decrease requires --entry.\n\n"
      "Examples:\n  penumbra undo restore acme --entry 17\n  penumbra undo restore acme --all"},
-    {Verb::undo_drop, "undo drop", "NAME", "Delete saved values permanently",
+    {Verb::undo_drop, Topic::undo, Takes::each, run_undo, "undo drop", "NAME", "Delete saved values permanently",
      "This frees space in the undo log. The clusters do not change.\n\n"
      "Example:\n"
      "  penumbra undo drop acme --all"},
-    {Verb::migration_create, "migration create", "NAME", "Define the tenants and tables that move together",
+    {Verb::migration_create, Topic::prepare, Takes::word, run_single_request, "migration create", "NAME",
+     "Define the tenants and tables that move together",
      "Nothing changes for clients before `penumbra switch`.\n\n"
      "Examples:\n"
      "  penumbra migration create acme --tenant 5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10\n"
      "  penumbra migration create wave-1 --tenants-file wave-1.txt --dry-run      which tables would move\n"
      "  penumbra migration create shop --table 'shop.*' --exclude-table shop.sessions\n"
      "  penumbra migration create others --rest      everything else, including future tenants"},
-    {Verb::migration_edit, "migration edit", "NAME", "Change a migration's tenants and tables",
-     "It works only in source_only. What you do not name stays as it is.\n\n"
+    {Verb::migration_edit, Topic::prepare, Takes::each, run_single_request, "migration edit", "NAME",
+     "Change a migration's tenants and tables, or its purpose",
+     "Tenants and tables change only in source_only. What you do not name stays as it is.\n\n"
      "Examples:\n"
      "  penumbra migration edit acme --add-tenant 5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10 --dry-run\n"
      "  penumbra migration edit shop --exclude-table shop.sessions"},
-    {Verb::migration_delete, "migration delete", "NAME", "Delete a migration that is in source_only",
+    {Verb::migration_delete, Topic::prepare, Takes::each, run_delete, "migration delete", "NAME",
+     "Delete a migration that is in source_only",
      "Clients are not affected. `penumbra cancel` returns a migration to source_only first.\n\n"
      "Example:\n"
      "  penumbra migration delete acme"},
-    {Verb::run, "run", "[NAME]...", "Switch, copy and verify migrations up to target_primary",
+    {Verb::run, Topic::rollouts, Takes::selection, run_rollout, "run", "[NAME]...",
+     "Switch, copy and verify migrations up to target_primary",
      "It stops at the first gate that a copy, a verify or a minute's wait does not open. Run it again to resume.\n"
      "It never runs `penumbra complete`, which cannot be undone.\n"
      "Exit status 0: the migrations reached the phase; 1: it stopped earlier.\n\n"
@@ -155,28 +195,36 @@ constexpr VerbHelp kVerbs[] = {
      "wave. They stop the rollout, as does a rejected write or a gate that closes.\n\n"
      "Examples:\n"
      "  penumbra run acme\n"
+     "  penumbra run --all --create --prepare                      move everything\n"
+     "  penumbra run --all --create --prepare --purpose standby    keep the target in step, for failover\n"
+     "  penumbra run acme --preloaded   the target was loaded from files\n"
      "  penumbra run acme --until shadow_sync --rate 5000\n"
      "  penumbra run acme --repair      also repair the differences that a verify finds\n"
      "  penumbra run --wave 5 --soak 1h                            all migrations, five at a time\n"
      "  penumbra run 'shop-*' --wave 5 --soak 1h --timeout 30m\n"
      "  penumbra run --tenants-file tenants.txt --create --wave 20"},
-    {Verb::rollout_list, "rollout list", "", "List active and recent rollouts", "Example:\n  penumbra rollout list"},
-    {Verb::rollout_show, "rollout show", "ID", "Show one rollout and its current wave",
+    {Verb::rollout_list, Topic::rollouts, Takes::nothing, run_rollout_verb, "rollout list", "",
+     "List active and recent rollouts", "Example:\n  penumbra rollout list"},
+    {Verb::rollout_show, Topic::rollouts, Takes::word, run_rollout_verb, "rollout show", "ID",
+     "Show one rollout and its current wave",
      "Examples:\n  penumbra rollout show 7\n  penumbra rollout show 7 -o json | jq .waves"},
-    {Verb::rollout_pause, "rollout pause", "ID", "Pause a rollout before its next switch or job",
+    {Verb::rollout_pause, Topic::rollouts, Takes::word, run_rollout_verb, "rollout pause", "ID",
+     "Pause a rollout before its next switch or job",
      "Running jobs and a soak continue. The pause survives a restart.\n\nExample:\n  penumbra rollout pause 7"},
-    {Verb::rollout_resume, "rollout resume", "ID", "Continue a paused rollout",
-     "Example:\n  penumbra rollout resume 7"},
-    {Verb::rollout_cancel, "rollout cancel", "ID", "End a rollout",
+    {Verb::rollout_resume, Topic::rollouts, Takes::word, run_rollout_verb, "rollout resume", "ID",
+     "Continue a paused rollout", "Example:\n  penumbra rollout resume 7"},
+    {Verb::rollout_cancel, Topic::rollouts, Takes::word, run_rollout_verb, "rollout cancel", "ID", "End a rollout",
      "Its migrations stay in their phases, and running jobs continue.\n\nExample:\n  penumbra rollout cancel 7"},
-    {Verb::copy, "copy", "NAME", "Copy the rows that were written before shadowing began",
+    {Verb::copy, Topic::steps, Takes::each, run_copy_or_verify, "copy", "NAME",
+     "Copy the rows that were written before shadowing began",
      "The copy runs on the server, so Ctrl-C only stops watching it. It is safe to repeat a copy.\n"
      "Exit status 1 if it failed.\n\n"
      "Examples:\n"
      "  penumbra copy acme\n"
      "  penumbra copy acme --detach\n"
      "  penumbra copy acme --rate 5000       also changes the rate of a running copy"},
-    {Verb::verify, "verify", "NAME", "Compare both clusters, cell by cell",
+    {Verb::verify, Topic::steps, Takes::each, run_copy_or_verify, "verify", "NAME",
+     "Compare both clusters, cell by cell",
      "The verify runs on the server, so Ctrl-C only stops watching it.\n"
      "Exit status 0: no difference is left; 1: some are, or it failed.\n\n"
      "Examples:\n"
@@ -185,59 +233,73 @@ constexpr VerbHelp kVerbs[] = {
      "  penumbra verify acme --sample 5\n"
      "  penumbra verify acme --report acme.json\n"
      "  penumbra verify acme -o json | jq .result.samples"},
-    {Verb::jobs, "jobs", "", "List each migration's last copy or verify, with progress",
+    {Verb::jobs, Topic::steps, Takes::nothing, run_single_request, "jobs", "",
+     "List each migration's last copy or verify, with progress",
      "Examples:\n  penumbra jobs\n  penumbra jobs -o json | jq '.jobs[] | select(.state == \"failed\").error'"},
-    {Verb::job_watch, "job watch", "NAME", "Show a job's progress until it ends",
+    {Verb::job_watch, Topic::steps, Takes::each, run_job_order, "job watch", "NAME",
+     "Show a job's progress until it ends",
      "Ctrl-C does not stop the job. The exit status is that of `copy` or `verify`.\n"
      "If no job runs, it prints the result of the last one.\n\n"
      "Example:\n"
      "  penumbra job watch acme"},
-    {Verb::job_pause, "job pause", "NAME", "Pause a job; the pause survives a restart",
+    {Verb::job_pause, Topic::steps, Takes::each, run_job_order, "job pause", "NAME",
+     "Pause a job; the pause survives a restart",
      "Work in flight finishes first. No progress is lost.\n\n"
      "Example:\n"
      "  penumbra job pause acme"},
-    {Verb::job_resume, "job resume", "NAME", "Resume a paused job", "Example:\n  penumbra job resume acme"},
-    {Verb::job_stop, "job stop", "NAME", "Stop a job",
+    {Verb::job_resume, Topic::steps, Takes::each, run_job_order, "job resume", "NAME", "Resume a paused job",
+     "Example:\n  penumbra job resume acme"},
+    {Verb::job_stop, Topic::steps, Takes::each, run_job_order, "job stop", "NAME", "Stop a job",
      "The next `penumbra copy` or `penumbra verify` resumes where it stopped.\n\n"
      "Example:\n"
      "  penumbra job stop acme"},
-    {Verb::job_pace, "job pace", "NAME", "Change the rate or parallelism of a running job",
+    {Verb::job_pace, Topic::steps, Takes::each, run_job_order, "job pace", "NAME",
+     "Change the rate or parallelism of a running job",
      "Examples:\n  penumbra job pace acme --rate 5000\n  penumbra job pace acme --rate 0 --parallelism 4"},
-    {Verb::switch_, "switch", "NAME", "Move to the next phase, or one back",
+    {Verb::switch_, Topic::steps, Takes::each, run_single_request, "switch", "NAME",
+     "Move to the next phase, or one back",
      "The migration's requests are held during the change. The command prints for how long.\n"
      "Phases: source_only -> shadow_async -> shadow_sync -> target_primary -> target_only\n\n"
      "Examples:\n"
      "  penumbra switch acme --to shadow_async\n"
      "  penumbra switch acme --to target_primary --dry-run      show the gates\n"
      "  penumbra switch acme --to target_primary --force --reason 'INC-42: source is failing'"},
-    {Verb::reverse, "reverse", "NAME", "Make the source primary again: target_primary -> shadow_sync",
+    {Verb::reverse, Topic::end, Takes::each, run_single_request, "reverse", "NAME",
+     "Make the source primary again: target_primary -> shadow_sync",
      "The target stays in step as the shadow, so the migration can go forward again.\n\n"
      "Examples:\n  penumbra reverse acme --dry-run\n  penumbra reverse acme\n  penumbra reverse 'shop-*'"},
-    {Verb::complete, "complete", "NAME", "Stop writing to the source: target_primary -> target_only",
+    {Verb::complete, Topic::end, Takes::each, run_single_request, "complete", "NAME",
+     "Stop writing to the source: target_primary -> target_only",
      "This last step cannot be undone. On a terminal you type the migration's name to confirm it.\n"
      "It lists the tenants' rows in tables that the migration does not cover.\n\n"
      "Examples:\n"
      "  penumbra complete acme --dry-run\n"
      "  penumbra complete acme\n"
      "  penumbra complete --tenants-file wave-1.txt"},
-    {Verb::finish, "finish", "", "Check that the source can be switched off, and list what is left there",
-     "Looks for tables and tenants that no migration moved. Exit status 0: nothing is left; 1: something is.\n\n"
+    {Verb::finish, Topic::end, Takes::nothing, run_single_request, "finish", "",
+     "Check that the source can be switched off, and list what is left there",
+     "Looks for tables and tenants that no migration moved, and prints what applications must change to use the\n"
+     "target directly. Exit status 0: nothing is left; 1: something is.\n\n"
      "Examples:\n  penumbra finish\n  penumbra finish -o json | jq '.left[]'"},
-    {Verb::cancel, "cancel", "NAME", "Return to source_only and stop writing to the target",
+    {Verb::cancel, Topic::end, Takes::each, run_single_request, "cancel", "NAME",
+     "Return to source_only and stop writing to the target",
      "Clients are not affected. Rows on the target stay until `penumbra cleanup`; copy and verify start over next "
      "time.\n\n"
      "Examples:\n"
      "  penumbra cancel acme --dry-run\n"
      "  penumbra cancel acme 'shop-*'"},
-    {Verb::cleanup, "cleanup", "NAME", "Delete a migration's rows from the cluster that it left",
+    {Verb::cleanup, Topic::end, Takes::each, run_cleanup, "cleanup", "NAME",
+     "Delete a migration's rows from the cluster that it left",
      "It deletes on the source after `complete`, and on the target after `cancel`. You type the migration's name to\n"
      "confirm it. It runs on the server as a job, and the next `cleanup` resumes a stopped one.\n"
      "Exit status 1: it was refused, or some rows could not be read or deleted.\n\n"
      "Examples:\n"
      "  penumbra cleanup acme --dry-run\n"
      "  penumbra cleanup acme --rate 5000\n"
-     "  penumbra cleanup acme --confirm acme --detach"},
-    {Verb::failover, "failover", "[NAME]...", "Make the surviving cluster the primary, in one step",
+     "  penumbra cleanup acme --confirm acme --detach\n"
+     "  penumbra cleanup 'shop-*' --confirm 32      the number of selected migrations"},
+    {Verb::failover, Topic::outage, Takes::selection, run_failover, "failover", "[NAME]...",
+     "Make the surviving cluster the primary, in one step",
      "It works from any shadowed phase, never waits for the lost cluster, and does not prompt.\n"
      "--to target ends in target_primary, --to source in shadow_sync. Each migration gets a verdict:\n"
      "  safe        the survivor has every acknowledged write\n"
@@ -250,37 +312,44 @@ constexpr VerbHelp kVerbs[] = {
      "  penumbra failover --all --to target --dry-run\n"
      "  penumbra failover --all --to target --reason 'INC-42: the source is lost'\n"
      "  penumbra failover acme 'shop-*' --to source"},
-    {Verb::at_risk_list, "at-risk list", "[NAME]", "List the writes that a failover could not apply exactly",
+    {Verb::at_risk_list, Topic::outage, Takes::each_or_server, run_at_risk, "at-risk list", "[NAME]",
+     "List the writes that a failover could not apply exactly",
      "Each entry has the table, the key, the reason and, if it is known, the statement.\n\n"
      "Examples:\n  penumbra at-risk list\n  penumbra at-risk list acme -o json | jq -r '.at_risk[].key'"},
-    {Verb::at_risk_drop, "at-risk drop", "[NAME]", "Clear that list after you have checked the rows",
+    {Verb::at_risk_drop, Topic::outage, Takes::each_or_server, run_at_risk, "at-risk drop", "[NAME]",
+     "Clear that list after you have checked the rows",
      "The entries are deleted for good. The clusters do not change.\n\n"
      "Examples:\n  penumbra at-risk drop acme\n  penumbra at-risk drop --all"},
-    {Verb::cluster_adopt, "cluster adopt", "SIDE", "Accept a rebuilt source or target, and refill it",
+    {Verb::cluster_adopt, Topic::outage, Takes::nothing, run_cluster, "cluster adopt", "SIDE",
+     "Accept a rebuilt source or target, and refill it",
      "Penumbra copies the schema, which may take minutes. The server then copies and verifies every migration\n"
      "whose shadow this cluster is. The command also takes a retired cluster back. On a terminal it asks first.\n\n"
      "Examples:\n  penumbra cluster adopt source --dry-run\n  penumbra cluster adopt source"},
-    {Verb::cluster_retire, "cluster retire", "SIDE", "Stop using a lost source or target, and silence its alarms",
+    {Verb::cluster_retire, Topic::outage, Takes::nothing, run_cluster, "cluster retire", "SIDE",
+     "Stop using a cluster that is lost or left, and silence its alarms",
      "Penumbra completes (source) or cancels (target) every migration whose shadow this cluster is, and drops the\n"
      "writes that are pending for it. Fail over first: a primary is refused. On a terminal it asks first.\n\n"
      "Examples:\n  penumbra cluster retire source --dry-run\n  penumbra cluster retire source --reason INC-42"},
-    {Verb::debug_bundle, "debug bundle", "FILE", "Collect diagnostics for a support ticket",
+    {Verb::debug_bundle, Topic::tools, Takes::nothing, run_debug_bundle, "debug bundle", "FILE",
+     "Collect diagnostics for a support ticket",
      "The archive has the version, settings, status, migrations, jobs, audit log, metrics and host details.\n"
      "It contains no passwords, tokens, keys or row values.\n\n"
      "Examples:\n"
      "  penumbra debug bundle penumbra.tar.gz\n"
      "  penumbra debug bundle penumbra.tar.gz --log /var/log/penumbra.log"},
-    {Verb::completion, "completion", "SHELL", "Print the completion script for bash, zsh or fish",
+    {Verb::completion, Topic::tools, Takes::nothing, nullptr, "completion", "SHELL",
+     "Print the completion script for bash, zsh or fish",
      "The package installs it. It completes migration names if the server is reachable.\n\n"
      "Examples:\n"
      "  source <(penumbra completion bash)\n"
      "  penumbra completion fish > ~/.config/fish/completions/penumbra.fish"},
-    {Verb::man, "man", "", "Print the man page", "Example:\n  penumbra man | man -l -"},
+    {Verb::man, Topic::tools, Takes::nothing, nullptr, "man", "", "Print the man page",
+     "Example:\n  penumbra man | man -l -"},
 };
 
 }  // namespace
 
-std::span<const VerbHelp> verb_helps() {
+std::span<const VerbRow> verb_table() {
     return kVerbs;
 }
 

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "admin/routes/access.h"
+#include "base/result.h"
+#include "http/message.h"
+#include "runtime/task.h"
+
+namespace penumbra::admin {
+
+class Api;
+
+/// One request on its way to a handler. A handler's task takes what it needs by value.
+struct Call {
+    Api& api;
+    const http::Request& request;
+    Role role;
+
+    /// The migration, tenant, job, rollout or cluster that the path names.
+    const std::string& name() const { return request.path[2]; }
+};
+
+/// An optional part of ApiOptions. Its routes do not exist without it.
+enum class Part : std::uint8_t {
+    none,
+    settings,
+    schema_changes,
+    schema_copy,
+    set_aside,
+    undo,
+    roles,
+    rollouts,
+    at_risk
+};
+
+struct Route {
+    std::string_view method;
+    std::string_view path;  ///< "/v1/migrations/{migration}/copy"
+    /// Null if AdminServer answers, because the route needs no workflow.
+    Task<Result<http::Response>> (*handler)(const Call&) = nullptr;
+    Part needs = Part::none;
+};
+
+/// Every request that the API answers, besides the dashboard's files. A test holds openapi.json against this list.
+std::span<const Route> routes();
+
+/// The one that a request takes, or null. `path`: decoded segments.
+const Route* find_route(std::string_view method, const std::vector<std::string>& path);
+
+/// "GET, POST": what that path takes; empty where there is no such path.
+std::string methods_of(const std::vector<std::string>& path);
+
+}  // namespace penumbra::admin

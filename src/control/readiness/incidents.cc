@@ -1,0 +1,33 @@
+#include "control/readiness/incidents.h"
+
+#include "control/readiness/verdict.h"
+
+namespace penumbra::control {
+
+void add_incidents(GateResult& gate, const std::vector<proxy::Incident>& incidents, routing::Side next_primary) {
+    std::vector<std::string> refused, differing;
+    for (const auto& one : incidents) {
+        if (one.side != next_primary) continue;
+        if (one.kind == proxy::Incident::Kind::differs) {
+            differing.push_back(
+                fmt::format("the clusters store different rows for `{}` ({})", one.statement, one.detail));
+        } else {
+            refused.push_back(fmt::format("the {} refused `{}` as the shadow ({})", routing::to_string(one.side),
+                                          one.statement, one.detail));
+        }
+    }
+    const auto add = [&](std::vector<std::string> problems, std::string_view remedy) {
+        const auto own = gate_with(gate.gate, std::move(problems), remedy, {});
+        if (own.passed) return;
+        gate.detail = gate.passed ? own.detail : fmt::format("{}. Also, {}", gate.detail, own.detail);
+        gate.passed = false;
+    };
+    add(std::move(refused),
+        "Raise the limit, grant the permission or change the application. A refusal counts until the setting "
+        "usage-window has passed");
+    add(std::move(differing),
+        "Penumbra resyncs these writes, but after the switch they would have another result. Change the application. A "
+        "statement counts until the setting usage-window has passed since its last use");
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,82 @@
+#include "cql/ddl/index_match.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace penumbra::cql::ddl {
+
+namespace {
+
+/// Without the package, and in lower case.
+std::string plain_name(std::string_view text) {
+    std::string name(text.substr(text.starts_with("org.") || text.starts_with("com.") ? text.rfind('.') + 1 : 0));
+    for (auto& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    return name;
+}
+
+/// An option that Penumbra does not know counts.
+bool decides_matches(std::string_view option, std::string_view value) {
+    constexpr auto kTuning = std::to_array<std::string_view>(
+        {"target", "class_name", "index_version", "max_compaction_flush_memory_in_mb", "maximum_node_connections",
+         "construction_beam_width", "search_beam_width", "optimize_for", "quantization", "oversampling", "rescoring"});
+    using Setting = std::pair<std::string_view, std::string_view>;
+    constexpr auto kDefaults = std::to_array<Setting>({{"case_sensitive", "true"},
+                                                       {"normalize", "false"},
+                                                       {"ascii", "false"},
+                                                       {"mode", "prefix"},
+                                                       {"similarity_function", "cosine"}});
+    return std::ranges::count(kTuning, option) == 0 && std::ranges::count(kDefaults, Setting(option, value)) == 0;
+}
+
+/// Equal for indexes that match the same rows.
+std::string matching_of(const Table& table, const Index& index) {
+    auto kind = plain_name(index.class_name);
+    if (kind.empty() || kind == "legacy_local_table") kind = "secondary";
+    if (kind == "storageattachedindex") kind = "sai";
+    const auto* column = table.column(index.target);
+    // Each system has one class for vectors.
+    if (kind == "sai" && column != nullptr && column->type->kind == TypeKind::vector) kind = "vector_index";
+    std::vector<std::string> options;
+    for (const auto& [option, written] : index.options) {
+        const auto value = plain_name(written);
+        if (decides_matches(option, value)) options.push_back(fmt::format("{} = {}", option, value));
+    }
+    return options.empty() ? kind : fmt::format("{} ({})", kind, fmt::join(options, ", "));
+}
+
+/// Empty if the definition of one of them is not known. A server stores at least the target among the options.
+std::set<std::string> matchings_on(const Table& table, const std::string& target) {
+    std::set<std::string> found;
+    for (const auto& index : table.indexes) {
+        if (index.target != target) continue;
+        if (index.options.empty()) return {};
+        found.insert(matching_of(table, index));
+    }
+    return found;
+}
+
+}  // namespace
+
+std::vector<std::string> index_mismatches(const Table& table, const Table& twin) {
+    std::vector<std::string> found;
+    std::set<std::string> compared;
+    for (const auto& index : table.indexes) {
+        if (!compared.insert(index.target).second) continue;
+        const auto here = matchings_on(table, index.target);
+        const auto there = matchings_on(twin, index.target);
+        if (here.empty() || there.empty() || here == there) continue;
+        found.push_back(fmt::format(
+            "the index {} on {} is {}, but {} on the other cluster, so a search may fail or find other rows",
+            index.name, index.target, fmt::join(here, " and "), fmt::join(there, " and ")));
+    }
+    return found;
+}
+
+}  // namespace penumbra::cql::ddl

@@ -1,0 +1,58 @@
+#include "schema/accepted_losses.h"
+
+#include <gmock/gmock.h>
+
+namespace penumbra::schema {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::SizeIs;
+
+cql::Index index_using(const std::string& class_name, std::map<std::string, std::string> options = {},
+                       const std::string& column = "email") {
+    options["target"] = column;
+    return {"by_" + column, column, class_name, std::move(options)};
+}
+
+std::vector<std::string> problems(const cql::Index& here, const cql::Index& there,
+                                  const std::vector<std::string>& accepted = {}) {
+    cql::Table table{"shop", "users"};
+    table.columns = {{"email", cql::scalar(cql::TypeKind::text)},
+                     {"face", cql::vector_of(cql::scalar(cql::TypeKind::float_), 3)}};
+    table.indexes = {there};
+    cql::Schema to;
+    to.add_table(table);
+    table.indexes = {here};
+    return AcceptedLosses::parse(accepted).value().problems({&table}, to);
+}
+
+TEST(IndexLosses, AnotherClassAnalyzerOrSimilarityRequiresAcceptance) {
+    const auto sasi = index_using("org.apache.cassandra.index.sasi.SASIIndex", {{"case_sensitive", "false"}});
+    EXPECT_THAT(problems(sasi, index_using("sai")),
+                ElementsAre(AllOf(HasSubstr("by_email on email is sasiindex (case_sensitive = false), but sai"),
+                                  HasSubstr("add shop.users=index"))));
+    EXPECT_THAT(problems(sasi, index_using("sai"), {"shop.*=index"}), IsEmpty());
+    EXPECT_THAT(problems(index_using("sai"), index_using("")), SizeIs(1));
+    EXPECT_THAT(problems(index_using("sai"), index_using("sai", {{"normalize", "true"}})), SizeIs(1));
+    EXPECT_THAT(problems(index_using("sai", {{"similarity_function", "euclidean"}}, "face"),
+                         index_using("vector_index", {}, "face")),
+                SizeIs(1));
+}
+
+TEST(IndexLosses, SpellingsDefaultsAndTuningAreNoDifference) {
+    EXPECT_THAT(problems(index_using("sai"), index_using("StorageAttachedIndex", {{"case_sensitive", "TRUE"}})),
+                IsEmpty());
+    EXPECT_THAT(problems(index_using("sai", {{"similarity_function", "COSINE"}}, "face"),
+                         index_using("vector_index", {{"index_version", "1"}}, "face")),
+                IsEmpty());
+}
+
+TEST(IndexLosses, ASuspendedIndexIsNotCompared) {
+    EXPECT_THAT(problems(index_using("sai"), {"by_email", "email", {}, {}}), IsEmpty());
+}
+
+}  // namespace
+}  // namespace penumbra::schema

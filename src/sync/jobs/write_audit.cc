@@ -1,0 +1,168 @@
+#include "sync/jobs/write_audit.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cql/types/token.h"
+#include "sync/reconcile/reconciler.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+constexpr Seconds kAuditTolerance{5};
+/// An older write may have met a restart of a node or a direct change since.
+constexpr Nanos kOldestSample = Seconds(10);
+
+/// The row and the statics. A write to a range of rows has only the statics.
+Suspects rows_of(const WriteSample& sample, const TableShape& shape) {
+    auto rows = std::make_shared<std::vector<Suspect>>();
+    const auto& row = sample.row;
+    const auto token = cql::murmur3_token(row.partition_key);
+    if (std::ranges::any_of(shape.columns(),
+                            [](const auto& column) { return column.kind == cql::ColumnKind::static_; }))
+        rows->emplace_back().key = {token, row.partition_key, true, {}};
+    if (row.clustering.size() == shape.clustering().size())
+        rows->emplace_back().key = {token, row.partition_key, false, row.clustering};
+    return rows;
+}
+
+/// The column of a difference that the write accounts for.
+std::optional<std::size_t> blamed_column(const WriteSample& sample, const TableShape& shape, const Suspect& row,
+                                         const CellDifference& difference) {
+    const auto is_written = [&](std::size_t column) {
+        return sample.columns.empty() || std::ranges::count(sample.columns, shape.column(column).name) > 0;
+    };
+    const auto is_newer = [&](const CellImage* cell) { return cell && cell->written > sample.timestamp; };
+    if (difference.is_row()) {
+        const auto& image = row.primary ? *row.primary : *row.shadow;
+        for (const auto& cell : image.cells) {
+            if (is_written(cell.column) && !is_newer(&cell)) return cell.column;
+        }
+        for (const auto& list : image.wholes) {
+            if (is_written(list.column)) return list.column;
+        }
+        return std::nullopt;
+    }
+    if (difference.is_whole()) {
+        const auto column = (difference.primary_whole ? difference.primary_whole : difference.shadow_whole)->column;
+        return is_written(column) ? std::optional(column) : std::nullopt;
+    }
+    const auto& cell = difference.primary ? *difference.primary : *difference.shadow;
+    // A copy cannot give every cell its exact times.
+    const bool is_of_times = difference.kind == DifferenceKind::write_time || difference.kind == DifferenceKind::expiry;
+    if (!is_written(cell.column) || is_newer(difference.primary) || is_newer(difference.shadow) ||
+        (is_of_times && cell.written != sample.timestamp))
+        return std::nullopt;
+    return cell.column;
+}
+
+/// Reads the rows, and keeps those with a difference that the write accounts for. Returns an example.
+Task<Result<std::string>> keep_blamed(RowComparer* comparer, ShapePtr shape, const WriteSample* sample, Suspects rows) {
+    auto read = co_await comparer->read_both(shape, rows);
+    CO_TRY(std::move(read));
+    std::string example;
+    std::erase_if(*rows, [&](const Suspect& row) {
+        for (const auto& difference : comparer->differences_of(*shape, row)) {
+            const auto column = blamed_column(*sample, *shape, row, difference);
+            if (!column) continue;
+            example = fmt::format("column {} of {}: {}", shape->column(*column).name, shape->key_text(row.key),
+                                  to_string(difference.kind));
+            return false;
+        }
+        return true;
+    });
+    co_return example;
+}
+
+}  // namespace
+
+void WriteAudit::start() {
+    options_.samples->set_open(true);
+    gate_.spawn(run());
+}
+
+Task<void> WriteAudit::stop() {
+    options_.samples->set_open(false);
+    gate_.close();
+    stop_.request();
+    co_await gate_.drained();
+}
+
+Task<void> WriteAudit::run() {
+    for (;;) {
+        const auto sample = co_await options_.samples->take(&stop_);
+        if (!sample) co_return;
+        const auto found = co_await compare(&*sample);
+        if (!found) {
+            log_.debug("a sampled write was not compared", {kv("error", found.error())});
+        } else if (!found.value().empty()) {
+            co_await report(&*sample, found.value());
+        }
+        options_.samples->finish(found ? WriteSamples::Compared::yes : WriteSamples::Compared::no);
+    }
+}
+
+Task<Result<std::string>> WriteAudit::compare(const WriteSample* sample) {
+    const auto scope = options_.whole_scope(sample->scope);
+    if (!scope || scope->primary != sample->primary || Shard::here().now() - sample->taken_at > kOldestSample)
+        co_return fail(Errc::cancelled, "the sample is outdated");
+    const bool is_forward = sample->primary == routing::Side::source;
+    Pair pair{is_forward ? clusters_.source : clusters_.target,
+              is_forward ? clusters_.target : clusters_.source,
+              clusters_.traffic,
+              clusters_.range_lock,
+              sample->scope,
+              scope->scope,
+              scope->tenant_column,
+              sample->primary,
+              scope->unknown_timestamp};
+    const auto from = pair.from.schema();
+    const auto to = pair.to.schema();
+    const auto* primary = from ? from->table(sample->row.keyspace, sample->row.table) : nullptr;
+    const auto* shadow = to ? to->table(sample->row.keyspace, sample->row.table) : nullptr;
+    if (primary == nullptr || shadow == nullptr) co_return fail(Errc::not_found, "a cluster lacks the table");
+    CO_TRY(const auto shape, TableShape::make(*primary, *shadow, scope->scope, scope->tenant_column));
+
+    WorkOptions options;
+    options.attempts = 1;
+    options.budgets.push_back(options_.budget);
+    if (!sample->is_on_quorum) options.read_consistency = cql::Consistency::all;
+    options_.ask_journal(sample->scope, routing::other(sample->primary), options);
+    Work work(std::move(pair), std::move(options), stop_);
+    RowComparer comparer(work, kAuditTolerance, Fix::report);
+    const auto rows = rows_of(*sample, *shape);
+    auto first = co_await keep_blamed(&comparer, shape, sample, rows);
+    if (!first || rows->empty()) co_return first;
+
+    // Another write may be under way. The reconciler tells that from a difference that lasts.
+    std::vector<RowKey> keys;
+    for (const auto& row : *rows) keys.push_back(row.key);
+    const auto began = work.wall_micros();
+    Reconciler reconciler(work, kAuditTolerance, Fix::report);
+    auto examined = co_await reconciler.examine(shape, std::move(keys));
+    CO_TRY(std::move(examined));
+    if (work.report.differences == 0) co_return std::string();
+    const auto oldest_pending = work.options.oldest_owed ? work.options.oldest_owed() : 0;
+    if (oldest_pending != 0 && oldest_pending <= began)
+        co_return fail(Errc::conflict, "a pending write may explain it");
+    auto last = co_await keep_blamed(&comparer, shape, sample, rows);
+    if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow has lost its proof");
+    co_return last;
+}
+
+Task<void> WriteAudit::report(const WriteSample* sample, std::string example) {
+    const auto table = sample->row.keyspace + "." + sample->row.table;
+    options_.samples->mark_differing(sample->shape);
+    log_.warn("the clusters store different rows for a statement; Penumbra resyncs its writes from now on",
+              {kv("table", table), kv("statement", sample->statement)});
+    options_.differs(*sample, example);
+    auto appending = options_.resync(*sample);
+    const auto appended = co_await std::move(appending);
+    if (!appended)
+        log_.warn("cannot journal the repair of a sampled write; run `penumbra verify --repair`",
+                  {kv("table", table), kv("error", appended.error())});
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "routing/phase.h"
+#include "routing/scope.h"
+#include "sync/pending/owed_write.h"
+#include "sync/throttle/notifier.h"
+
+namespace penumbra::sync {
+
+/// One statement that both clusters have acknowledged.
+struct WriteSample {
+    routing::ScopeId scope;
+    routing::Side primary = routing::Side::source;
+    OwedResync row;
+    std::uint64_t shape = 0;
+    std::string statement = {};             ///< without values
+    std::vector<std::string> columns = {};  ///< that it writes; empty for all
+    std::int64_t timestamp = 0;
+    bool is_on_quorum = true;  ///< on both clusters
+    SteadyTime taken_at = {};
+};
+
+/// Passes samples from the request path to the WriteAudit, and the shapes that it found to differ back. Any thread.
+class WriteSamples {
+  public:
+    static constexpr std::size_t kMaxWaiting = 256;
+
+    /// Returns false, and counts the sample as dropped, if kMaxWaiting wait already.
+    bool add(WriteSample sample);
+    /// False while no WriteAudit runs, as on a follower.
+    bool is_open() const { return is_open_.load(std::memory_order_relaxed); }
+    bool differs(std::uint64_t shape) const;
+    /// Lets the request path skip differs().
+    bool any_differs() const { return any_differs_.load(std::memory_order_relaxed); }
+    void mark_differing(std::uint64_t shape);
+    /// Returns when the samples that were added before the call have been compared, or at the deadline.
+    Task<void> await_compared(Deadline by);
+
+    /// Closing drops the waiting samples.
+    void set_open(bool is_open);
+    /// Waits for a sample. Returns nothing after `stop`. Call finish() for each.
+    Task<std::optional<WriteSample>> take(StopSignal* stop);
+    enum class Compared : std::uint8_t { no, yes };
+    void finish(Compared compared);
+
+    std::uint64_t compared() const { return compared_; }
+    std::uint64_t dropped() const { return dropped_; }
+
+  private:
+    std::optional<WriteSample> pop();
+
+    std::atomic<bool> is_open_{false};
+    std::atomic<bool> any_differs_{false};
+    std::atomic<std::uint64_t> added_{0}, finished_{0}, compared_{0}, dropped_{0};
+    Notifier changed_;
+    mutable std::mutex mutex_;  // guards the rest
+    std::deque<WriteSample> waiting_;
+    std::set<std::uint64_t> differing_;
+};
+
+}  // namespace penumbra::sync

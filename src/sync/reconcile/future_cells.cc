@@ -1,0 +1,27 @@
+#include "sync/reconcile/future_cells.h"
+
+#include <algorithm>
+
+namespace penumbra::sync {
+
+void note_future_cells(Work& work, const TableShape& shape, const RowImage& row, std::int64_t now_seconds) {
+    constexpr std::int64_t kLeadSeconds = 10;
+    if (!work.is_job()) return;
+    const auto limit = (now_seconds + kLeadSeconds) * 1'000'000;
+    auto latest = limit;
+    const auto see = [&](std::int64_t written) {
+        if (written <= limit) return;
+        ++work.report.future_cells;
+        latest = std::max(latest, written);
+    };
+    for (const auto& cell : row.cells) see(cell.written.value_or(0));
+    for (const auto& list : row.wholes) {
+        for (const auto& element : list.times) see(element.written);
+    }
+    if (latest == limit) return;
+    const auto& table = shape.table();
+    work.options.evidence.observations->add(
+        {Observation::future_cells_on(work.pair.primary), table.keyspace, table.name, {}, work.pair.scope_id}, latest);
+}
+
+}  // namespace penumbra::sync
