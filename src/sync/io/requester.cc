@@ -69,6 +69,9 @@ bool is_too_old_for_cdc(const Error& error) {
 
 Failure classify(const Error& error) {
     if (is_too_old_for_cdc(error)) return Failure::refused;
+    // Cassandra reports this limit of a filtered read as an overload, and it would never pass.
+    if (error.code == Errc::server && error.what.find("Replica filtering protection") != std::string::npos)
+        return Failure::refused;
     switch (error.code) {
         case Errc::unavailable:
         case Errc::timeout:

@@ -37,6 +37,15 @@ const Error kStaticsBehindTombstones(
 
 }  // namespace
 
+/// All replicas agree on a partition key, so a stale one cannot hide a row from this filter.
+bool can_filter(const GuardedSession& session, const TableShape& shape) {
+    if (!shape.has_tenant_filter() || session.is_scylla() || version_of(session).first < 4) return false;
+    // The server would read an index in place of the table, and an index can lack rows.
+    const auto schema = session.schema();
+    const auto* table = schema ? schema->table(shape.table().keyspace, shape.table().name) : nullptr;
+    return table != nullptr && table->indexes.empty();
+}
+
 std::string_view scan_suffix(const GuardedSession& session) {
     return session.is_scylla() ? " BYPASS CACHE" : "";
 }
@@ -59,11 +68,13 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
         piece.text = shape_->select_partition(times_) + piece.slice.conditions(*shape_);
         piece.values = shape_->key_values(piece.partition, {});
     } else {
-        auto suffix = piece.slice.conditions(*shape_);
-        if (!piece.slice.is_whole()) suffix += " ALLOW FILTERING";
+        const bool filters = filters_on_server_ && piece.slice.is_whole();
+        auto suffix = filters ? shape_->tenant_filter(tokens) : piece.slice.conditions(*shape_);
         if (limits_partitions(piece)) suffix += fmt::format(" PER PARTITION LIMIT {}", kOfPartition);
+        if (filters || !piece.slice.is_whole()) suffix += " ALLOW FILTERING";
         piece.text = shape_->select_range(tokens, times_, suffix + std::string(scan_suffix(from_->session())));
         piece.values = shape_->range_values(tokens);
+        if (filters) piece.values.emplace_back(shape_->only_tenant());
     }
     piece.slice.append_values(piece.values);
     return piece;
@@ -76,8 +87,9 @@ bool RowStream::limits_partitions(const Piece& piece) const {
 }
 
 RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
-                                std::int32_t page_size) {
+                                std::int32_t page_size, Filter filter) {
     RowStream stream(std::move(shape), from, times, page_size);
+    stream.filters_on_server_ = filter == Filter::on_server && can_filter(from.session(), *stream.shape_);
     stream.pieces_.push_back(stream.piece(nullptr, range, {}, {}));
     return stream;
 }
@@ -151,7 +163,9 @@ Task<Status> RowStream::read_page(std::int32_t max_rows) {
     const auto rows = std::min(size_.rows(), max_rows);
     auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
                             : from_->read_page(piece.text, piece.values, piece.paging_state, rows);
+    const auto began = Shard::here().clock().now();
     auto read = co_await std::move(page);
+    from_->report().read_time += Shard::here().clock().now() - began;
     if (!read) co_return ask_for_less(std::move(read.error()));
     co_return take_page(read.value());
 }
@@ -249,9 +263,20 @@ void RowStream::queue(std::vector<RowItem> items, const std::vector<RowKey>& lon
 // ---- what does not come
 
 Status RowStream::ask_for_less(Error why) {
+    // A guardrail can forbid ALLOW FILTERING.
+    if (classify(why) == Failure::refused && std::exchange(filters_on_server_, false)) {
+        ++from_->report().filters_refused;
+        const auto whole = std::move(pieces_.front());
+        pieces_.pop_front();
+        const auto rest =
+            whole.last ? divide(whole) : std::vector{piece(&whole, whole.tokens, whole.partition, whole.slice)};
+        pieces_.insert(pieces_.begin(), rest.begin(), rest.end());
+        return ok();
+    }
     if (is_one_row_ || (!replicas_fail(why) && !is_late(why)))
         return fail(std::move(why).in("reading " + shape_->cql_name()));
     if (size_.shrink()) return ok();
+    filters_on_server_ = false;  // for the smaller pieces
     if (is_late(why) && ++pieces_.front().late < kPatience) return ok();
     const auto whole = std::move(pieces_.front());
     pieces_.pop_front();

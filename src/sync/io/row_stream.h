@@ -25,8 +25,10 @@ namespace penumbra::sync {
 /// is passed over and in holes().
 class RowStream {
   public:
+    /// Where the rows of other tenants are dropped. The stream drops them itself if the server cannot, or refuses.
+    enum class Filter : std::uint8_t { here, on_server };
     static RowStream over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
-                                std::int32_t page_size);
+                                std::int32_t page_size, Filter filter = Filter::here);
     static RowStream over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
                                     std::int32_t page_size);
     /// The rest of the row's partition, without its static columns.
@@ -105,6 +107,7 @@ class RowStream {
     PageSize size_;
     std::size_t page_bytes_ = 0;
     bool is_one_row_ = false;
+    bool filters_on_server_ = false;
     std::deque<Piece> pieces_;
     std::vector<RowItem> rows_;
     std::size_t next_ = 0;
@@ -115,6 +118,9 @@ class RowStream {
 /// One row as it is now; nothing when the cluster has none. `level`: if not as the run reads.
 Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
                                                std::optional<cql::Consistency> level = {});
+
+/// Whether this cluster can drop the other tenants' partitions from a range read.
+bool can_filter(const GuardedSession& session, const TableShape& shape);
 
 /// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
 std::string_view scan_suffix(const GuardedSession& session);

@@ -52,6 +52,8 @@ void Report::add(Report other) {
     future_cells += other.future_cells;
     retries += other.retries;
     foreign_bytes += other.foreign_bytes;
+    filters_refused += other.filters_refused;
+    read_time += other.read_time;
     for (std::size_t kind = 0; kind < by_kind.size(); ++kind) by_kind[kind] += other.by_kind[kind];
     for (auto& difference : other.samples) add_sample(std::move(difference));
 }

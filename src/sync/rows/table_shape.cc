@@ -232,6 +232,10 @@ std::string TableShape::select_range(const TokenRange& range, ElementTimes times
     return "SELECT " + selected(times) + from_range(range) + std::string(suffix);
 }
 
+std::string TableShape::tenant_filter(const TokenRange& range) const {
+    return (range == TokenRange() ? " WHERE " : " AND ") + sync::quoted(partition_key_[tenant_at_]) + " = ?";
+}
+
 std::string TableShape::select_keys(const TokenRange& range, std::string_view suffix) const {
     return "SELECT DISTINCT " + names_of(partition_key_) + from_range(range) + std::string(suffix);
 }

@@ -61,6 +61,16 @@ class TableShape {
     /// True if the key names a tenant outside the scope. `clustering` may be empty.
     bool is_foreign(BytesView partition, const std::vector<Bytes>& clustering) const;
 
+    /// Whether one condition on the partition key selects the scope. Tables with static columns are left out, because
+    /// servers differ in what a filtered read shows of a partition without rows.
+    bool has_tenant_filter() const {
+        return selects_partitions() && !tenants_are_partitions_ && tenants_.size() == 1 && !excludes_tenants_ &&
+               separator_.empty() && !has_statics_;
+    }
+    /// That condition, as a suffix for select_range(). It takes only_tenant().
+    std::string tenant_filter(const TokenRange& range) const;
+    const Bytes& only_tenant() const { return *tenants_.begin(); }
+
     std::string select_range(const TokenRange& range, ElementTimes times, std::string_view suffix) const;
     /// The keys of the partitions in the range. It takes range_values().
     std::string select_keys(const TokenRange& range, std::string_view suffix) const;

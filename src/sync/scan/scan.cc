@@ -51,6 +51,7 @@ Status Scan::add_table(ShapePtr shape) {
     auto checkpoint = options_.checkpoint ? options_.checkpoint->of(name) : TableCheckpoint();
     TRY(auto scan,
         TableScan::make(std::move(shape), work_.pair.scope.tenants, std::move(wanted), std::move(checkpoint)));
+    if (!can_filter(work_.pair.from, *scan.shape())) scan.rule_out(ReadMethod::filter);
     const bool shares_keys =
         work_.options.read_consistency == cql::Consistency::local_quorum && work_.options.all_replicas == nullptr;
     auto& table = tables_.emplace_back();
@@ -193,9 +194,12 @@ Task<Status> Scan::complete(Running* running) {
         auto current = co_await live_tables_.now(table.scan().shape());
         CO_TRY(split.shape, std::move(current));
     }
+    Nanos read_time{0};
     while (split.shape) {
         table.scan().set_shape(split.shape);
         auto tried = co_await attempt(running);
+        read_time = tried.report.read_time;
+        if (tried.report.filters_refused > 0) table.scan().rule_out(ReadMethod::filter);
         const bool is_clean = tried.report.is_clean();
         running->foreign_bytes += tried.report.foreign_bytes;
         table.differences += tried.report.differences;
@@ -226,7 +230,7 @@ Task<Status> Scan::complete(Running* running) {
         break;
     }
     if (!split.shape) table.scan().abandon();
-    if (!is_retrying_) table.scan().finish(split);
+    if (!is_retrying_) table.scan().finish(split, read_time);
     co_return ok();
 }
 

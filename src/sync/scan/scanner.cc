@@ -60,7 +60,9 @@ Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
         if (other == own || (is_alike && other->table.wants_keys(*range, room)))
             claims.push_back({other, other->table.claim(*range)});
     }
+    const auto began = Shard::here().clock().now();
     auto page = co_await read_keys(work, shape, own->reads, *range, limit);
+    const auto took = (Shard::here().clock().now() - began) * static_cast<int>(clusters.size());
     release();
 
     std::vector<Bytes> tenants;
@@ -70,7 +72,8 @@ Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
     }
     for (const auto& claim : claims) {
         if (page) {
-            claim.subscription->table.add_keys(claim.ranges, page.value(), tenants);
+            claim.subscription->table.add_keys(claim.ranges, page.value(), tenants,
+                                               claim.subscription == own ? took : Nanos(0));
         } else {
             claim.subscription->table.unclaim(claim.ranges);
         }

@@ -6,6 +6,11 @@
 
 namespace penumbra::sync {
 
+void SplitProgress::count(std::uint64_t more) {
+    rows_of_pass_ += more;
+    rows = std::max(rows.load(), rows_of_pass_);
+}
+
 void SplitProgress::set(const RowKey& last) {
     const std::lock_guard lock(mutex_);
     position_ = {last, rows};
@@ -22,7 +27,8 @@ SplitReader SplitRun::open(Requester& cluster, ElementTimes times) const {
     if (split.row) {
         streams.push_back(RowStream::over_row(split.shape, cluster, times, *split.row));
     } else if (split.partitions.empty()) {
-        streams.push_back(RowStream::over_range(split.shape, cluster, times, split.range, page_size));
+        const auto filter = split.method == ReadMethod::filter ? RowStream::Filter::on_server : RowStream::Filter::here;
+        streams.push_back(RowStream::over_range(split.shape, cluster, times, split.range, page_size, filter));
     }
     for (const auto& partition : split.partitions) {
         const auto last = std::ranges::find(split.last_rows, partition.key, &RowKey::partition);
@@ -37,7 +43,7 @@ SplitReader SplitRun::open(Requester& cluster, ElementTimes times) const {
 
 void SplitRun::count(std::uint64_t rows) {
     work.report.rows += rows;
-    if (progress_ != nullptr) progress_->rows += rows;
+    if (progress_ != nullptr) progress_->count(rows);
 }
 
 void SplitRun::advance(const RowKey& last) {

@@ -8,6 +8,7 @@
 
 #include "sync/io/work.h"
 #include "sync/scan/key_reader.h"
+#include "sync/scan/read_method.h"
 #include "sync/scan/split_reader.h"
 
 namespace penumbra::sync {
@@ -20,6 +21,8 @@ struct Split {
     std::vector<RowKey> last_rows = {};         ///< their partitions resume behind these rows
     std::optional<RowKey> row = std::nullopt;   ///< if set, only this row is read
     double estimated_partitions = 0;
+    ReadMethod method = ReadMethod::full;
+    bool is_probe = false;  ///< see MethodChooser
 };
 
 /// How far a split has come. The split's shard writes it, and the scan's shard reads it.
@@ -32,10 +35,14 @@ class SplitProgress {
 
     std::atomic<std::uint64_t> rows{0};
 
+    void count(std::uint64_t more);
+    /// The split is read again from its start. Its rows count once.
+    void restart() { rows_of_pass_ = 0; }
     void set(const RowKey& last);
     Position position() const;
 
   private:
+    std::uint64_t rows_of_pass_ = 0;
     mutable std::mutex mutex_;
     Position position_;
 };

@@ -67,7 +67,7 @@ void TableScan::abandon() {
     planned_keys_ = 0;
 }
 
-bool TableScan::reads_ranges() const {
+bool TableScan::has_large_share() const {
     constexpr double kMinSample = 32;
     if (!shape_->selects_partitions()) return true;
     return !has_large_neighbours_ && listed_keys_ >= kMinSample && own_keys_ >= kLargeShare * listed_keys_;
@@ -96,7 +96,8 @@ bool TableScan::needs_keys() const {
     if (unplanned_.empty()) return false;
     if (partial_token()) return true;
     if (!is_sized()) return key_reads_ == 0;
-    return !reads_ranges() && planned_.empty();
+    // A probe may soon make further keys useless.
+    return !reads_ranges() && planned_.empty() && (key_reads_ == 0 || !chooser_.is_probing());
 }
 
 std::optional<TokenRange> TableScan::next_key_range(std::int32_t limit) {
@@ -130,7 +131,8 @@ void TableScan::unclaim(const std::vector<TokenRange>& claimed) {
     if (--key_reads_ == 0) claimed_share_ = 0;
 }
 
-void TableScan::add_keys(const std::vector<TokenRange>& claimed, const KeyPage& page, std::span<const Bytes> tenants) {
+void TableScan::add_keys(const std::vector<TokenRange>& claimed, const KeyPage& page, std::span<const Bytes> tenants,
+                         Nanos took) {
     unclaim(claimed);
     std::vector<const PartitionKey*> own;
     for (std::size_t i = 0; i < page.keys.size(); ++i) {
@@ -141,6 +143,7 @@ void TableScan::add_keys(const std::vector<TokenRange>& claimed, const KeyPage& 
         listed_share_ += ring_share(page.range);
         listed_keys_ += static_cast<double>(page.keys.size());
         own_keys_ += static_cast<double>(own.size());
+        chooser_.record_listing(ring_share(page.range), took);
         key_limit_ = std::min(key_limit_ * 8, kMaxKeyLimit);
     }
     for (const auto& part : within(page.range, claimed)) {
@@ -216,26 +219,56 @@ Split TableScan::take_planned() {
         split.range.end = planned.range.start = split.partitions.back().token;
     }
     if (reads_ranges() && split.last_rows.empty()) split.partitions.clear();
+    split.method = !split.partitions.empty() ? ReadMethod::keys : reads_ranges() ? method() : ReadMethod::full;
+    return split;
+}
+
+Split TableScan::take_range(double share, ReadMethod method) {
+    Split split{shape_, next_range(share)};
+    split.estimated_partitions = per_ring(own_keys_) * ring_share(split.range);
+    split.method = method;
+    unplanned_.remove(split.range);
+    return split;
+}
+
+/// A probe pays only where much is left, and where a request for each partition brings few rows.
+std::optional<Split> TableScan::next_probe() {
+    constexpr double kMinPartitionsLeft = 50'000, kMaxRowsEach = 16;
+    if (has_large_share() || finished_partitions_ == 0 || partial_token() ||
+        per_ring(listed_keys_) * unplanned_.share() < kMinPartitionsLeft ||
+        static_cast<double>(totals_.rows) > kMaxRowsEach * finished_partitions_)
+        return std::nullopt;
+    const auto probe = chooser_.start_probe();
+    if (!probe) return std::nullopt;
+    auto split = take_range(probe->partitions / per_ring(listed_keys_), probe->method);
+    split.is_probe = true;
     return split;
 }
 
 std::optional<Split> TableScan::next_split() {
-    std::optional<Split> split;
-    if (!planned_.empty()) {
-        split = take_planned();
-    } else if (!unplanned_.empty() && is_sized() && reads_ranges() && !partial_token()) {
-        split = Split{shape_, next_range(partitions_per_split() / per_ring(std::max(own_keys_, 1.0)))};
-        split->estimated_partitions = per_ring(own_keys_) * ring_share(split->range);
-        unplanned_.remove(split->range);
-    } else {
-        return std::nullopt;
+    // A filtered page passes all other partitions of its range, within the server's timeout.
+    constexpr double kMaxPartitionsPassed = 16'384;
+    auto split = next_probe();
+    if (!split && !planned_.empty()) split = take_planned();
+    if (!split) {
+        if (unplanned_.empty() || !is_sized() || !reads_ranges() || partial_token()) return std::nullopt;
+        auto share = partitions_per_split() / per_ring(std::max(own_keys_, 1.0));
+        if (!has_large_share()) share = std::min(share, kMaxPartitionsPassed / per_ring(listed_keys_));
+        split = take_range(share, method());
     }
     ++running_;
     running_partitions_ += split->estimated_partitions;
     return split;
 }
 
-void TableScan::finish(const Split& split) {
+void TableScan::finish(const Split& split, Nanos read_time) {
+    if (split.is_probe) {
+        chooser_.record_probe(split.method, ring_share(split.range), read_time);
+    } else if (split.method != ReadMethod::keys) {
+        chooser_.record(split.method, ring_share(split.range), read_time);
+    } else if (own_keys_ > 0) {
+        chooser_.record(split.method, split.estimated_partitions / per_ring(own_keys_), read_time);
+    }
     running_partitions_ = --running_ == 0 ? 0 : running_partitions_ - split.estimated_partitions;
     finished_partitions_ += split.estimated_partitions;
     finished_.add(split.range);
@@ -244,6 +277,7 @@ void TableScan::finish(const Split& split) {
 void TableScan::count(const Totals& totals) {
     totals_.rows += totals.rows;
     totals_.bytes += totals.bytes;
+    if (!has_large_share()) return;
     totals_.foreign_bytes += totals.foreign_bytes;
     has_large_neighbours_ |= totals_.foreign_bytes * 3 > totals_.bytes;
 }

@@ -19,6 +19,7 @@ namespace penumbra::sync {
 ///
 /// The first page of keys shows the table's size and the scope's share of it. For a large share, the splits are token
 /// ranges and no more keys are read. For a small share, all keys are listed and the splits name the scope's partitions.
+/// In a large table of small partitions, a MethodChooser may find that ranges are cheaper all the same.
 ///
 /// A token moves from `unplanned_` through a key read and `planned_` into a split, or directly into a split.
 class TableScan {
@@ -29,6 +30,7 @@ class TableScan {
 
     const ShapePtr& shape() const { return shape_; }
     void set_shape(ShapePtr shape) { shape_ = std::move(shape); }
+    void rule_out(ReadMethod method) { chooser_.rule_out(method); }
     /// The table was dropped.
     void abandon();
 
@@ -44,7 +46,9 @@ class TableScan {
     /// Reserves the unplanned parts of the range for a key read, which ends with add_keys() or unclaim().
     std::vector<TokenRange> claim(const TokenRange& range);
     /// `tenants` has the tenant of each key, or is empty if the shape selects no keys.
-    void add_keys(const std::vector<TokenRange>& claimed, const KeyPage& page, std::span<const Bytes> tenants);
+    /// `took` is zero for keys that another scan has read.
+    void add_keys(const std::vector<TokenRange>& claimed, const KeyPage& page, std::span<const Bytes> tenants,
+                  Nanos took);
     void unclaim(const std::vector<TokenRange>& claimed);
     /// A cluster could not list these keys. The next read asks for fewer; in the end the rows are read by range.
     void skip_keys(const TokenRange& range);
@@ -58,7 +62,7 @@ class TableScan {
         std::uint64_t foreign_bytes = 0;  ///< of other tenants' rows
     };
     void count(const Totals& totals);
-    void finish(const Split& split);
+    void finish(const Split& split, Nanos read_time);
     /// These two extend the checkpoint.
     void mark_done(const TokenRange& range, std::uint64_t rows);
     void mark_done(const Split& split, const RowKey& last, std::uint64_t rows);
@@ -83,7 +87,11 @@ class TableScan {
     TableScan() = default;
     /// Keys for the whole ring, by the listed part.
     double per_ring(double listed_keys) const { return is_sized() ? listed_keys / listed_share_ : 0; }
-    bool reads_ranges() const;
+    bool has_large_share() const;
+    ReadMethod method() const { return has_large_share() ? ReadMethod::full : chooser_.best(); }
+    bool reads_ranges() const { return method() != ReadMethod::keys; }
+    Split take_range(double share, ReadMethod method);
+    std::optional<Split> next_probe();
     /// The token of an unplanned partition that the checkpoint has in part.
     std::optional<cql::Token> partial_token() const;
     TokenRange next_range(double share);
@@ -108,6 +116,8 @@ class TableScan {
     double claimed_share_ = 0;
     double listed_share_ = 0, listed_keys_ = 0, own_keys_ = 0;
     bool has_large_neighbours_ = false;  ///< a range read brought too many bytes of other tenants
+
+    MethodChooser chooser_;
 
     std::size_t running_ = 0;
     double running_partitions_ = 0, finished_partitions_ = 0;
