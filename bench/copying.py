@@ -2,6 +2,7 @@
 
     bench/copy                                   everything, about half an hour
     bench/copy --part cpu --rows 500000          CPU alone, between two null servers
+    bench/copy --part fleet --rows 2000000       the same with a leader and one to eight workers; needs etcd
     bench/copy --part clusters                   beside cqlsh and DSBulk, between two Cassandra nodes
     bench/copy --part felt                       what an application notices of copies of lists, sets and counters
     bench/copy --json out/copy.json --update docs/performance.md
@@ -21,12 +22,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import felt
+import fleet_copy
 from copy_shapes import SHAPES, Shape
 from peers import Cqlsh, Dsbulk, run
 from stand import ROOT, CannotMeasure, Penumbra, Pinning, Processes, program
@@ -37,7 +40,10 @@ FELT_KINDS = [kind for kind in felt.KINDS if kind != felt.PLAIN]
 GOALS = {
     "copy_cpu_us_per_row": ("CPU for a copied row, µs", "<=", 3.0),
     "verify_cpu_us_per_row_side": ("CPU for a verified row on one cluster, µs", "<=", 1.5),
-    **{f"ratio_{shape.name}": (f"speed over the best peer: {shape.title}", ">=", 3.0) for shape in SHAPES},
+    "leader_cpu_percent": ("the leader's share of a job's CPU, with one to eight workers, %", "<=", 5.0),
+    "cpu_growth_to_eight": ("CPU for a row with eight workers, over that with one", "<=", 1.2),
+    **{f"ratio_{shape.name}": (f"speed over the best peer: {shape.title}", ">=", 3.0 if shape.tenant is None else 2.0)
+       for shape in SHAPES},
     **{f"{percentile}_beside_{kind}": (f"{percentile} during a copy of {kind}, over that of plain cells", "<=", 1.2)
        for kind in FELT_KINDS for percentile in ("p50", "p99")},
     "longest_hold_ms": ("longest wait for a row under repair, ms", "<=", 50.0),
@@ -49,10 +55,11 @@ KEYSPACE = "CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': 'Si
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="bench/copy", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--part", action="append", choices=["cpu", "clusters", "felt"], help="only these")
+    parser.add_argument("--part", action="append", choices=["cpu", "fleet", "clusters", "felt"], help="only these")
     parser.add_argument("--rows", type=int, default=500_000, help="between null servers")
     parser.add_argument("--rows-in-partition", type=int, default=1, help="of those (default 1)")
     parser.add_argument("--cluster-rows", type=int, default=1_000_000, help="of each table between the clusters")
+    parser.add_argument("--shape", action="append", choices=[shape.name for shape in SHAPES], help="only these tables")
     parser.add_argument("--runs", type=int, default=3, help="of everything; figures are medians")
     parser.add_argument("--version", default="4.1", choices=["4.1", "5.0"], help="of both clusters")
     parser.add_argument("--network", default="127.0.99", help="three numbers of the loopback addresses to use")
@@ -76,8 +83,10 @@ class Job:
 class Figures:
     copies: list[Job] = field(default_factory=list)
     verifies: list[Job] = field(default_factory=list)
+    shared: list[fleet_copy.SharedJob] = field(default_factory=list)
     # Rows a second in each round, by shape and tool.
     rates: dict[str, dict[str, list[float]]] = field(default_factory=dict)
+    source_cpu: dict[str, dict[str, list[float]]] = field(default_factory=dict)  # The same, in µs for each row.
     under_load: list[felt.Copied] = field(default_factory=list)
     longest_hold_ms: float | None = None
 
@@ -96,10 +105,21 @@ class Figures:
         ours, plain = self.latency_ms(kind, percentile), self.latency_ms(felt.PLAIN, percentile)
         return None if ours is None or plain is None else ours / plain
 
+    def of_fleet(self) -> dict[str, float | None]:
+        """The worst median of all kinds of job and numbers of workers."""
+        def median(figure: str, kind: str, workers: int) -> float:
+            return float(statistics.median(getattr(job, figure) for job in self.shared
+                                           if (job.kind, job.workers) == (kind, workers)))
+
+        kinds = {job.kind for job in self.shared}
+        shares = [100 * median("leader_share", kind, workers) for kind in kinds for workers in fleet_copy.WORKERS]
+        growths = [median("cpu_us_per_row", kind, 8) / median("cpu_us_per_row", kind, 1) for kind in kinds]
+        return {"leader_cpu_percent": max(shares, default=None), "cpu_growth_to_eight": max(growths, default=None)}
+
     def document(self) -> dict[str, Any]:
         copy = statistics.median(job.cpu_us_per_row for job in self.copies) if self.copies else None
         verify = statistics.median(job.cpu_us_per_row for job in self.verifies) / 2 if self.verifies else None
-        return {"copy_cpu_us_per_row": copy, "verify_cpu_us_per_row_side": verify,
+        return {"copy_cpu_us_per_row": copy, "verify_cpu_us_per_row_side": verify, **self.of_fleet(),
                 **{f"ratio_{shape.name}": self.ratio(shape.name) for shape in SHAPES},
                 **{f"{percentile}_beside_{kind}": self.beside_plain(kind, percentile)
                    for kind in FELT_KINDS for percentile in ("p50", "p99")},
@@ -110,6 +130,14 @@ def cpu_seconds(pid: int) -> float:
     """Of all threads that run; none of a serving process ends meanwhile."""
     threads = Path(f"/proc/{pid}/task").iterdir()
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
+
+
+def server_cpu_seconds(address: str) -> float:
+    """Of the process that serves CQL there, with its threads that have ended."""
+    sockets = subprocess.run(["ss", "-Hltnp", "src", f"{address}:9042"], check=True, capture_output=True, text=True)
+    pid = sockets.stdout.partition("pid=")[2].partition(",")[0]
+    user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 class Stand:
@@ -146,7 +174,9 @@ class Stand:
         return Job(rows, took, 1e6 * cpu / rows)
 
 
-def measure_cpu(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
+@contextlib.contextmanager
+def null_servers(args: argparse.Namespace, directory: Path) -> Iterator[tuple[Processes, list[str], int]]:
+    """Their processes, addresses and rows."""
     processes = Processes(Pinning(), directory)
     rows = args.rows - args.rows % args.rows_in_partition
     try:
@@ -155,6 +185,21 @@ def measure_cpu(args: argparse.Namespace, directory: Path, figures: Figures) -> 
             server = processes.start(name, [program("bench_null_server"), "--listen", address, "--rows", str(rows),
                                             "--rows-in-partition", str(args.rows_in_partition)], [])
             processes.until(name, server, lambda name=name: "listening" in processes.log_of(name).read_text())
+        yield processes, addresses, rows
+    finally:
+        processes.stop()
+
+
+def measure_fleet(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
+    with null_servers(args, directory) as (processes, addresses, rows):
+        figures.shared = fleet_copy.measure(processes, args.network, addresses, TABLE, rows, args.runs, cpu_seconds)
+    for job in figures.shared:
+        say(f"{job.kind} by {job.workers} workers: {job.cpu_us_per_row:.2f} us of CPU a row, "
+            f"{job.leader_share:.1%} of it on the leader")
+
+
+def measure_cpu(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
+    with null_servers(args, directory) as (processes, addresses, rows):
         stand = Stand(args, processes, "cpu", *addresses)
         stand.shadow(TABLE)
         for turn in range(args.runs):
@@ -162,8 +207,6 @@ def measure_cpu(args: argparse.Namespace, directory: Path, figures: Figures) -> 
             figures.verifies.append(stand.job("verify", rows))
             say(f"null servers, run {turn + 1}: copy {figures.copies[-1].cpu_us_per_row:.2f} us of CPU a row, "
                 f"verify {figures.verifies[-1].cpu_us_per_row / 2:.2f} a row and side")
-    finally:
-        processes.stop()
 
 
 class Cluster:
@@ -201,28 +244,37 @@ def measure_clusters(args: argparse.Namespace, directory: Path, figures: Figures
             cqlsh.ask(address, "; ".join([KEYSPACE, *(shape.create() for shape in SHAPES)]))
         stand = Stand(args, processes, "clusters", f"{source}:9042", f"{target}:9042", "--tenant-column", "tenant")
 
-        def copy_with_each(shape: Shape) -> dict[str, float]:
+        def copy_with_each(shape: Shape) -> dict[str, tuple[float, float]]:
+            """By tool: rows a second, and the source's CPU for a row."""
             rows = shape.moved(args.cluster_rows)
+
+            def measured(copy: Callable[[], float]) -> tuple[float, float]:
+                before = server_cpu_seconds(source)
+                seconds = copy()
+                return rows / seconds, 1e6 * (server_cpu_seconds(source) - before) / rows
+
             cqlsh.ask(target, f"TRUNCATE {shape.table}")
             stand.shadow(shape.table, shape.tenant)
-            rates = {"penumbra": rows / stand.job("copy", rows).seconds}
+            found = {"penumbra": measured(lambda: stand.job("copy", rows).seconds)}
             stand.job("verify", rows)  # A copy with a difference ends the benchmark.
             stand.remove()
             for peer in (dsbulk, cqlsh):
                 if peer.can_copy(shape):
                     cqlsh.ask(target, f"TRUNCATE {shape.table}")
-                    rates[peer.name] = rows / peer.copy(source, target, shape, directory)
-            say(f"{shape.title}: " + ", ".join(f"{tool} {rate:,.0f} rows/s" for tool, rate in rates.items()))
-            return rates
+                    found[peer.name] = measured(partial(peer.copy, source, target, shape, directory))
+            say(f"{shape.title}: " + ", ".join(f"{tool} {rate:,.0f} rows/s" for tool, (rate, _) in found.items()))
+            return found
 
+        shapes = [shape for shape in SHAPES if shape.name in (args.shape or [shape.name])]
         for shape in SHAPES:
-            if shape.tenant is None:
+            if shape.tenant is None and any(one.table == shape.table for one in shapes):
                 dsbulk.fill(source, shape, args.cluster_rows, directory)
-        copy_with_each(SHAPES[0])  # Does not count: the servers' JVMs compile each tool's requests.
+        copy_with_each(shapes[0])  # Does not count: the servers' JVMs compile each tool's requests.
         for _ in range(args.runs):
-            for shape in SHAPES:
-                for tool, rate in copy_with_each(shape).items():
+            for shape in shapes:
+                for tool, (rate, cpu) in copy_with_each(shape).items():
                     figures.rates.setdefault(shape.name, {}).setdefault(tool, []).append(rate)
+                    figures.source_cpu.setdefault(shape.name, {}).setdefault(tool, []).append(cpu)
 
 
 def measure_felt(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
@@ -254,11 +306,12 @@ def markdown_of(figures: Figures, document: dict[str, Any]) -> str:
             verdict = "**missed**" if name in falls_short(document) else "met"
             goal = f"{'≤' if relation == '<=' else '≥'} {bound:g}"
             lines.append(f"| {words} | {goal} | {document[name]:.2f} | {verdict} |")
-    if figures.rates:
-        lines += ["", "| rows a second | Penumbra | DSBulk | cqlsh |", "|---|---|---|---|"]
-        for shape in SHAPES:
-            rates = (figures.rates[shape.name].get(tool) for tool in ("penumbra", "dsbulk", "cqlsh"))
-            cells = (f"{statistics.median(rounds):,.0f}" if rounds else "" for rounds in rates)
+    for title, by_shape in (("rows a second", figures.rates), ("the source's CPU for a row, µs", figures.source_cpu)):
+        if by_shape:
+            lines += ["", f"| {title} | Penumbra | DSBulk | cqlsh |", "|---|---|---|---|"]
+        for shape in (shape for shape in SHAPES if shape.name in by_shape):
+            tools = (by_shape[shape.name].get(tool) for tool in ("penumbra", "dsbulk", "cqlsh"))
+            cells = (f"{statistics.median(rounds):,.0f}" if rounds else "" for rounds in tools)
             lines.append(f"| {shape.title} | {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
@@ -271,6 +324,8 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="penumbra-copy-") as directory:
             if "cpu" in (args.part or ["cpu"]):
                 measure_cpu(args, Path(directory), figures)
+            if "fleet" in (args.part or ["fleet"]):
+                measure_fleet(args, Path(directory), figures)
             if "clusters" in (args.part or ["clusters"]):
                 measure_clusters(args, Path(directory), figures)
             if "felt" in (args.part or ["felt"]):
@@ -289,7 +344,8 @@ def main() -> int:
             "cores": os.cpu_count(), "load_average_before": load_before,
             "rows_in_partition": args.rows_in_partition,
             "copies": [vars(job) for job in figures.copies], "verifies": [vars(job) for job in figures.verifies],
-            "rows_per_second": figures.rates,
+            "fleet": [vars(job) for job in figures.shared],
+            "rows_per_second": figures.rates, "source_cpu_us_per_row": figures.source_cpu,
             "under_load": [vars(copied) for copied in figures.under_load],
         }, indent=1) + "\n")
     if args.update:

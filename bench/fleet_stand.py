@@ -39,10 +39,11 @@ class Proxy:
 class Fleet:
     """etcd on .20 of the network, the proxies on .21 and up."""
 
-    def __init__(self, processes: Processes, network: str, source: str, target: str, cores: list[int]) -> None:
+    def __init__(self, processes: Processes, network: str, source: str, target: str, cores: list[int],
+                 proxies: int = PROXIES) -> None:
         self.processes, self.source, self.target, self.cores = processes, source, target, cores
         self.etcd = f"{network}.20:2379"
-        self.proxies = [Proxy(f"proxy{number}", f"{network}.{21 + number}") for number in range(PROXIES)]
+        self.proxies = [Proxy(f"proxy{number}", f"{network}.{21 + number}") for number in range(proxies)]
         self._last_leader = self.proxies[0]
 
     def start(self) -> None:
@@ -77,7 +78,7 @@ class Fleet:
         for proxy in self.proxies:
             self.start_proxy(proxy)
 
-    def start_proxy(self, proxy: Proxy) -> None:
+    def start_proxy(self, proxy: Proxy, *flags: str) -> None:
         process = self.processes.start(
             proxy.name,
             [
@@ -99,6 +100,7 @@ class Fleet:
                 proxy.address,
                 "--shards",
                 "1",
+                *flags,
             ],
             self.cores,
         )

@@ -7,6 +7,7 @@
 
 #include "member/fleet_report.h"
 #include "member/founding.h"
+#include "member/lease_codec.h"
 
 namespace penumbra::app {
 
@@ -66,12 +67,14 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
     member::MembershipOptions options;
     options.self = self_;
     // Behind a load balancer all proxies advertise one address.
-    if (shown.ring->nodes().size() > 1) {
+    if (shown.ring->nodes().size() > 1 && !settings.worker()) {
         for (const auto& node : shown.ring->nodes()) options.seats.push_back(to_string(node.address));
     }
     options.address = {address.value(), admin_for_others(settings.admin(), address.value(), tls_.admin != nullptr),
                        to_string(options.seats.empty() ? address.value() : shown.ring->self().address),
                        std::move(version), shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
+    options.address.lease_protocol = member::kLeaseProtocol;
+    options.address.is_worker = settings.worker();
     options.tls = tls_.proxies;
     options.is_forced = settings.force();
     return options;
@@ -81,6 +84,12 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     auto& context = with_.emplace(std::move(services)).context;
     backlog_.emplace(member::Backlog::Stores{*context.journal, *records, *context.range_orders, *context.late_writes,
                                              *context.owed_schema});
+    const bool is_worker = with_->settings.worker();
+    if (is_worker && !backlog_->is_empty()) {
+        co_return fail(Errc::conflict,
+                       "--worker: the journal in --data has pending writes. Start this process without --worker until "
+                       "it has handed them to the leader");
+    }
     auto chosen = options(std::move(version));
     CO_TRY(auto of_member, std::move(chosen));
     auto done = co_await context.owed_schema->load();
@@ -89,7 +98,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     const auto by = Deadline::in(Shard::here().clock(), with_->settings.start_timeout());
     // A proxy that was added beside a single process must not begin with another state than that one has.
     std::optional<fleet::Record> first;
-    if (context.options.ring->lists_us_first()) first = member::first_record(state(), self_);
+    if (context.options.ring->lists_us_first() && !is_worker) first = member::first_record(state(), self_);
     for (;;) {
         done = co_await store_.require_record(first);
         if (done || done.error().code != Errc::not_found || by.passed(Shard::here().clock().now())) break;
@@ -100,13 +109,30 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     member::MemberProcess process;
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
     process.pending = [this] { return pending(); };
-    process.called = [this](fleet::MemberId from, Bytes part) { return receive(from, std::move(part)); };
+    process.called = [this](fleet::MemberId from, Bytes call) { return answer(from, std::move(call)); };
     membership_ = std::make_unique<member::Membership>(std::move(of_member), store_, with_->proxy, std::move(process));
     sender_.emplace(*membership_, *backlog_);
     context.on_message = [this](std::string body) { membership_->hear(std::move(body)); };
     context.on_call = [this](std::string body) { return membership_->answer_call(std::move(body)); };
     done = co_await membership_->start(by);
     co_return done;
+}
+
+Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
+    if (!member::is_lease_order(call)) {
+        auto received = co_await receive(from, std::move(call));
+        CO_TRY(std::move(received));
+        co_return std::string();
+    }
+    if (!leases_) co_return fail(Errc::unavailable, "this proxy is starting");
+    CO_TRY(auto order, member::decode_lease_order(call));
+    CO_TRY(const auto report, leases_->carry_out(std::move(order)));
+    co_return member::encode_lease_report(report);
+}
+
+void FleetNode::collect(metrics::MetricWriter& out) const {
+    out.counter("penumbra_leased_rows_total", "Rows that this proxy has copied or compared for the leader.",
+                leases_ ? leases_->rows() : 0);
 }
 
 Task<Status> FleetNode::receive(fleet::MemberId from, Bytes part) {
@@ -228,6 +254,13 @@ void FleetNode::serve(admin::AdminServer& admin, admin::ApiOptions api, std::fun
     gate_.spawn(run());
     watching_.spawn(watch_leader());
     usage_sender_.emplace(*membership_, *with_->context.usage).start();
+    sync::LeaseRunner::Options running;
+    running.shards = with_->background;
+    running.open_session = [this](routing::Side side) { return with_->context.cluster(side).session(); };
+    running.router = [this] { return with_->proxy.router(); };
+    running.reaches_both_clusters = [this] { return clusters_down().empty(); };
+    running.clock = proxy::lease_clock;
+    leases_.emplace(std::move(running)).start();
 }
 
 Task<void> FleetNode::watch_leader() {
@@ -430,6 +463,7 @@ Task<void> FleetNode::hand_over(Deadline by) {
 Task<void> FleetNode::leave(Deadline by) {
     if (!admin_) co_return;
     membership_->decline_lead();
+    leases_->decline();
     stop_.request();
     membership_->changed().notify_all();
     co_await gate_.drained();
@@ -442,6 +476,8 @@ Task<void> FleetNode::leave(Deadline by) {
         co_await send_journal();
     if (!backlog_->is_empty())
         log_.warn("this proxy stops with entries in its journal; start it again on the same disk");
+    // A lease that the leader has not taken back would hold up its range and close the gates.
+    co_await leases_->await_return(by.or_sooner(Deadline::in(Shard::here().clock(), fleet::kLease)));
     co_await usage_sender_->stop();
     watching_.close();
     membership_->changed().notify_all();
@@ -449,6 +485,7 @@ Task<void> FleetNode::leave(Deadline by) {
 }
 
 Task<void> FleetNode::stop() {
+    if (leases_) co_await leases_->stop();
     if (!membership_) co_return;
     // Late writes are known in memory only, so the next leader has to doubt their scopes.
     if (!backlog_->has_late_writes()) co_await membership_->resign(Deadline::in(Shard::here().clock(), fleet::kLease));

@@ -6,11 +6,12 @@
 #include "member/journal_receiver.h"
 #include "member/journal_sender.h"
 #include "member/usage_sender.h"
+#include "sync/lease/lease_runner.h"
 
 namespace penumbra::app {
 
 /// This process as one proxy of a fleet. It routes by the fleet's record, runs a Workflow while it leads, and hands its
-/// journal over while it follows. Control shard.
+/// journal over while it follows. It also runs the splits that a leader leases to it. Control shard.
 class FleetNode {
   public:
     /// Checks the settings and locks the data directory.
@@ -36,10 +37,12 @@ class FleetNode {
     Task<void> publish();
     Nanos clocks_ahead() const { return membership_->clocks_ahead(); }
     admin::AdminOptions::Fleet admin_view();
+    void collect(metrics::MetricWriter& out) const;
 
   private:
     Result<member::MembershipOptions> options(std::string version) const;
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
+    Task<Result<std::string>> answer(fleet::MemberId from, Bytes call);
     Task<Status> receive(fleet::MemberId from, Bytes part);
     routing::Closures closures() const;
     fleet::Scopes pending() const;
@@ -68,6 +71,7 @@ class FleetNode {
     std::unique_ptr<member::Membership> membership_;
     std::optional<member::JournalSender> sender_;
     std::optional<member::UsageSender> usage_sender_;
+    std::optional<sync::LeaseRunner> leases_;
     admin::AdminServer* admin_ = nullptr;
     admin::ApiOptions api_;
     std::function<void(const Error&)> fatal_;

@@ -48,7 +48,7 @@ Server::Server(const Settings& settings, Shard& control, Build build, std::size_
       client_files_(std::make_shared<ClientFiles>(open_files)),
       control_(control) {
     auto count = settings.shards();
-    if (count == 0) count = machine_.processors;
+    if (count == 0) count = settings.worker() ? 1 : machine_.processors;
     memory_ = memory_of(settings, count, machine_.memory);
     for (std::size_t i = 0; i < count; ++i) shards_.push_back(std::make_unique<Shard>(fmt::format("shard-{}", i)));
     for (auto& shard : shards_) {
@@ -57,7 +57,7 @@ Server::Server(const Settings& settings, Shard& control, Build build, std::size_
     }
 
     auto background = settings.background_shards();
-    if (background == 0) background = std::max<std::size_t>(machine_.processors / 4, 1);
+    if (background == 0) background = std::max<std::size_t>(machine_.processors / (settings.worker() ? 1 : 4), 1);
     for (std::size_t i = 0; i < background; ++i) {
         background_.push_back(std::make_unique<Shard>(i == 0 ? "background" : fmt::format("background-{}", i)));
         background_.back()->start();
@@ -73,6 +73,8 @@ Status Server::open_state() {
     TRY(place_, state_place(settings_.state(), settings_.data(), settings_.state_access, tls_.state));
     if (settings_.force() && settings_.reason().empty())
         return fail(Errc::invalid_argument, "--force requires --reason TEXT, which is kept in the audit log");
+    if (settings_.worker() && settings_.fleet_address().empty())
+        return fail(Errc::invalid_argument, "--worker requires --fleet-address, and the fleet's --state in etcd");
     place_.journal_is_lost = settings_.force();
     place_.retention = {settings_.job_retention(), settings_.audit_retention()};
     directory_ = place_.directory;
@@ -331,6 +333,7 @@ Task<Status> Server::start_workers() {
     auto ring = co_await look_up_ring(listen.value());
     CO_TRY(context_->options.ring, std::move(ring));
     choose_names(context_->options);
+    context_->options.refuses_clients = settings_.worker();
     context_->options.request_timeout = settings_.request_timeout();
     context_->options.schema_timeout = settings_.schema_timeout();
     context_->options.shadow_timeout = settings_.shadow_timeout();
@@ -448,6 +451,7 @@ Task<Status> Server::start_serving() {
     peers_->start();
     collectors_.add([this](metrics::MetricWriter& out) {
         if (const auto* running = workflow()) running->collect(out);
+        if (fleet_) fleet_->collect(out);
     });
     collectors_.add([this](metrics::MetricWriter& out) { collect_clients(out); });
     recent_answers_ = std::make_unique<proxy::RecentAnswers>(context_->answer_times);

@@ -38,13 +38,20 @@ Task<void> Workflow::open_background() {
         const auto open_both = [&] { return Sessions{open(routing::Side::source), open(routing::Side::target)}; };
         sessions_[i] = co_await call_on(*with_.background[i], open_both);
     }
-    const auto make_work = [this] {
+    auto leasing = fleet_ ? lease_links_.emplace(*fleet_).options() : sync::LeaseTable::Options();
+    const auto make_work = [this, &leasing] {
         auto made = std::make_unique<Background>();
         sync::Pacer::Sources measured;
         measured.application_latency = [times = context_.answer_times](routing::Side side) { return times->sum(side); };
         measured.round_trip = [this](routing::Side side) { return context_.cluster(side).round_trip(); };
         measured.limits = [this, slow = settings_.replay_slow()] { return sync::Window::Limits{allowed_p99_, slow}; };
         made->scanner = std::make_shared<sync::Scanner>(std::make_shared<sync::Pacer>(std::move(measured)), budget_);
+        if (fleet_) {
+            leasing.pacer = made->scanner->pacer();
+            leasing.late_writes = context_.late_writes;
+            made->leases = std::make_unique<sync::LeaseTable>(std::move(leasing));
+            made->leases->start();
+        }
         const auto awaits_schema = [pending = context_.owed_schema](routing::Side side) {
             const auto changes = pending->list(side);
             return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
@@ -137,7 +144,9 @@ control::MakeMover Workflow::movers() {
         sync::WorkOptions options;
         options.evidence = evidence_;
         options.replayed = work_->replayed;
-        const sync::ScanOptions scan{.scanner = work_->scanner, .parallelism = copy_parallelism_};
+        const sync::ScanOptions scan{.scanner = work_->scanner,
+                                     .parallelism = copy_parallelism_,
+                                     .lessor = work_->leases ? work_->leases->new_lessor() : nullptr};
         order.pace->set_default_rate(copy_rate_);
         std::vector<control::MoverShard> shards;
         shards.reserve(sessions_.size());
@@ -429,6 +438,7 @@ Task<void> Workflow::stop_commands() {
 }
 
 Task<Unit> Workflow::stop_replay() {
+    if (work_->leases) co_await work_->leases->stop();
     if (work_->audit) co_await work_->audit->stop();
     if (work_->watch) co_await work_->watch->stop();
     for (auto* replayer : {work_->to_target.get(), work_->to_source.get()}) {
@@ -441,6 +451,7 @@ Task<Unit> Workflow::stop_replay() {
 Task<void> Workflow::stop() {
     co_await stop_commands();
     is_replaying_ = false;
+    if (lease_links_) lease_links_->close();
     if (!work_) co_return;
     auto stopping = run_on<Unit>(*with_.background[0], [this] { return stop_replay(); });
     co_await std::move(stopping);

@@ -13,6 +13,7 @@
 #include "control/readiness/readiness.h"
 #include "control/readiness/usage_keeper.h"
 #include "control/set_aside.h"
+#include "member/lease_links.h"
 #include "member/membership.h"
 #include "proxy/proxy.h"
 #include "schema/schema_copy.h"
@@ -88,6 +89,7 @@ class Workflow {
         std::unique_ptr<sync::RowWatch> watch;
         std::unique_ptr<sync::WriteAudit> audit;
         std::unique_ptr<sync::Promoter> promoter;
+        std::unique_ptr<sync::LeaseTable> leases;  ///< null for a single process
     };
 
     Task<void> open_background();
@@ -109,6 +111,7 @@ class Workflow {
     proxy::ProxyContext& context_ = with_.context;
     sync::Evidence evidence_ = with_.evidence;  ///< with the WriteGuard of this workflow
     member::Membership* const fleet_;
+    std::optional<member::LeaseLinks> lease_links_;
     std::optional<control::StateStore> store_;
     std::vector<Sessions> sessions_;  ///< by background shard
     std::unique_ptr<Background> work_;

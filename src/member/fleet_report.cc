@@ -23,6 +23,7 @@ std::vector<FleetStatus::Proxy> proxies_of(Membership& membership, const StoreLi
         FleetStatus::Proxy proxy{fmt::format("{:08x}", id.value()), to_string(address.cql), address.admin,
                                  address.version, address.datacenter};
         proxy.is_self = id == member.self();
+        if (address.is_worker) continue;
         const bool leads = id == member.record().leader;
         // Followers do not talk to each other, so they go by the leases in etcd. Protocol 1 has none.
         const bool answers = proxy.is_self || (member.is_leader() ? peers.contains(id)
@@ -57,6 +58,9 @@ FleetStatus fleet_status(Membership& membership, const StoreLink& store, const s
     const auto& record = membership.member().record();
     const auto& view = store.view();
     FleetStatus status{record.term.value(), proxies_of(membership, store, own_down), {}, store.status()};
+    for (const auto& [id, address] : view.addresses) {
+        if (address.is_worker) status.workers.push_back(to_string(address.cql));
+    }
     for (const auto& [term, journal] : record.journals) {
         const auto address = view.addresses.find(journal.member);
         FleetStatus::Journal shown{address == view.addresses.end() ? fmt::format("{:08x}", journal.member.value())

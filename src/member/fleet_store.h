@@ -18,6 +18,8 @@ struct Address {
     std::string seat = {};  ///< its entry of --proxies, or else `cql`; one running proxy has it at a time
     std::string version = {};
     std::string datacenter = {};
+    int lease_protocol = 0;   ///< see kLeaseProtocol
+    bool is_worker = false;   ///< it only takes leases, and is no member
     bool is_present = false;  ///< it has renewed its etcd lease lately
 };
 using Addresses = std::map<fleet::MemberId, Address>;
@@ -39,7 +41,7 @@ Result<FleetCopy> decode_fleet_copy(std::string_view bytes);
 /// What a fleet has in etcd besides the rows of its state. Its keys, below /penumbra/NAME/fleet/:
 ///
 ///     record             fleet::Record (fleet/codec.h); each change compares its revision
-///     proxies/ID         Address
+///     proxies/ID         Address; that of a worker ends with its lease
 ///     present/ID         exists while the proxy renews its lease
 ///     secret             what the proxies know each other by
 ///     copies/fleet/ID    FleetCopy, uploaded by a proxy that finds etcd older than its disk

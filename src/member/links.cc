@@ -35,6 +35,7 @@ Bytes frame_of(BytesView body, const proxy::ForwardMark& mark) {
 struct Reply {
     Links::Peer peer;
     std::string error;
+    std::string result;
 };
 
 /// A proxy of protocol 1 names no cluster, and so counts as one that reaches both.
@@ -50,6 +51,7 @@ Result<Reply> decode_reply(const Result<Bytes>& bytes) {
             if (name == proxy::kClustersDownOption)
                 reply.peer.clusters_down.push_back(value == to_string(routing::Side::source) ? routing::Side::source
                                                                                              : routing::Side::target);
+            if (name == proxy::kFleetResultOption) reply.result += value;
             if (name != proxy::kFleetReplyOption) continue;
             reply.peer.protocol = fleet::Protocol::v2;
             reply.error = value;
@@ -165,26 +167,39 @@ Task<Status> Links::call(fleet::MemberId to, Bytes payload) {
         co_return fail(Errc::unsupported, "the other proxy runs an older version");
     auto& link = links_.at(to);
     if (std::exchange(link.is_calling, true)) co_return fail(Errc::overloaded, "another call is in progress");
-    auto done = co_await call_over(&link, std::move(payload));
+    auto done = co_await call_over(&link.for_calls, to, std::move(payload));
     link.is_calling = false;
-    co_return done;
+    CO_TRY(std::move(done));
+    co_return ok();
 }
 
-Task<Status> Links::call_over(Link* link, Bytes payload) {
+Links::Channel::~Channel() {
+    close();
+    if (connection_) Shard::here().dispose(std::move(connection_));
+}
+
+void Links::Channel::close() {
+    is_closed_ = true;
+    if (connection_) connection_->close({Errc::shutting_down, "closed by this proxy"});
+}
+
+Task<Result<std::string>> Links::call_over(Channel* channel, fleet::MemberId to, Bytes payload) {
     constexpr Nanos kCallTimeout = 4s;
-    auto connected = co_await connect(&link->for_calls, link->address);
+    auto& connection = channel->connection_;
+    auto connected = co_await connect(&connection, links_.at(to).address);
     CO_TRY(std::move(connected));
+    if (channel->is_closed_) co_return fail(Errc::shutting_down, "closed by this proxy");
     auto body = envelope();
     body.insert(body.end(), payload.begin(), payload.end());
     auto frame = frame_of(body, proxy::kCallMark);
     const auto answered =
-        co_await link->for_calls->call(std::move(frame), Deadline::in(Shard::here().clock(), kCallTimeout));
+        co_await connection->call(std::move(frame), Deadline::in(Shard::here().clock(), kCallTimeout));
     auto decoded = decode_reply(answered);
-    if (!decoded) link->for_calls->close(decoded.error());
-    CO_TRY(const auto reply, std::move(decoded));
+    if (!decoded) connection->close(decoded.error());
+    CO_TRY(auto reply, std::move(decoded));
     if (reply.peer.protocol == fleet::Protocol::v1 || !reply.error.empty())
         co_return fail(Errc::unavailable, reply.error);
-    co_return ok();
+    co_return std::move(reply.result);
 }
 
 Task<void> Links::stop() {
@@ -192,7 +207,7 @@ Task<void> Links::stop() {
     stop_.request();
     co_await gate_.drained();
     for (auto& [member, link] : links_) {
-        for (auto* connection : {&link.connection, &link.for_calls}) {
+        for (auto* connection : {&link.connection, &link.for_calls.connection_}) {
             if (!*connection) continue;
             (*connection)->close({Errc::shutting_down, "closed by this proxy"});
             Shard::here().dispose(std::move(*connection));

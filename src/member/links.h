@@ -33,6 +33,22 @@ class Links {
     /// Returns when the receiver has carried it out. It has a connection of its own, so it delays no beat.
     /// Errc::overloaded while another call to that proxy is under way.
     Task<Status> call(fleet::MemberId to, Bytes payload);
+    /// A connection for calls to one proxy, one call at a time.
+    class Channel {
+      public:
+        Channel() = default;
+        Channel(const Channel&) = delete;
+        ~Channel();
+        /// Fails the present call and all later ones.
+        void close();
+
+      private:
+        friend class Links;
+        std::unique_ptr<cluster::Connection> connection_;
+        bool is_closed_ = false;
+    };
+    /// A call with a result, to a proxy that is known to understand it.
+    Task<Result<std::string>> call_over(Channel* channel, fleet::MemberId to, Bytes payload);
     Task<void> stop();
 
     struct Peer {
@@ -61,9 +77,8 @@ class Links {
         bool is_calling = false;
         SteadyTime replied_at = {};
         std::optional<Peer> peer = {};  ///< known from the first reply on a connection
-        std::unique_ptr<cluster::Connection> for_calls = {};
+        Channel for_calls;
     };
-    Task<Status> call_over(Link* link, Bytes payload);
     static Task<void> deliver(Links* self, fleet::MemberId to);
     Task<Status> connect(std::unique_ptr<cluster::Connection>* connection, Endpoint address);
     Bytes envelope() const;

@@ -54,10 +54,11 @@ Task<Status> Membership::start(Deadline by) {
         input_done();
     };
     listener.refreshed = [this] { see_proxies(); };
+    if (options_.address.is_worker) decline_lead();
     store_.start(options_.address, std::move(listener));
     gate_.spawn(announcer_.run(&stop_));
     tick();
-    const auto has_place = [this] { return settled_ && standing_->is_member(); };
+    const auto has_place = [this] { return settled_ && (standing_->is_member() || options_.address.is_worker); };
     const bool joined = co_await changed_.wait_until(by, has_place);
     if (!joined) co_return fail(no_place());
     log_.info(was_leader_ ? "this proxy leads its fleet" : "this proxy follows the leader of its fleet",
@@ -67,6 +68,7 @@ Task<Status> Membership::start(Deadline by) {
 
 Error Membership::no_place() const {
     if (const auto etcd = store_.status(); !etcd.error.empty()) return {Errc::unavailable, etcd.error};
+    if (options_.address.is_worker) return {Errc::timeout, "the fleet has had no leader yet; start its proxies first"};
     std::vector<std::string> members;
     for (const auto& [id, address] : store_.view().addresses) {
         if (member_.record().has(id)) members.push_back(to_string(address.cql));
@@ -171,12 +173,12 @@ void Membership::hear(std::string body) {
     });
 }
 
-Task<Status> Membership::answer_call(std::string body) {
-    return run_on<Status>(control_,
-                          [this, body = std::move(body)]() mutable { return carry_out_call(std::move(body)); });
+Task<Result<std::string>> Membership::answer_call(std::string body) {
+    return run_on<Result<std::string>>(
+        control_, [this, body = std::move(body)]() mutable { return carry_out_call(std::move(body)); });
 }
 
-Task<Status> Membership::carry_out_call(std::string body) {
+Task<Result<std::string>> Membership::carry_out_call(std::string body) {
     auto read = links_->read(body);
     CO_TRY(const auto heard, std::move(read));
     auto calling = process_.called(heard.from, Bytes(heard.payload.begin(), heard.payload.end()));
@@ -211,6 +213,10 @@ void Membership::input_done() {
     tell_shards();
     announcer_.allow_confirmed();
     changed_.notify_all();
+}
+
+void Membership::carry_out(const fleet::Send& send) {
+    if (!options_.address.is_worker) links_->send(send.to, send.message);
 }
 
 void Membership::see_lead() {
@@ -254,8 +260,9 @@ void Membership::see_changes() {
 std::optional<Address> Membership::leader() const {
     const auto& addresses = store_.view().addresses;
     const auto found = addresses.find(member_.record().leader);
-    return found != addresses.end() && member_.hears_leader(lease_clock()) ? std::optional(found->second)
-                                                                           : std::nullopt;
+    if (found == addresses.end()) return std::nullopt;
+    const bool is_heard = options_.address.is_worker ? found->second.is_present : member_.hears_leader(lease_clock());
+    return is_heard ? std::optional(found->second) : std::nullopt;
 }
 
 proxy::FleetPart Membership::part() {

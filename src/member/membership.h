@@ -35,13 +35,15 @@ struct MemberProcess {
     /// The scopes with entries in this proxy's journal.
     std::function<fleet::Scopes()> pending;
     /// Carries out a Links::call() of another proxy.
-    std::function<Task<Status>(fleet::MemberId, Bytes)> called;
+    std::function<Task<Result<std::string>>(fleet::MemberId, Bytes)> called;
 };
 
 /// This proxy in its fleet: carries out what fleet::Member decides. Lives on the control shard.
 ///
 /// Each answer of the store, each message and each beat is an input of the Member; what it wants done is done here, and
 /// what it allows is told to the proxy's shards (proxy::Standing, proxy::FleetPart).
+///
+/// A worker stays outside the protocol. It only follows the record, so its loss delays no lease and no change of phase.
 class Membership final : public control::Others {
   public:
     Membership(MembershipOptions options, StoreLink& store, proxy::Proxy& proxy, MemberProcess process);
@@ -61,7 +63,7 @@ class Membership final : public control::Others {
 
     /// The body of a marked OPTIONS that came to this proxy. Any shard.
     void hear(std::string body);
-    Task<Status> answer_call(std::string body);
+    Task<Result<std::string>> answer_call(std::string body);
 
     /// Returns when every possible successor knows which scopes are in our journal.
     Task<Status> announce_pending();
@@ -73,6 +75,7 @@ class Membership final : public control::Others {
     Condition& changed() { return changed_; }
     /// From start() on.
     Links& links() { return *links_; }
+    const Addresses& addresses() const { return store_.view().addresses; }
     const std::shared_ptr<proxy::Standing>& standing() const { return standing_; }
     const MembershipOptions& options() const { return options_; }
     bool has_given_up() const { return gave_up_; }
@@ -104,7 +107,7 @@ class Membership final : public control::Others {
 
     void tick();
     void input_done();
-    void carry_out(const fleet::Send& send) { links_->send(send.to, send.message); }
+    void carry_out(const fleet::Send& send);
     void carry_out(const fleet::Ask& ask) { store_.ask(ask); }
     void carry_out(const fleet::Settle& settle);
     void carry_out(const fleet::Hold& hold);
@@ -120,7 +123,7 @@ class Membership final : public control::Others {
     Task<void> settle();
     Task<Status> settle_all();
     Task<Status> drain(Deadline by);
-    Task<Status> carry_out_call(std::string body);
+    Task<Result<std::string>> carry_out_call(std::string body);
 
     const MembershipOptions options_;
     StoreLink& store_;

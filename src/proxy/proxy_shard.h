@@ -82,6 +82,7 @@ struct ProxyOptions {
     std::size_t max_in_flight_per_client = 2048;
     std::size_t max_unsent_per_client = 4u << 20;  ///< bytes; past it nothing more is read from that client
     cql::ProtocolVersion newest_version = cql::ProtocolVersion::v5;  ///< clients are offered none above
+    bool refuses_clients = false;                                    ///< a fleet's worker listens only for its leader
     LoginPolicy logins;
     Durability durability = Durability::acked;
     OnShadowFailure on_shadow_failure = OnShadowFailure::journal;
@@ -129,8 +130,8 @@ struct ProxyContext {
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
     /// any shard; empty where there is no fleet.
     std::function<void(std::string)> on_message = {};
-    /// The same for a message with kCallMark.
-    std::function<Task<Status>(std::string)> on_call = {};
+    /// The same for a message with kCallMark. Its result must be ASCII.
+    std::function<Task<Result<std::string>>(std::string)> on_call = {};
     cql::ddl::Options ddl[2];  ///< by the Side that schema changes are translated for
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }

@@ -116,6 +116,7 @@ json::object fleet_json(const FleetStatus& fleet) {
     return {{"term", fleet.term},
             {"leader", leader ? json::value(leader->address) : json::value()},
             {"proxies", std::move(proxies)},
+            {"workers", json::array(fleet.workers.begin(), fleet.workers.end())},
             {"journals", std::move(journals)},
             {"etcd", std::move(etcd)},
             {"problems", problems_of(fleet)}};

@@ -58,7 +58,8 @@ Result<proxy::ProxyRingPtr> proxy_ring(const Settings& settings, const Endpoint&
     }
     self.rack = settings.rack();
     std::vector<proxy::ProxyNode> others;
-    for (const auto& text : settings.proxies()) {
+    // A worker may share the proxies' settings file, and is no node.
+    for (const auto& text : settings.worker() ? std::vector<std::string>() : settings.proxies()) {
         const auto named = text.substr(0, text.find(';'));
         const auto address = address_of(named, self.address.port(), look_up);
         if (!address) return fail(address.error().in("--proxies"));

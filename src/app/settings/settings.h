@@ -455,6 +455,10 @@ struct Settings {
                                                "ADDRESS[:PORT] at which other proxies reach this one's listen port. It "
                                                "makes the proxy a member of the fleet that shares its state in etcd.",
                                                ""};
+    config::Setting<bool> worker{registry, "worker",
+                                 "Join the fleet only to copy and verify. The process serves no client and never "
+                                 "leads. It requires fleet-address.",
+                                 false};
 
   private:
     Group operation_{registry, "Operation"};

@@ -29,7 +29,9 @@ std::string proxy_table(const json::value& fleet, const Terminal& terminal) {
                    first_names(list(proxy, "clusters_down"))});
         if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red();
     }
-    return table.str() + "* served this request\n";
+    const auto& workers = list(fleet, "workers");
+    return table.str() + "* served this request\n" +
+           (workers.empty() ? "" : fmt::format("Workers: {}\n", first_names(workers)));
 }
 
 std::string journal_table(const json::value& fleet) {

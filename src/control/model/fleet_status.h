@@ -45,6 +45,7 @@ struct FleetStatus {
     std::vector<Proxy> proxies = {};  ///< none has the role `leader` while no leader is heard
     std::vector<Journal> journals = {};
     Etcd etcd = {};
+    std::vector<std::string> workers = {};  ///< their addresses
 };
 
 }  // namespace penumbra::control

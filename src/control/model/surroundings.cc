@@ -125,6 +125,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         scan.checkpoint = order.checkpoint;
         scan.pace = order.pace;
         scan.sample = order.sample;
+        if (is_cleanup) scan.lessor = nullptr;
         const bool is_resumed = !order.checkpoint->tables().empty();
         switch (order.kind) {
             case JobKind::copy:

@@ -349,6 +349,11 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
         reply_error(stream, cql::ErrorCode::protocol_error, unexpected(cql::Opcode::startup));
         return;
     }
+    if (shard_.options().refuses_clients) {
+        reply_error(stream, cql::ErrorCode::server_error,
+                    "this Penumbra process is a worker, which only copies and verifies; connect to a proxy");
+        return;
+    }
     if (!startup.value().option("CQL_VERSION")) {
         reply_error(stream, cql::ErrorCode::protocol_error, "Missing value CQL_VERSION in STARTUP message");
         return;

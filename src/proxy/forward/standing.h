@@ -22,6 +22,8 @@ inline SteadyTime lease_clock() {
 constexpr std::string_view kClustersDownOption = "PENUMBRA_CLUSTERS_DOWN";
 /// In the same reply, from protocol 2 on: the result of a call. It is empty for success.
 constexpr std::string_view kFleetReplyOption = "PENUMBRA_FLEET_REPLY";
+/// In the same reply: what a call returns, in pieces that each fit into a CQL string.
+constexpr std::string_view kFleetResultOption = "PENUMBRA_FLEET_RESULT";
 
 /// Goes with a forwarded request: it is for the leader of that term, and was sent when that round of beats was new.
 struct ForwardMark {

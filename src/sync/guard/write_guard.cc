@@ -118,6 +118,8 @@ std::shared_ptr<const routing::Router> WriteGuard::router() const {
 
 Result<WritePermit> WriteGuard::permit(const WritePurpose& purpose, std::span<const WrittenRow> rows) const {
     if (INJECT("sync.forget_guard")) return WritePermit();
+    if (options_.has_lease && !options_.has_lease() && !INJECT("sync.write_without_lease"))
+        return fail(withheld("the leader has not renewed the lease of these rows"));
     const auto now = router();
     if (!now && needs_router_) return fail(withheld("the routes are not loaded yet"));
     TRY(now ? check_rows(*now, purpose, rows) : check_by_shape(purpose, rows));

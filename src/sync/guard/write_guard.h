@@ -81,6 +81,8 @@ class WriteGuard {
         /// Whether the scope's shadow has been proven whole without a break since the rows were read. Called on a
         /// background shard. Empty means true.
         std::function<Task<bool>(routing::ScopeId, std::int64_t read_at_micros)> confirm_proof = {};
+        /// Whether a member's lease on its split holds now. Any thread. Empty means true.
+        std::function<bool()> has_lease = {};
     };
 
     /// For work without a control plane. Until it gets a router, it goes by the caller's own primary and scope.

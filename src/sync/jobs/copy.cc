@@ -159,6 +159,22 @@ Result<std::vector<ShapePtr>> new_tables(const Pair& pair, std::set<std::string>
 
 }  // namespace
 
+Task<Status> copy_leased_split(SplitRun* run, LeaveRow leave) {
+    auto reader = run->read_primary();
+    while (reader.needs_page()) {
+        co_await reader.wait_for_budget();
+        auto copied = co_await copy_page(run, &reader);
+        CO_TRY(const auto page, std::move(copied));
+        for (const auto& row : page.wholes) {
+            CO_TRY(leave(row.key));
+        }
+        run->count(page.rows);
+        if (page.last && !reader.has_holes()) run->advance(*page.last);
+    }
+    run->close(reader, run->work.pair.primary);
+    co_return ok();
+}
+
 Copy::Copy(Pair pair, WorkOptions options, ScanOptions scan)
     : pair_(std::move(pair)), options_(std::move(options)), scan_(std::move(scan)) {
     options_.note = &note_;

@@ -10,6 +10,9 @@
 
 namespace penumbra::sync {
 
+/// A member's part of a copy: the cells of one split. It leaves the rows with lists.
+Task<Status> copy_leased_split(SplitRun* run, LeaveRow leave);
+
 /// Brings everything of a scope from the primary to the shadow, with original write times and what is left of each TTL,
 /// while clients write. Start it once every write of the scope is shadowed: what is older it finds, what is newer wins.
 /// Running it again does no harm. Lives on the shard of the pair; only snapshot() is for any thread.

@@ -44,7 +44,22 @@ Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance) {
     co_return compared;
 }
 
+Task<Status> leave_all(const LeaveRow* leave, std::vector<RowKey> keys) {
+    for (const auto& key : keys) {
+        CO_TRY((*leave)(key));
+    }
+    co_return ok();
+}
+
 }  // namespace
+
+Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
+    Reconciler reconciler(run->work, VerifyOptions().expiry_tolerance, Fix::report);
+    auto examiner = examiner_of(reconciler, run->split.shape);
+    examiner.examine = [&leave](std::vector<RowKey> keys) { return leave_all(&leave, std::move(keys)); };
+    auto compared = co_await compare_split(run, &examiner);
+    co_return compared;
+}
 
 Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), options_(std::move(options)) {
     options_.work.note = &note_;

@@ -23,6 +23,9 @@ struct VerifyOptions {
     Seconds expiry_tolerance{5};
 };
 
+/// A member's part of a verify: the first comparison of one split. It leaves the rows that may differ.
+Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave);
+
 /// Compares a scope on both clusters: each cell's value, write time and expiry. What differs is looked at again,
 /// without requests in between, before it counts. With repair the shadow is then made equal, and a row counts as
 /// repaired once it was read again. Lives on the shard of the pair; only snapshot() is for any thread.

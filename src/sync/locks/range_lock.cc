@@ -34,6 +34,11 @@ std::uint64_t RangeLock::next_ticket() const {
     return next_ticket_;
 }
 
+std::uint64_t RangeLock::oldest_ticket() const {
+    const std::lock_guard lock(mutex_);
+    return holders_.empty() ? next_ticket_ : holders_.begin()->first;
+}
+
 Task<Status> RangeLock::wait_for_holders(Range range, Deadline by, StopSignal* stop) {
     const auto ticket = next_ticket();
     for (;;) {

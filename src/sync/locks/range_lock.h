@@ -57,10 +57,14 @@ class RangeLock {
     /// out an outage. Errc::cancelled after `stop`.
     Task<Status> wait_for_holders(Range range, Deadline by, StopSignal* stop);
 
+    /// Each holder has a ticket, in the order in which they came.
+    std::uint64_t next_ticket() const;
+    /// All holders with a lower ticket have released their ranges.
+    std::uint64_t oldest_ticket() const;
+
   private:
     void release(std::uint64_t ticket);
     bool is_held(const Range& range, std::uint64_t before_ticket) const;
-    std::uint64_t next_ticket() const;
 
     Notifier released_;
     mutable std::mutex mutex_;

@@ -74,8 +74,8 @@ struct Report {
     std::uint64_t future_cells = 0;   ///< of the primary: see note_future_cells()
     std::uint64_t retries = 0;
     std::uint64_t foreign_bytes = 0;  ///< of rows that were read and belong to other tenants
-    std::uint64_t filters_refused = 0;  ///< see RowStream::Filter
-    Nanos read_time{0};                 ///< the sum over all pages
+    std::uint64_t filters_refused = 0;                          ///< see RowStream::Filter
+    Nanos read_time{0};                                         ///< the sum over all pages
     std::array<std::uint64_t, kDifferenceKindCount> by_kind{};  ///< of `differences`
     ReadCounts read;                                            ///< of a whole scan; add() leaves it
     double sample = 1;                                          ///< the share of the partitions that a verify compares

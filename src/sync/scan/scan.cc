@@ -94,9 +94,8 @@ Task<void> Scan::dispatch() {
             }
         }
         const auto allowed = allowed_splits();
-        std::size_t place = 0;
-        for (const auto& running : running_) running.budget->set_paused(++place > std::max<std::size_t>(allowed, 1));
-        while (status_ && !work_.stop.requested() && running_.size() + key_reads_ < allowed && start_next()) continue;
+        pause_surplus(allowed);
+        while (status_ && !work_.stop.requested() && has_room(allowed) && start_next()) continue;
 
         const auto is_done = [](const Table& table) { return table.scan().is_done(); };
         const bool is_over = is_retrying_ ? retries_.empty() : std::ranges::all_of(tables_, is_done);
@@ -121,13 +120,31 @@ void Scan::set_active(bool is_active) {
     }
 }
 
-std::size_t Scan::allowed_splits() {
+Scan::Allowed Scan::allowed_splits() {
     const auto order = options_.pace->now();
     const auto own_limit = is_retrying_ ? 1 : order.parallelism.value_or(options_.parallelism);
     if (work_.is_job()) set_active(!order.paused);
-    if (work_.is_job() && order.paused) return 0;
+    if (work_.is_job() && order.paused) return {};
     share_ = work_.is_job() ? options_.scanner->share_of_job() : options_.scanner->share_of_resync();
-    return own_limit == 0 ? share_.splits : std::min<std::size_t>(own_limit, share_.splits);
+    // The pacer still sees the latency of all requests, so it takes back what the clusters cannot bear.
+    const auto members = std::max<std::size_t>(options_.lessor ? options_.lessor->members() : 0, 1);
+    const auto in_all = std::min<std::size_t>(own_limit == 0 ? SIZE_MAX : own_limit, members * share_.splits);
+    return {std::min(in_all, share_.splits), in_all};
+}
+
+void Scan::pause_surplus(Allowed allowed) {
+    std::size_t here = 0, in_all = 0;
+    for (const auto& running : running_) {
+        const bool fits = in_all == 0 || (in_all < allowed.in_all && (running.is_leased || here < allowed.here));
+        running.budget->set_paused(!fits);
+        in_all += fits ? 1 : 0;
+        here += fits && !running.is_leased ? 1 : 0;
+    }
+}
+
+bool Scan::has_room(Allowed allowed) const {
+    const auto here = static_cast<std::size_t>(std::ranges::count(running_, false, &Running::is_leased));
+    return here + key_reads_ < allowed.here && running_.size() + key_reads_ < allowed.in_all;
 }
 
 /// Each table is sampled first, so that there is an estimate early. Then the tables are read one after another, so that
@@ -235,6 +252,59 @@ Task<Status> Scan::complete(Running* running) {
 }
 
 Task<Scan::Attempt> Scan::attempt(Running* running) {
+    if (may_lease(*running)) {
+        auto leased = co_await attempt_by_lease(running);
+        if (leased) co_return std::move(*leased);
+        running->progress.restart();
+    }
+    auto tried = co_await attempt_on_worker(running, &running->split, &running->progress);
+    co_return tried;
+}
+
+bool Scan::may_lease(const Running& running) const {
+    // A page that outlives a tombstone needs a repair, which only this process may make.
+    constexpr Seconds kMinGcGrace{600};
+    constexpr std::size_t kUselessLeasesAllowed = 8;
+    const auto& shape = *running.split.shape;
+    const auto& table = *running.table;
+    return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
+           (reads_ == Reads::both || shape.gc_grace() >= kMinGcGrace) &&
+           table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);
+}
+
+Task<std::optional<Scan::Attempt>> Scan::attempt_by_lease(Running* running) {
+    using State = Lessor::Result::State;
+    auto& table = *running->table;
+    running->is_leased = true;
+    auto leasing = options_.lessor->run({&work_, reads_, &running->split, &running->progress, running->budget,
+                                         work_.options.writes_in_flight * share_.writes, table.page_rows});
+    auto result = co_await std::move(leasing);
+    running->is_leased = false;
+    changed_->notify();
+    Attempt done;
+    if (work_.stop.requested() && result.state != State::done) {
+        done.status = fail(Errc::cancelled, "stopped");
+        co_return done;
+    }
+    if (result.state == State::failed) co_return std::nullopt;
+    ++table.leases;
+    if (result.state == State::too_many_left || 2 * result.left.size() > result.report.rows) ++table.useless_leases;
+    if (result.state == State::too_many_left) co_return std::nullopt;
+    table.page_rows = result.page_rows;
+    if (!result.left.empty()) {
+        auto left = running->split;
+        left.partitions = std::move(result.left);
+        SplitProgress uncounted;
+        done = co_await attempt_on_worker(running, &left, &uncounted);
+        // The member has counted these rows.
+        done.report.rows = done.report.cells = done.report.future_cells = 0;
+        done.report.expired = done.report.collections_without_times = 0;
+    }
+    done.report.add(std::move(result.report));
+    co_return done;
+}
+
+Task<Scan::Attempt> Scan::attempt_on_worker(Running* running, const Split* split, SplitProgress* progress) {
     auto& worker = *std::ranges::min_element(workers_, {}, &Worker::splits);
     const auto& own = work_.pair;
     Pair pair{worker.helper.from, worker.helper.to,  own.traffic, own.range_lock,       own.scope_id,
@@ -249,8 +319,8 @@ Task<Scan::Attempt> Scan::attempt(Running* running) {
     given.patience_for_ends = patience;
     given.page_rows = running->table->page_rows;
     UniqueFunction<Task<Attempt>()> task = [pair = std::move(pair), options = std::move(options), stop,
-                                            handler = &handler_, running, given = std::move(given)]() mutable {
-        return attempt_here(std::move(pair), std::move(options), stop, handler, running, std::move(given));
+                                            handler = &handler_, split, progress, given = std::move(given)]() mutable {
+        return attempt_here(std::move(pair), std::move(options), stop, handler, split, progress, std::move(given));
     };
     ++worker.splits;
     auto tried = co_await run_on<Attempt>(*worker.helper.shard, std::move(task));
@@ -261,12 +331,12 @@ Task<Scan::Attempt> Scan::attempt(Running* running) {
 }
 
 Task<Scan::Attempt> Scan::attempt_here(Pair pair, WorkOptions options, StopSignal* stop, const Handler* handler,
-                                       Running* running, Attempt attempt) {
+                                       const Split* split, SplitProgress* progress, Attempt attempt) {
     Work work(std::move(pair), std::move(options), *stop);
-    const auto& name = running->split.shape->cql_name();
+    const auto& name = split->shape->cql_name();
     work.patience_for_ends = attempt.patience_for_ends;
     work.from.page_rows(name) = work.to.page_rows(name) = attempt.page_rows;
-    SplitRun run(work, running->split, &running->progress);
+    SplitRun run(work, *split, progress);
     auto handling = (*handler)(&run);
     attempt.status = co_await std::move(handling);
     attempt.patience_for_ends = work.patience_for_ends;

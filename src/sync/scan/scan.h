@@ -11,6 +11,7 @@
 
 #include "runtime/gate.h"
 #include "runtime/permits.h"
+#include "sync/scan/lessor.h"
 #include "sync/scan/live_tables.h"
 #include "sync/scan/progress_meter.h"
 #include "sync/scan/scan_options.h"
@@ -19,6 +20,7 @@ namespace penumbra::sync {
 
 /// Runs a handler over all rows of some tables, split by split. Copy, verify, range resync and the row watch differ
 /// only in their handlers. Lives on the scanner's shard; handlers also run on the helpers' shards.
+/// With a Lessor, other processes run the splits, and the handler gets only what they leave.
 ///
 /// A job follows schema changes. It retries what a cluster could not read after all other splits, one at a time, and
 /// then counts it in Report::unread. Any other scan fails in both cases, and its caller retries from the checkpoint.
@@ -39,6 +41,7 @@ class Scan {
         std::size_t key_reads = 0;  ///< of this scan, also those that wait for the budget
         std::int32_t page_rows = 0;
         std::uint64_t bytes_read = 0, differences = 0, repaired = 0;
+        std::size_t leases = 0, useless_leases = 0;  ///< that have ended; the latter left most rows to this process
         TableScan& scan() const { return subscription->table; }
     };
     /// A shard that runs splits. Only that shard uses `stop` and `write_bytes`.
@@ -56,6 +59,7 @@ class Scan {
         std::shared_ptr<ReadBudget> budget = std::make_shared<ReadBudget>();
         std::uint64_t checkpointed_rows = 0;
         std::uint64_t foreign_bytes = 0;
+        bool is_leased = false;
     };
     /// What crosses to the split's shard and back.
     struct Attempt {
@@ -73,7 +77,14 @@ class Scan {
     Status add_table(ShapePtr shape);
     /// Starts splits and key reads until all tables are done.
     Task<void> dispatch();
-    std::size_t allowed_splits();
+    /// How many splits and key reads may run at once.
+    struct Allowed {
+        std::size_t here = 0;
+        std::size_t in_all = 0;
+    };
+    Allowed allowed_splits();
+    void pause_surplus(Allowed allowed);
+    bool has_room(Allowed allowed) const;
     /// Starts one split or key read. Returns false if there is none.
     bool start_next();
     bool start_in(Table& table);
@@ -88,8 +99,12 @@ class Scan {
     /// Repeats the split while its table changes. An error ends the scan.
     Task<Status> complete(Running* running);
     Task<Attempt> attempt(Running* running);
+    bool may_lease(const Running& running) const;
+    /// Nothing if this process must run the whole split.
+    Task<std::optional<Attempt>> attempt_by_lease(Running* running);
+    Task<Attempt> attempt_on_worker(Running* running, const Split* split, SplitProgress* progress);
     static Task<Attempt> attempt_here(Pair pair, WorkOptions options, StopSignal* stop, const Handler* handler,
-                                      Running* running, Attempt attempt);
+                                      const Split* split, SplitProgress* progress, Attempt attempt);
     /// Records the tokens that were not read, or queues them for a retry.
     void leave_unread(const Running& running, const TokenRange& range, routing::Side side, std::string key,
                       const Error& why);

@@ -20,6 +20,8 @@ struct Helper {
     GuardedSession to;
 };
 
+class Lessor;
+
 struct ScanOptions {
     std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
     std::shared_ptr<JobPace> pace = std::make_shared<JobPace>();
@@ -28,6 +30,7 @@ struct ScanOptions {
     std::vector<Helper> helpers = {};
     TokenRange range = {};
     double sample = 1;  ///< the share of each table's partitions that is read, chosen at random
+    std::shared_ptr<Lessor> lessor = nullptr;  ///< only for a copy or a verify
 };
 
 }  // namespace penumbra::sync

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <vector>
@@ -46,6 +47,9 @@ class SplitProgress {
     mutable std::mutex mutex_;
     Position position_;
 };
+
+/// Takes a row that the handler of a leased split must leave to the leader. An error ends the split.
+using LeaveRow = std::function<Status(const RowKey&)>;
 
 /// One pass over a split, with a Work of its own. The work's report therefore describes this split alone.
 class SplitRun {

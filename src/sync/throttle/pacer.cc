@@ -8,9 +8,13 @@
 
 namespace penumbra::sync {
 
-void Pacer::record(routing::Side side, Nanos took) {
+void Pacer::record(routing::Side side, Nanos took, std::uint64_t requests) {
     cluster(side).nanos.fetch_add(took.count(), std::memory_order_relaxed);
-    cluster(side).requests.fetch_add(1, std::memory_order_relaxed);
+    cluster(side).requests.fetch_add(requests, std::memory_order_relaxed);
+}
+
+Pacer::Recorded Pacer::take(routing::Side side) {
+    return {Nanos(cluster(side).nanos.exchange(0)), cluster(side).requests.exchange(0)};
 }
 
 Window::Measurement Pacer::measure(routing::Side side) {
@@ -23,9 +27,9 @@ Window::Measurement Pacer::measure(routing::Side side) {
         measured.application_requests = recent.count;
         measured.application_p99 = recent.quantile(0.99);
     }
-    measured.background_requests = of.requests.exchange(0);
-    const auto requests = static_cast<Nanos::rep>(std::max<std::uint64_t>(measured.background_requests, 1));
-    measured.background_mean = Nanos(of.nanos.exchange(0) / requests);
+    const auto recorded = take(side);
+    measured.background_requests = recorded.requests;
+    measured.background_mean = recorded.took / static_cast<Nanos::rep>(std::max<std::uint64_t>(recorded.requests, 1));
     return measured;
 }
 

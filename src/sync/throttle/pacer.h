@@ -33,8 +33,14 @@ class Pacer {
     Pacer() = default;
     explicit Pacer(Sources sources) : sources_(std::move(sources)) {}
 
-    /// A background request has ended.
-    void record(routing::Side side, Nanos took);
+    /// Background requests have ended. `took` is the sum of their times.
+    void record(routing::Side side, Nanos took, std::uint64_t requests = 1);
+    struct Recorded {
+        Nanos took{0};
+        std::uint64_t requests = 0;
+    };
+    /// Takes what was recorded since the last call. A member passes it on to the leader's pacer.
+    Recorded take(routing::Side side);
     /// See Window::restart().
     void restart(routing::Side side) { cluster(side).window.restart(); }
 

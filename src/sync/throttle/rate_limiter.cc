@@ -41,6 +41,12 @@ Task<void> RateLimiter::acquire(std::uint64_t amount, StopSignal* stop) {
     charge(amount);
 }
 
+bool RateLimiter::is_blocked() {
+    if (is_paused_ || rate_ == 0) return is_paused_;
+    const std::lock_guard lock(mutex_);
+    return add(0) < 0;
+}
+
 void RateLimiter::charge(std::uint64_t amount) {
     if (rate_ == 0) return;
     const std::lock_guard lock(mutex_);

@@ -22,6 +22,8 @@ class RateLimiter {
 
     /// Waits until the limiter is neither paused nor in debt, or for `stop`. Then charges `amount`.
     Task<void> acquire(std::uint64_t amount, StopSignal* stop);
+    /// Whether acquire() would wait.
+    bool is_blocked();
     void charge(std::uint64_t amount);
     void refund(std::uint64_t amount);
 

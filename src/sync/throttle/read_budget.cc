@@ -15,6 +15,10 @@ void ReadBudget::set_paused(bool is_paused) {
     for (auto& cluster : clusters_) cluster.rows.set_paused(is_paused);
 }
 
+bool ReadBudget::is_blocked() {
+    return std::ranges::any_of(clusters_, [](Cluster& one) { return one.rows.is_blocked() || one.bytes.is_blocked(); });
+}
+
 Task<void> ReadBudget::reserve(routing::Side side, std::uint64_t rows, StopSignal* stop) {
     co_await of(side).bytes.acquire(0, stop);
     co_await of(side).rows.acquire(rows, stop);

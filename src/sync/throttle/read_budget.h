@@ -19,6 +19,9 @@ class ReadBudget {
     void set_limits(std::uint64_t rows_per_second, std::uint64_t bytes_per_second);
     void set_paused(bool is_paused);
     std::uint64_t rows_per_second() const { return clusters_[0].rows.rate(); }
+    std::uint64_t bytes_per_second() const { return clusters_[0].bytes.rate(); }
+    /// Whether a page of either cluster would wait.
+    bool is_blocked();
 
     /// Waits until a page may be read. The reservation keeps concurrent readers from spending the same budget.
     Task<void> reserve(routing::Side side, std::uint64_t rows, StopSignal* stop);

@@ -97,6 +97,36 @@ void isolate(World& world, Dice& dice, Proxy& proxy) {
     std::this_thread::sleep_for(dice.between(Millis(100), Seconds(8)));
 }
 
+/// No fault of a worker excuses an error of the application.
+void start_or_disturb_worker(World& world, Dice& dice) {
+    auto& deployment = world.deployment;
+    auto& worker = deployment.worker();
+    if (!worker.is_running()) {
+        world.history.note("a worker starts");
+        deployment.launch(worker);
+        return std::this_thread::sleep_for(Seconds(3));
+    }
+    const auto duration = dice.between(Millis(100), Seconds(12));
+    const auto fault = dice.between(0, 3);
+    if (fault == 0) {
+        world.history.note("the worker is killed");
+        deployment.kill(worker);
+    } else if (fault == 1) {
+        world.history.note("the worker gets SIGTERM");
+        if (!deployment.stop(worker)) world.history.violate({"slow_stop", "the worker still runs 16 s after SIGTERM"});
+    } else if (fault == 2) {
+        world.history.note(fmt::format("the worker is frozen for {} ms", duration / Millis(1)));
+        worker.process->freeze();
+        std::this_thread::sleep_for(duration);
+        worker.process->thaw();
+    } else {
+        world.history.note(fmt::format("the worker is cut off from the proxies for {} ms", duration / Millis(1)));
+        for (const auto& proxy : deployment.proxies()) network::blackhole(worker.host, proxy.host);
+        std::this_thread::sleep_for(duration);
+        for (const auto& proxy : deployment.proxies()) network::open(worker.host, proxy.host);
+    }
+}
+
 void kill_etcd(World& world, Dice& dice) {
     world.history.note("etcd is killed");
     world.deployment.etcd().process().kill();
@@ -150,6 +180,7 @@ Steps proxy_faults() {
         fault("disk_stall", 15, 5, stall_disk),
         fault("proxy_disk_lost", 30, 6, lose_disk, true),
         fault("proxy_isolated", 40, 8, isolate, true),
+        {"worker", 60, 12, [](World& world) { return world.deployment.is_fleet(); }, start_or_disturb_worker},
         {"etcd_killed", 30, 5, uses_etcd, kill_etcd},
         {"etcd_flaky", 30, 5, uses_etcd, make_etcd_flaky},
     };

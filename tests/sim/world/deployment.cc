@@ -50,6 +50,7 @@ std::optional<std::string> fetch(const Deployment::Proxy& proxy, const std::stri
 Deployment::Deployment(const Features& features, Words flags)
     : flags_(std::move(flags)),
       etcd_(Host::add("etcd", "10.0.3.1")),
+      worker_{Host::add("worker", "10.0.0.9")},
       is_in_etcd_(features.has(Feature::fleet) || features.has(Feature::etcd_state)) {
     for (int number = 1; number <= (features.has(Feature::fleet) ? 3 : 1); ++number)
         proxies_.push_back({Host::add(fmt::format("proxy{}", number), fmt::format("10.0.0.{}", number))});
@@ -74,6 +75,7 @@ void Deployment::launch(Proxy& proxy, const Words& more_flags) {
     const auto& address = proxy.host.address();
     Words words{"serve", "--listen", address + ":9042", "--admin", admin_of(proxy), "--admin-tokens", tokens_file()};
     if (is_fleet()) words.insert(words.end(), {"--fleet-address", address, "--proxies", "10.0.0.1,10.0.0.2,10.0.0.3"});
+    if (&proxy == &worker_) words.insert(words.end(), {"--worker", "true"});
     for (const auto& part : {state_flags(proxy), flags_, more_flags})
         words.insert(words.end(), part.begin(), part.end());
     proxy.process = spawn_program(proxy.host, proxy.host.name(), std::move(words));

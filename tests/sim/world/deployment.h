@@ -48,6 +48,8 @@ class Deployment {
 
     std::vector<Proxy>& proxies() { return proxies_; }
     bool is_fleet() const { return proxies_.size() > 1; }
+    /// A process with --worker. Only steps start it.
+    Proxy& worker() { return worker_; }
     EtcdServer& etcd() { return etcd_; }
     std::vector<Endpoint> contact_points() const;
 
@@ -82,6 +84,7 @@ class Deployment {
     Words flags_;
     std::vector<Proxy> proxies_;
     EtcdServer etcd_;
+    Proxy worker_;
     bool is_in_etcd_;
     std::size_t preferred_ = 0;
 };

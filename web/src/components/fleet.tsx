@@ -7,7 +7,7 @@ import { Dot, Section, ServerText, Table } from "./basics.js";
 
 export function FleetSection({ fleet }: { fleet: Fleet | null | undefined }) {
   if (!fleet?.etcd) return null;
-  const { term, proxies, journals, etcd, problems } = fleet;
+  const { term, proxies, workers, journals, etcd, problems } = fleet;
   return (
     <Section title="Fleet" note={`term ${term}`}>
       {problems.map(({ summary, remedy }) => <p><span class="error">{summary}</span>: <ServerText text={remedy} /></p>)}
@@ -20,6 +20,7 @@ export function FleetSection({ fleet }: { fleet: Fleet | null | undefined }) {
           </tr>
         ))}
       </Table>
+      {workers && workers.length > 0 && <p>Workers: {listed(workers, 8)}</p>}
       {journals.length > 0 && (
         <Table label="Missing journals" columns={["Journal of", "Term", "State", "Migrations"]}>
           {journals.map((one) => (

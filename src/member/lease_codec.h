@@ -1,0 +1,23 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "sync/lease/messages.h"
+
+/// The bytes of the messages about leased splits: each member of a struct in order, in network byte order.
+namespace penumbra::member {
+
+/// Increase it with every change of a message. A leader leases only to proxies that announce its own number.
+constexpr int kLeaseProtocol = 1;
+
+/// The payload of a Links::call().
+Bytes encode_lease_order(const sync::LeaseOrder& order);
+bool is_lease_order(BytesView call);
+Result<sync::LeaseOrder> decode_lease_order(BytesView call);
+
+/// In hex, because the result of a call travels as CQL strings.
+std::string encode_lease_report(const sync::LeaseReport& report);
+Result<sync::LeaseReport> decode_lease_report(std::string_view text);
+
+}  // namespace penumbra::member
