@@ -20,7 +20,7 @@ services:
       retries: 30
 
   scylladb:
-    image: scylladb/scylla:2026.1.10
+    image: scylladb/scylla:2026.2.5
     command: [--smp, "1", --memory, 1G, --overprovisioned, "1", --developer-mode, "1"]
     volumes: [scylladb:/var/lib/scylla]
     healthcheck:

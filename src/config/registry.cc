@@ -164,10 +164,10 @@ Status Registry::load(const std::vector<std::string>& flags) {
         const auto name = flag.substr(0, equals);
         if (name != "config" && !named_by(name).setting) {
             const auto meant = nearest(name);
-            return fail(Errc::invalid_argument,
-                        fmt::format("unknown flag --{}{}", name,
-                                    meant.empty() ? "; `penumbra serve --help` lists them all"
-                                                  : fmt::format("; did you mean --{}?", meant)));
+            return fail(
+                Errc::invalid_argument,
+                fmt::format("unknown flag --{}{}", name,
+                            meant.empty() ? "; --help lists them all" : fmt::format("; did you mean --{}?", meant)));
         }
         std::string value;
         if (equals != std::string_view::npos) {

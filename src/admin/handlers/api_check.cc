@@ -21,7 +21,15 @@ Task<Result<http::Response>> Api::check() {
     }
     const bool can_begin =
         std::ranges::find(findings, control::Verdict::problem, &control::Finding::verdict) == findings.end();
-    co_return http::json_response(json::object{{"can_begin", can_begin}, {"checks", std::move(checks)}});
+    const auto advice = std::ranges::count(findings, control::Verdict::advice, &control::Finding::verdict);
+    const bool has_moved = coordinator_.options().default_phase == routing::Phase::target_only ||
+                           coordinator_.cluster_records()[static_cast<std::size_t>(routing::Side::source)].is_retired;
+    const auto* summary = !can_begin   ? "Fix the problems first"
+                          : has_moved  ? "No problem was found. The source is no longer used"
+                          : advice > 0 ? "A migration can begin, but read the advice first"
+                                       : "A migration can begin";
+    co_return http::json_response(
+        json::object{{"can_begin", can_begin}, {"summary", summary}, {"checks", std::move(checks)}});
 }
 
 }  // namespace penumbra::admin

@@ -36,7 +36,9 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
     request.by = asked.by;
     auto& spec = request.spec;
     TRY(request.migrations, body.texts("migrations"));
-    if (request.migrations.empty()) return fail(Errc::invalid_argument, "\"migrations\" is missing or empty");
+    TRY(request.would_create, body.texts("would_create"));
+    if (request.migrations.empty() && request.would_create.empty())
+        return fail(Errc::invalid_argument, "\"migrations\" is missing or empty");
     TRY(const auto until, body.text("until"));
     TRY(spec.goal, routing::parse_phase(until.value_or("target_primary")));
     if (!routing::is_shadowed(spec.goal))
@@ -63,6 +65,8 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
     TRY(spec.parallelism, body.number("parallelism"));
     if (spec.parallelism.value_or(0) > 64) return fail(Errc::invalid_argument, "\"parallelism\" must be at most 64");
     TRY(request.dry_run, body.boolean("dry_run"));
+    if (!request.would_create.empty() && !request.dry_run)
+        return fail(Errc::invalid_argument, "\"would_create\" requires \"dry_run\"");
     TRY(body.finish());
     return request;
 }

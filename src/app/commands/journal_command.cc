@@ -1,6 +1,7 @@
 #include "app/commands/journal_command.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -12,6 +13,8 @@
 
 #include "base/clock.h"
 #include "cli/text/table.h"
+#include "config/registry.h"
+#include "config/setting.h"
 #include "control/model/migration.h"
 #include "control/model/surroundings.h"
 #include "control/store/state_store.h"
@@ -45,30 +48,20 @@ struct Asked {
 };
 
 Result<Asked> parse(const std::vector<std::string>& args) {
-    Asked asked;
-    for (std::size_t i = 0; i < args.size(); ++i) {
-        const auto value = [&]() -> Result<std::string> {
-            if (i + 1 == args.size()) return fail(Errc::invalid_argument, args[i] + " requires a value");
-            return args[++i];
-        };
-        if (args[i] == "--state") {
-            TRY(asked.state, value());
-        } else if (args[i].starts_with("--state=")) {
-            asked.state = args[i].substr(8);
-        } else if (args[i] == "-o" || args[i] == "--output") {
-            TRY(const auto format, value());
-            if (format != "json" && format != "table") return fail(Errc::invalid_argument, "-o takes table or json");
-            asked.json = format == "json";
-        } else if (args[i] == "--all") {
-            asked.all = true;
-        } else if (asked.verb.empty() && !args[i].starts_with('-')) {
-            asked.verb = args[i];
-        } else {
-            return fail(Errc::invalid_argument, fmt::format("unknown argument `{}`", args[i]));
-        }
+    config::Registry registry;
+    config::Setting<fs::path> state{registry, "state", "The server's --state.", ""};
+    config::Setting<std::string> output{registry, "output", "table or json.", "table"};
+    config::Setting<bool> all{registry, "all", "Also dump replayed entries.", false};
+    // The verb may stand anywhere.
+    const auto verb = std::ranges::find_first_of(args, std::array{"status", "verify", "dump"});
+    std::vector<std::string> flags;
+    for (auto word = args.begin(); word != args.end(); ++word) {
+        if (word != verb) flags.push_back(*word == "-o" ? "--output" : *word);
     }
-    if (asked.verb != "status" && asked.verb != "verify" && asked.verb != "dump")
-        return fail(Errc::invalid_argument, fmt::format("there is no verb `journal {}`", asked.verb));
+    if (verb == args.end()) return fail(Errc::invalid_argument, fmt::format("there is no verb `journal {}`", args[0]));
+    TRY(registry.load(flags));
+    if (output() != "json" && output() != "table") return fail(Errc::invalid_argument, "-o takes table or json");
+    const Asked asked{*verb, state(), all(), output() == "json"};
     if (asked.state.empty())
         return fail(Errc::invalid_argument, "--state DIR is missing: give the --state of `penumbra serve`");
     return asked;

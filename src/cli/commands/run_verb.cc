@@ -73,9 +73,11 @@ class RolloutRun {
     Exit go() {
         if (const auto end = command_.prepare ? prepare() : std::nullopt) return *end;
         if (const auto end = is_single() ? choose_one() : choose_many()) return *end;
-        if (names_.empty()) return show_plan();
+        if (names_.empty() && new_names_.empty()) return show_plan();
         if (const auto end = set_purposes()) return *end;
-        auto created = self_.send_patiently({Method::post, "/v1/rollouts", rollout_request(command_, names_)});
+        auto request = rollout_request(command_, names_);
+        if (!new_names_.empty()) request["would_create"] = json::array(new_names_.begin(), new_names_.end());
+        auto created = self_.send_patiently({Method::post, "/v1/rollouts", std::move(request)});
         if (!created) return self_.unreachable(created.error(), Method::post);
         if (text(created.value().document, "error/message") == "there is no POST /v1/rollouts") {
             return self_.refuse("unsupported", "this server is too old for rollouts",
@@ -210,15 +212,15 @@ class RolloutRun {
             }
         }
         self_.tell(fmt::format("{} {}\n", counted(tenants.size(), "migration"),
-                               command_.dry_run ? "would be created, and would follow in further waves" : "created"));
+                               command_.dry_run ? "would be created" : "created"));
         return std::nullopt;
     }
 
     void tell_plan() {
         const auto there = count(plan_, "there_before");
         const double soak = number(plan_, "soak_ms") / 1000;
-        self_.tell(fmt::format("{} to {} in {}{}{}\n", counted(names_.size() - there, "migration"), command_.to,
-                               counted(count(plan_, "waves_total"), "wave"),
+        self_.tell(fmt::format("{} to {} in {}{}{}\n", counted(names_.size() + new_names_.size() - there, "migration"),
+                               command_.to, counted(count(plan_, "waves_total"), "wave"),
                                soak > 0 ? fmt::format(", each watched for {}", duration(soak)) : "",
                                there > 0 ? fmt::format("; {} there already", there) : ""));
         if (const auto id = count(plan_, "id"); id != 0 && !command_.detach)

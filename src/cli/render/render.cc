@@ -48,6 +48,12 @@ std::string milliseconds(const json::value& in, std::string_view at) {
     return fmt::format("{:.1f} ms", number(in, at));
 }
 
+std::string hold_text(const json::value& change) {
+    const auto held = count(change, "held_requests");
+    if (held == 0) return "no request waited";
+    return fmt::format("requests waited {} ({} held)", milliseconds(change, "wait_ms"), grouped(held));
+}
+
 /// Empty where nothing was said.
 std::string said(const json::value& in, std::string_view at) {
     const auto value = text(in, at);
@@ -291,9 +297,8 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
     add_health(table, migration);
     add_reads(table, migration);
     if (const auto* last = find(migration, "last_switch"); last && last->is_object()) {
-        table.add({"last switch", fmt::format("{} {} {}, requests waited {} ({} held){}", text(*last, "from"),
-                                              glyphs.arrow, text(*last, "to"), milliseconds(*last, "wait_ms"),
-                                              grouped(count(*last, "held_requests")), since(*last, "at"))});
+        table.add({"last switch", fmt::format("{} {} {}, {}{}", text(*last, "from"), glyphs.arrow, text(*last, "to"),
+                                              hold_text(*last), since(*last, "at"))});
     }
     const auto next = next_command(migration);
     table.add({"next", next.empty() ? "-" : next});
@@ -354,8 +359,11 @@ bool has_closed_gate(const json::value& change) {
 
 std::string render_gates(const json::value& document, const Glyphs& glyphs) {
     Table table({{""}, {""}, {""}});
-    for (const auto& gate : list(document, "gates"))
-        table.add({truth(gate, "passed") ? glyphs.passed : glyphs.closed, text(gate, "gate"), said(gate, "detail")});
+    for (const auto& gate : list(document, "gates")) {
+        const bool is_skipped = text(gate, "detail").starts_with("not checked,");
+        const auto* mark = !truth(gate, "passed") ? glyphs.closed : is_skipped ? "-" : glyphs.passed;
+        table.add({mark, text(gate, "gate"), said(gate, "detail")});
+    }
     return table.str("  ");
 }
 
@@ -410,8 +418,7 @@ std::string render_change(const json::value& change, bool forced, const Glyphs& 
                                     : "would be refused",
                            render_gates(change, glyphs) + render_left_on_source(change));
     }
-    return fmt::format("{}, epoch {}; requests waited {} ({} held){}\n{}", step, text(change, "epoch"),
-                       milliseconds(change, "wait_ms"), grouped(count(change, "held_requests")),
+    return fmt::format("{}, epoch {}; {}{}\n{}", step, text(change, "epoch"), hold_text(change),
                        closed ? "; closed gates were passed by force" : "",
                        render_gates(change, glyphs) + render_left_on_source(change));
 }

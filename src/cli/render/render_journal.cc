@@ -29,7 +29,8 @@ std::string progress(const json::value& cluster) {
     if (waiting == 0) return "nothing is pending";
     if (truth(cluster, "replay/paused")) return "paused: one of the clusters is down or refuses requests; retrying";
     const auto* left = find(cluster, "replay/seconds_left");
-    if (!left || !left->is_number()) return "starting";
+    if (!left || !left->is_number())
+        return "no write was replayed lately; `penumbra status` shows whether the cluster is up";
     return fmt::format("{:.0f}/s, {} left", number(cluster, "replay/per_second"), duration(left->to_number<double>()));
 }
 

@@ -17,7 +17,7 @@ constexpr std::string_view kStyle =
 }  // namespace
 
 std::string render_check_page(const boost::json::value& document) {
-    const auto* verdict = truth(document, "can_begin") ? "A migration can begin" : "Fix the problems first";
+    const auto verdict = check_summary(document);
     auto page = fmt::format(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
         "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"

@@ -11,8 +11,14 @@ std::string render_check(const boost::json::value& document) {
     Table table({{"CHECK"}, {"VERDICT"}, {"DETAIL"}});
     for (const auto& one : list(document, "checks"))
         table.add({text(one, "check"), text(one, "verdict"), text(one, "detail")});
-    return table.str() + (truth(document, "can_begin") ? "\nA migration can begin.\n"
-                                                       : "\nFix the problems first, then check again.\n");
+    return fmt::format("{}\n{}{}.\n", table.str(), check_summary(document),
+                       truth(document, "can_begin") ? "" : ", then check again");
+}
+
+std::string check_summary(const boost::json::value& document) {
+    if (find(document, "summary")) return text(document, "summary");
+    // An older server has none.
+    return truth(document, "can_begin") ? "A migration can begin" : "Fix the problems first";
 }
 
 std::string render_draft(const boost::json::value& draft) {

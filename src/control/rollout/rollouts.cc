@@ -168,7 +168,8 @@ Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
     auto named = migrations_named(request.migrations);
-    CO_TRY(const auto migrations, std::move(named));
+    CO_TRY(auto migrations, std::move(named));
+    for (auto& name : request.would_create) migrations.emplace_back().name = std::move(name);
     const auto rollout = std::make_shared<Rollout>();
     rollout->selection = selection_of(migrations);
     Created created;

@@ -29,6 +29,7 @@ class Rollouts {
         RolloutSpec spec;
         bool dry_run = false;
         std::string by;
+        std::vector<std::string> would_create = {};  ///< a dry run plans these as new migrations
     };
     struct Created {
         RolloutPtr rollout;

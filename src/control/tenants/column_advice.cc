@@ -89,8 +89,9 @@ std::vector<std::string> advise_tenant_columns(const cql::Schema& schema, const 
     }
     if (!samples.empty() && !has_tenant_tables(schema, columns)) {
         const auto column = most_common_column(samples, columns);
-        advice.push_back(fmt::format("no table has the column {}, so only whole tables can move{}", columns.name(),
-                                     column.empty() ? "" : "; try --tenant-column " + column));
+        advice.push_back(
+            fmt::format("no table has the column {}, so only whole tables can move{}", columns.name(),
+                        column.empty() ? "" : "; restart `penumbra serve` with --tenant-column " + column));
         return advice;
     }
     std::set<std::string> known;
@@ -109,7 +110,8 @@ std::vector<std::string> advise_tenant_columns(const cql::Schema& schema, const 
     if (rules.empty()) return advice;
     std::ranges::move(columns.rules(), std::back_inserter(rules));
     advice.push_back(fmt::format(
-        "some tables appear to have the tenant in another column or as a key prefix; try --tenant-rules '{}'",
+        "some tables appear to have the tenant in another column or as a key prefix; restart `penumbra serve` "
+        "with --tenant-rules '{}'",
         fmt::join(rules, ",")));
     return advice;
 }

@@ -13,7 +13,7 @@ export function CheckPage() {
   const [round, setRound] = useState(0);
   const { data, error, isCurrent } = useLoad(api.check, [round]);
   const check = isCurrent && !error ? data : undefined;
-  const title = !isCurrent ? "Checking both clusters…" : !check ? "The check failed" : check.can_begin ? "A migration can begin" : "Fix the problems first";
+  const title = !isCurrent ? "Checking both clusters…" : !check ? "The check failed" : check.summary;
   return <>
     <div class="bar headline"><h1>{title}</h1><button type="button" onClick={() => setRound(round + 1)}>Check again</button></div>
     {isCurrent && error && <ErrorBox error={error} />}

@@ -40,7 +40,7 @@ TEST(EtcdServerTest, ServesTheRealClientInPages) {
     with_etcd([](auto& at) {
         for (int i = 0; i < 250; ++i) ASSERT_TRUE(at.client.put("/a/" + std::to_string(i), "value"));
         EXPECT_EQ(at.client.range("/a/").value().size(), 250u);
-        EXPECT_GT(at.client.health().value().bytes, 0u);
+        EXPECT_GT(at.client.health("key").value().bytes, 0u);
     });
 }
 
@@ -63,7 +63,7 @@ TEST(EtcdServerTest, AFullStoreServesReadsAndRefusesWrites) {
         ASSERT_TRUE(at.client.put("key", "old"));
         at.server.store().set_full(true);
         EXPECT_TRUE(etcd::is_full(at.client.put("key", "new").error()));
-        EXPECT_TRUE(at.client.health().value().is_full);
+        EXPECT_TRUE(at.client.health("key").value().is_full);
         EXPECT_EQ(at.value_of("key"), "old");
         at.server.store().set_full(false);
         EXPECT_TRUE(at.client.put("key", "new"));
