@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import collections
 import contextlib
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -78,6 +79,7 @@ class _Forwarder:
                 while self._writers:
                     self._writers.pop().transport.abort()
             print("ok", flush=True)
+        os._exit(0)  # The connections end with the process.
 
 
 if __name__ == "__main__":

@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 import support
+from cassandra.cluster import NoHostAvailable
+from cassandra.concurrent import execute_concurrent_with_args
 from load import TABLE, Load
 from members import Etcd, Member, leader_of
 from recovery import wait_recovered
@@ -151,3 +153,38 @@ def test_the_gates_know_the_statements_of_a_follower_that_is_gone(fleet, etcd, b
     leader.kill9()
     assert leader_of(fleet) is last
     assert "the target refuses `select dateof (id)" in str(last.http("GET", "/v1/check"))
+
+
+def leased_rows(member: Member) -> float:
+    with urllib.request.urlopen(f"http://{member.admin}/metrics", timeout=5) as page:
+        return float(page.read().decode().partition("\npenumbra_leased_rows_total ")[2].split()[0])
+
+
+def test_followers_and_a_worker_copy_at_the_jobs_rate_and_one_may_die(fleet, etcd, tmp_path, source, target, both,
+                                                                     keyspace, connect) -> None:
+    items = f"{keyspace}.items"
+    for session in both:
+        session.execute(f"CREATE TABLE {items} (id int PRIMARY KEY, v int, l list<int>)", timeout=60)
+    insert = both[0].prepare(f"INSERT INTO {items} (id, v, l) VALUES (?, 1, ?)")
+    execute_concurrent_with_args(both[0], insert, [(id_, [2, 1] if id_ % 50 == 0 else None) for id_ in range(6000)])
+    worker = Member(tmp_path / "worker", source.contact_point, target.contact_point, ("--worker",),
+                    f"{support.NET}.10", etcd=etcd).start(60)
+    try:
+        with pytest.raises(NoHostAvailable, match="is a worker"):
+            connect(worker)
+        leader = leader_of(fleet)
+        followers = [member for member in fleet if member is not leader]
+        eventually(lambda: leader.cli("fleet", "-o", "json")["workers"] == [worker.contact_point], "it is listed")
+        leader.cli("migration", "create", "all", "--table", items)
+        leader.cli("run", "all", "--until", "shadow_async")
+        began = time.monotonic()
+        path = f"/v1/jobs/{leader.cli('copy', 'all', '--rate', '1000', '--detach', '-o', 'json')['id']}"
+        eventually(lambda: leased_rows(worker) > 0, "the worker copies")
+    finally:
+        worker.kill9()
+    eventually(lambda: leader.http("GET", path)[1]["state"] != "running", "the copy ends", 120)
+    job = leader.http("GET", path)[1]
+    assert (job["state"], job["result"]["rows"]) == ("done", 6000)
+    assert time.monotonic() - began > 4
+    assert all(leased_rows(member) > 0 for member in followers)
+    assert sorted(both[1].execute(f"SELECT * FROM {items}")) == sorted(both[0].execute(f"SELECT * FROM {items}"))

@@ -121,3 +121,25 @@ def test_a_crash_invalidates_only_the_verify_of_a_tenant_with_a_write_in_flight(
     outdated = {name: process.http("GET", f"/v1/migrations/{name}")[1]["verify"]["outdated"] for name in tenants}
     assert "did not shut down cleanly" in outdated.pop("busy")
     assert outdated == {"done": None, "reading": None}
+
+
+def test_one_tenant_of_a_large_table_arrives_whole_by_every_read_method(penumbra, both, keyspace) -> None:
+    """Such a table makes the scan probe a filter on the server and a full read, on both releases."""
+    source, target = both
+    items = f"{keyspace}.items"
+    for session in both:
+        session.execute(f"CREATE TABLE {items} (system_domain_id text, id int, n int, v int, "
+                        f"PRIMARY KEY ((system_domain_id, id), n))", timeout=60)
+    inserts = "".join(f"INSERT INTO {items} (system_domain_id, id, n, v) VALUES ('t{tenant}', :id, 0, {tenant});"
+                      for tenant in range(10))
+    execute_concurrent_with_args(source, source.prepare(f"BEGIN UNLOGGED BATCH {inserts} APPLY BATCH"),
+                                 [{"id": id_} for id_ in range(8000)], concurrency=16)
+    process = penumbra()
+    shadow(process, keyspace, "t3")
+    assert process.cli("copy", "t3", "-o", "json")["result"]["rows"] == 8000
+    assert sorted(map(tuple, target.execute(f"SELECT * FROM {items}"))) == [("t3", id_, 0, 3) for id_ in range(8000)]
+    for id_ in range(0, 8000, 100):
+        target.execute(f"DELETE FROM {items} WHERE system_domain_id = 't3' AND id = {id_}")
+    with pytest.raises(CommandFailed) as refused:
+        process.cli("verify", "t3", "-o", "json")
+    assert refused.value.json()["result"]["by_kind"] == {"missing": 80}

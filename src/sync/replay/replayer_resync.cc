@@ -119,7 +119,9 @@ bool Replayer::State::awaits_statements(const Job& job, const OwedResync& order)
 
 Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedResync* order) {
     // Orders for ranges have room of their own, and one stands for many.
-    if (options.range_orders == nullptr || !order->partition_key.empty()) {
+    // Any other range would become an order for the whole table there.
+    if (options.range_orders == nullptr || !order->partition_key.empty() ||
+        (order->range && !slice_at(*order->range))) {
         Bytes payload;
         encode_owed_resync(*order, payload);
         const auto appended = co_await append_released(&journal, options.stream, scope.value(), std::move(payload));
