@@ -53,11 +53,14 @@ Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, con
     TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
     TRY(const auto id, place.fleet_directory->id());
     TRY(member::found_fleet_again(place, member_id(id)));
-    return std::make_unique<FleetNode>(tls, std::move(place), member_id(id));
+    return std::make_unique<FleetNode>(tls, std::move(place), member_id(id), settings.worker());
 }
 
-FleetNode::FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self)
-    : tls_(tls), place_(std::move(place)), self_(self), store_(*place_.etcd, place_.directory, self) {}
+FleetNode::FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self, bool is_worker)
+    : tls_(tls),
+      place_(std::move(place)),
+      self_(self),
+      store_(*place_.etcd, is_worker ? std::filesystem::path() : place_.directory, self) {}
 
 Result<member::MembershipOptions> FleetNode::options(std::string version) const {
     const auto& settings = with_->settings;
@@ -267,6 +270,10 @@ Task<void> FleetNode::watch_leader() {
     const auto leader = admin_view().leader;
     for (std::string known; !watching_.is_closed();) {
         if (const auto now = leader(); std::exchange(known, now) != now) admin_->leader_changed();
+        if (with_->settings.worker() && store_.view().is_older) {
+            fatal_({Errc::conflict, "etcd has gone back to an older state; start this worker again"});
+            co_return;
+        }
         // The leader closes and opens tables without a change of the fleet's record.
         if (!workflow_routes_ && std::exchange(closures_version_, state().version) != state().version &&
             closures() != with_->proxy.router()->closures())

@@ -17,7 +17,7 @@ class FleetNode {
     /// Checks the settings and locks the data directory.
     static Result<std::unique_ptr<FleetNode>> open(const Settings& settings, const TlsLegs& tls,
                                                    control::StatePlace place);
-    FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self);
+    FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self, bool is_worker);
 
     /// Required before all else. Fails if etcd is older than this proxy's disk.
     Task<Status> read_state() { return store_.refresh(); }

@@ -31,6 +31,7 @@ StateReplica::StateReplica(const etcd::Options& etcd, std::filesystem::path dire
     : directory_(std::move(directory)), self_(self), store_(etcd), reader_(etcd) {}
 
 Status StateReplica::load() {
+    if (!state_ && directory_.empty()) state_ = std::make_shared<const control::RoutingState>();
     if (state_) return ok();
     TRY(copy_, load_fleet_copy(directory_));
     TRY(auto state, control::load_routing_copy(directory_));
@@ -42,6 +43,7 @@ Status StateReplica::load() {
 
 /// A disk that fails must not stop the routing. The other proxies have copies too.
 void StateReplica::save() {
+    if (directory_.empty()) return;
     Status saved = ok();
     if (state_ != saved_state_) saved = control::save_routing_copy(directory_, *state_);
     if (saved) saved_state_ = state_;
@@ -88,7 +90,7 @@ Result<StateReplica::View> StateReplica::compare(fleet::Revision known, const st
         TRY(const bool is_current, read_state(*stored.record));
         view.is_older = !is_current;
     }
-    if (view.is_older && !copies.contains(self_)) {
+    if (view.is_older && !copies.contains(self_) && !directory_.empty()) {
         TRY(store_.upload(self_, copy_, control::encode(*state_)));
     } else if (!view.is_older) {
         TRY(copy_.secret, store_.secret());

@@ -28,6 +28,7 @@ class StateReplica {
         bool is_behind = false;
     };
 
+    /// Without a directory it keeps and uploads no copy. A worker has no say about the state.
     StateReplica(const etcd::Options& etcd, std::filesystem::path directory, fleet::MemberId self);
 
     /// `known`: the newest record that this process has heard of. `address`: announced to the others, if there is one.
