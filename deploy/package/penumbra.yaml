@@ -450,6 +450,10 @@ state: /var/lib/penumbra
 # that shares its state in etcd.
 #fleet-address: ''
 
+# Join the fleet only to copy and verify. The process serves no client and never leads. It requires
+# fleet-address.
+#worker: off
+
 # --- Operation ---
 
 # Address of the admin API and the dashboard. Without admin-tokens, anyone who can reach it can move tenants.

@@ -61,6 +61,8 @@ struct LeaseRunner::Lease {
     StopSignal stop;  ///< of the worker's shard
 
     // Of the runner's shard.
+    SteadyTime offered_at;
+    bool is_started = false;
     bool is_revoked = false;
     std::optional<SteadyTime> waits_since;
     std::deque<std::pair<std::uint64_t, std::uint64_t>> tickets;  ///< the next one of `pages`, by round
@@ -139,8 +141,7 @@ Result<LeaseReport> LeaseRunner::carry_out(LeaseOrder order) {
     LeaseReport report;
     const auto router = options_.router();
     for (auto& entry : order.leases) {
-        const bool is_new = entry.split.has_value();
-        if (is_new) begin(entry.id, std::move(*entry.split));
+        if (entry.split) begin(entry.id, std::move(*entry.split));
         const auto found = leases_.find(entry.id);
         if (found == leases_.end()) continue;
         const auto& lease = found->second;
@@ -149,7 +150,7 @@ Result<LeaseReport> LeaseRunner::carry_out(LeaseOrder order) {
         lease->budget->set_paused(entry.is_paused);
         if (entry.is_revoked) revoke(lease);
         if (!lease->is_revoked) lease->valid_until->store(valid_until);
-        if (is_new && !lease->result) gate_.spawn(run(lease));
+        if (!lease->is_started && !lease->result) start_if_routed(lease, *router);
         report.leases.push_back(report_of(entry.id, lease, order.round));
     }
     ordered_.notify_all();
@@ -175,6 +176,19 @@ void LeaseRunner::begin(std::uint64_t id, LeasedSplit split) {
     if (split.has_collection_ttl)
         evidence.observations->add({Observation::Kind::collection_ttl, split.keyspace, split.table}, 0);
     lease->split = std::move(split);
+    lease->offered_at = answered_at_;
+}
+
+/// A job often starts milliseconds after a change of phase, which a member may not have read yet.
+void LeaseRunner::start_if_routed(const LeasePtr& lease, const routing::Router& router) {
+    const auto& job = lease->job->terms;
+    const auto phase = router.of_scope(job.scope_id).route.phase;
+    if (lease->is_revoked || answered_at_ > lease->offered_at + kLongestWait) {
+        lease->result.emplace();
+    } else if (routing::is_shadowed(phase) && routing::primary_of(phase) == job.primary) {
+        lease->is_started = true;
+        gate_.spawn(run(lease));
+    }
 }
 
 LeaseReport::Lease LeaseRunner::report_of(std::uint64_t id, const LeasePtr& lease, std::uint64_t round) {

@@ -57,6 +57,7 @@ class LeaseRunner {
 
     Task<void> watch_leader();
     void begin(std::uint64_t id, LeasedSplit split);
+    void start_if_routed(const LeasePtr& lease, const routing::Router& router);
     static void revoke(const LeasePtr& lease);
     void revoke_all();
     LeaseReport::Lease report_of(std::uint64_t id, const LeasePtr& lease, std::uint64_t round);

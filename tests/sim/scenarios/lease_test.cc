@@ -47,7 +47,7 @@ TEST(Leases, ACopyEndsAlthoughItsMembersAreLost) {
         Scenario::play({"fleet"}, [is_frozen](Scenario& scenario) {
             auto& world = scenario.world();
             const auto& leader = scenario.leader();
-            scenario.begin("acme", Phase::source_only);
+            ASSERT_TRUE(world.command({"migration", "create", "acme", "--tenant", "acme"}).succeeded());
             ASSERT_TRUE(world.command({"switch", "acme", "--to", "shadow_async"}).succeeded());
             // The members' writes stay in the network, so each has a lease when it is lost.
             auto& followers = scenario.deployment().proxies();
