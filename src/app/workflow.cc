@@ -385,6 +385,10 @@ sync::ReplayCounts Workflow::replay_counts(routing::Side owed) const {
 
 void Workflow::collect(metrics::MetricWriter& out) const {
     if (!is_replaying_) return;
+    if (work_->leases) {
+        out.gauge("penumbra_lease_members", "Other proxies and workers that are ready to copy and verify.",
+                  static_cast<double>(work_->leases->ready_members()));
+    }
     for (const auto side : {routing::Side::source, routing::Side::target}) {
         const auto counts = replay_counts(side);
         const metrics::Labels cluster{{"cluster", routing::to_string(side)}};

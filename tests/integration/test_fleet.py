@@ -155,9 +155,9 @@ def test_the_gates_know_the_statements_of_a_follower_that_is_gone(fleet, etcd, b
     assert "the target refuses `select dateof (id)" in str(last.http("GET", "/v1/check"))
 
 
-def leased_rows(member: Member) -> float:
+def metric(member: Member, name: str = "penumbra_leased_rows_total") -> float:
     with urllib.request.urlopen(f"http://{member.admin}/metrics", timeout=5) as page:
-        return float(page.read().decode().partition("\npenumbra_leased_rows_total ")[2].split()[0])
+        return float(page.read().decode().partition(f"\n{name} ")[2].split()[0])
 
 
 def test_followers_and_a_worker_copy_at_the_jobs_rate_and_one_may_die(fleet, etcd, tmp_path, source, target, both,
@@ -174,17 +174,18 @@ def test_followers_and_a_worker_copy_at_the_jobs_rate_and_one_may_die(fleet, etc
             connect(worker)
         leader = leader_of(fleet)
         followers = [member for member in fleet if member is not leader]
-        eventually(lambda: leader.cli("fleet", "-o", "json")["workers"] == [worker.contact_point], "it is listed")
+        eventually(lambda: metric(leader, "penumbra_lease_members") == 3, "the leader has found the worker")
+        assert leader.cli("fleet", "-o", "json")["workers"] == [worker.contact_point]
         leader.cli("migration", "create", "all", "--table", items)
         leader.cli("run", "all", "--until", "shadow_async")
         began = time.monotonic()
         path = f"/v1/jobs/{leader.cli('copy', 'all', '--rate', '1000', '--detach', '-o', 'json')['id']}"
-        eventually(lambda: leased_rows(worker) > 0, "the worker copies")
+        eventually(lambda: metric(worker) > 0, "the worker copies")
     finally:
         worker.kill9()
     eventually(lambda: leader.http("GET", path)[1]["state"] != "running", "the copy ends", 120)
     job = leader.http("GET", path)[1]
     assert (job["state"], job["result"]["rows"]) == ("done", 6000)
     assert time.monotonic() - began > 4
-    assert all(leased_rows(member) > 0 for member in followers)
+    assert all(metric(member) > 0 for member in followers)
     assert sorted(both[1].execute(f"SELECT * FROM {items}")) == sorted(both[0].execute(f"SELECT * FROM {items}"))

@@ -57,10 +57,7 @@ class LeaseTable::JobLessor final : public Lessor {
     explicit JobLessor(LeaseTable& table) : table_(table), job_(++table.last_id_) { table.jobs_.insert(job_); }
     ~JobLessor() override { table_.jobs_.erase(job_); }
 
-    std::size_t members() const override {
-        return static_cast<std::size_t>(
-            std::ranges::count_if(table_.members_, [](const auto& one) { return one.second.takes_leases(); }));
-    }
+    std::size_t members() const override { return table_.count_ready(); }
     Task<Result> run(Request request) override { return table_.run(job_, std::move(request)); }
 
   private:
@@ -72,6 +69,11 @@ LeaseTable::LeaseTable(Options options) : options_(std::move(options)), lessor_(
 
 std::shared_ptr<Lessor> LeaseTable::new_lessor() {
     return std::make_shared<JobLessor>(*this);
+}
+
+std::size_t LeaseTable::count_ready() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(members_, [](const auto& one) { return one.second.takes_leases(); }));
 }
 
 Task<void> LeaseTable::stop() {
@@ -110,6 +112,7 @@ Task<void> LeaseTable::watch_members() {
             entry->second.id = id;
             if (is_new) gate_.spawn(serve(&entry->second));
         }
+        ready_members_ = count_ready();
         lost_locks_.remove_if([](const auto& lock) { return lock.first <= Shard::here().now(); });
         co_await sleep(Seconds(1), &stop_);
     }

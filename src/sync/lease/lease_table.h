@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <list>
@@ -42,6 +43,8 @@ class LeaseTable {
     Task<void> stop();
     /// For one job, which must end before the table.
     std::shared_ptr<Lessor> new_lessor();
+    /// The members that take leases, as of the last second. Any thread.
+    std::size_t ready_members() const { return ready_members_; }
 
   private:
     class JobLessor;
@@ -72,6 +75,7 @@ class LeaseTable {
         bool takes_leases() const { return is_listed && is_ready && rests_until <= Shard::here().now(); }
     };
 
+    std::size_t count_ready() const;
     Task<Lessor::Result> run(std::uint64_t job, Lessor::Request request);
     Task<void> watch_members();
     Task<void> serve(Member* member);
@@ -90,6 +94,7 @@ class LeaseTable {
     std::map<MemberId, Member> members_;
     std::map<const ReadBudget*, std::uint64_t> leases_of_budget_;
     std::list<std::pair<SteadyTime, RangeLock::Guard>> lost_locks_;  ///< until that time
+    std::atomic<std::size_t> ready_members_{0};
     Log log_{"sync"};
     StopSignal stop_;
     Gate gate_;
