@@ -1,6 +1,6 @@
 penumbra_module(proxy
   USES base metrics runtime storage cql routing cluster journal sync schema fleet
-  FOLDERS stats topology plan client+request+split+forward+shadow_reads+system_tables+ddl+.
+  FOLDERS topology plan stats+shard+client+request+mirror+exchange+split+forward+shadow_reads+system_tables+ddl+.
   LIBS fmt::fmt Boost::json OpenSSL::Crypto)
 
 if(PENUMBRA_TESTS)

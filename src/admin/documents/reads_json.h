@@ -4,7 +4,7 @@
 
 #include <boost/json/value.hpp>
 
-#include "proxy/shadow_reads/read_reports.h"
+#include "proxy/stats/read_reports.h"
 
 namespace penumbra::admin {
 

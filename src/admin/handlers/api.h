@@ -19,7 +19,7 @@
 #include "control/set_aside.h"
 #include "http/message.h"
 #include "metrics/exposition.h"
-#include "proxy/shadow_reads/read_reports.h"
+#include "proxy/stats/read_reports.h"
 #include "runtime/endpoint.h"
 #include "schema/schema_changes.h"
 #include "schema/schema_copy.h"

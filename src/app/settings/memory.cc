@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 namespace penumbra::app {
 

@@ -8,7 +8,7 @@
 #include "control/model/surroundings.h"
 #include "control/store/state_store.h"
 #include "proxy/data_plane.h"
-#include "proxy/whole_shadows.h"
+#include "proxy/shard/whole_shadows.h"
 #include "sync/replay/promoter.h"
 
 namespace penumbra::control {

@@ -11,15 +11,15 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/client_version.h"
+#include "proxy/client/fleet_message.h"
 #include "proxy/client/login_verifiers.h"
 #include "proxy/client/paging.h"
+#include "proxy/client/usage_report.h"
+#include "proxy/ddl/leader_change.h"
 #include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
-#include "proxy/forward/fleet_message.h"
-#include "proxy/forward/leader_change.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/usage_report.h"
 #include "proxy/system_tables/virtual_answer.h"
 
 namespace penumbra::proxy {

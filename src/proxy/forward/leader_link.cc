@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cql/protocol/frame.h"
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 namespace penumbra::proxy {
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <span>
 
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 namespace penumbra::proxy {
 

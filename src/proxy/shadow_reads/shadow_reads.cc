@@ -10,8 +10,8 @@
 #include "cql/protocol/response_peeks.h"
 #include "cql/protocol/write_error.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/usage_report.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/usage_report.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/range_orders.h"
 

@@ -12,9 +12,9 @@
 #include "journal/journal.h"
 #include "proxy/plan/plan.h"
 #include "proxy/plan/prepared.h"
-#include "proxy/request/shadow_breaker.h"
 #include "proxy/shadow_reads/read_comparison.h"
-#include "proxy/shadow_reads/read_reports.h"
+#include "proxy/shard/shadow_breaker.h"
+#include "proxy/stats/read_reports.h"
 #include "runtime/async.h"
 #include "runtime/memory_budget.h"
 

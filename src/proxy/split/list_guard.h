@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cql/schema/schema.h"
-#include "proxy/split/binder.h"
+#include "proxy/plan/binder.h"
 
 namespace penumbra::proxy {
 

@@ -6,7 +6,7 @@
 
 #include "cql/protocol/rows.h"
 #include "cql/schema/schema.h"
-#include "proxy/split/binder.h"
+#include "proxy/plan/binder.h"
 
 namespace penumbra::proxy {
 

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "proxy/plan/binder.h"
 #include "proxy/plan/schema_select.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/split/binder.h"
 
 namespace penumbra::proxy {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 namespace penumbra::proxy {
 

@@ -3,7 +3,7 @@
 #include <deque>
 #include <vector>
 
-#include "proxy/split/binder.h"
+#include "proxy/plan/binder.h"
 #include "proxy/split/list_guard.h"
 #include "proxy/split/split_request.h"
 #include "sync/pending/owed_write.h"

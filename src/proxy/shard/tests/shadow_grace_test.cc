@@ -1,4 +1,4 @@
-#include "proxy/request/shadow_grace.h"
+#include "proxy/shard/shadow_grace.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "proxy/forward/fleet_message.h"
+#include "proxy/client/fleet_message.h"
 
 #include "cql/protocol/responses.h"
 #include "proxy/proxy_shard.h"

@@ -2,8 +2,8 @@
 
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
+#include "proxy/exchange/exchange.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 
 // Reads that the other cluster is asked as well, once the client has its answer.
 namespace penumbra::proxy {

@@ -1,10 +1,10 @@
-#include "proxy/scope_gate.h"
+#include "proxy/shard/scope_gate.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 namespace penumbra::proxy {
 

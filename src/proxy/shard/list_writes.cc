@@ -1,4 +1,4 @@
-#include "proxy/request/list_writes.h"
+#include "proxy/shard/list_writes.h"
 
 #include <algorithm>
 

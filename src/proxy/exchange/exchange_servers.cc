@@ -3,10 +3,10 @@
 
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "proxy/exchange/exchange.h"
 #include "proxy/plan/server_rules.h"
 #include "proxy/plan/shape_hash.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 
 // Requests whose result depends on the kind of server, or on the cluster that executes them.
 namespace penumbra::proxy {

@@ -1,4 +1,4 @@
-#include "proxy/request/usage_report.h"
+#include "proxy/client/usage_report.h"
 
 #include <algorithm>
 #include <array>

@@ -7,8 +7,8 @@
 
 #include "cql/protocol/response_peeks.h"
 #include "fleet/rules.h"
+#include "proxy/exchange/exchange.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 
 // A request that another proxy serves: the leader of the fleet.
 namespace penumbra::proxy {

@@ -1,7 +1,7 @@
 #include <algorithm>
 
+#include "proxy/exchange/exchange.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 
 // `durability: intent`: before anybody is asked, the journal has on disk that the rows may come to differ. A crash in
 // between leaves an order to make them equal.

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "journal/inspect.h"
-#include "proxy/request/shadow_breaker.h"
+#include "proxy/shard/shadow_breaker.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::proxy::testing {

@@ -1,4 +1,4 @@
-#include "proxy/forward/leader_change.h"
+#include "proxy/ddl/leader_change.h"
 
 #include <utility>
 

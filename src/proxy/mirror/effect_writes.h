@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::proxy {

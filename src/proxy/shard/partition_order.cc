@@ -1,4 +1,4 @@
-#include "proxy/request/partition_order.h"
+#include "proxy/shard/partition_order.h"
 
 #include <algorithm>
 

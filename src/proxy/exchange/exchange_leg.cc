@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "cql/protocol/response_peeks.h"
+#include "proxy/exchange/exchange.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 #include "proxy/request/request_encoder.h"
 
 // One request on its way to one of the clusters.

@@ -1,8 +1,8 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "proxy/exchange/exchange.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/exchange.h"
 
 namespace penumbra::proxy {
 

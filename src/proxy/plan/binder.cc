@@ -1,4 +1,4 @@
-#include "proxy/split/binder.h"
+#include "proxy/plan/binder.h"
 
 #include <algorithm>
 #include <charconv>

@@ -3,14 +3,14 @@
 
 #include "base/inject.h"
 #include "cql/language/rewrite.h"
+#include "proxy/client/usage_report.h"
+#include "proxy/exchange/exchange.h"
+#include "proxy/mirror/conditional_write.h"
+#include "proxy/mirror/effect_writes.h"
 #include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/conditional_write.h"
-#include "proxy/request/effect_writes.h"
-#include "proxy/request/exchange.h"
 #include "proxy/request/request_encoder.h"
-#include "proxy/request/usage_report.h"
 #include "sync/io/row_stream.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/ring_slice.h"
@@ -104,7 +104,8 @@ void Exchange::owe(Owed what) {
     const auto statement = owed_statement(what);
     for (const auto scope : scopes) {
         Bytes with_effect;
-        if (has_effect) sync::encode_with_effect(statement, share_of(whole, pieces_, scopes, scope).effect, with_effect);
+        if (has_effect)
+            sync::encode_with_effect(statement, share_of(whole, pieces_, scopes, scope).effect, with_effect);
         append(scope, has_effect ? BytesView(with_effect) : statement);
     }
 }
@@ -180,8 +181,8 @@ bool Exchange::overwrites_lists_only() const {
     return true;
 }
 
-/// What belongs to several scopes is owed by each that is shadowed: every fence must see it. See share_of() for repeats.
-/// A resync skips the rows of other scopes. Only a statement without a known table can have no such scope.
+/// What belongs to several scopes is owed by each that is shadowed: every fence must see it. See share_of() for
+/// repeats. A resync skips the rows of other scopes. Only a statement without a known table can have no such scope.
 Scopes Exchange::owing_scopes() const {
     Scopes scopes;  // the one that every path returns: it is built in place
     if (scopes_.size() == 1) {

@@ -1,4 +1,4 @@
-#include "proxy/request/row_copy.h"
+#include "proxy/mirror/row_copy.h"
 
 #include <array>
 

@@ -23,8 +23,8 @@
 #include "proxy/request/merge_rule.h"
 #include "proxy/request/owed_entries.h"
 #include "proxy/request/subrequest.h"
-#include "proxy/scope_gate.h"
 #include "proxy/shadow_reads/read_comparison.h"
+#include "proxy/shard/scope_gate.h"
 #include "sync/pending/effect.h"
 #include "sync/pending/owed_write.h"
 

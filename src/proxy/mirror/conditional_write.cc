@@ -1,4 +1,4 @@
-#include "proxy/request/conditional_write.h"
+#include "proxy/mirror/conditional_write.h"
 
 #include "proxy/proxy_shard.h"
 #include "sync/io/requester.h"

@@ -1,4 +1,4 @@
-#include "proxy/shadow_reads/read_reports.h"
+#include "proxy/stats/read_reports.h"
 
 #include <algorithm>
 #include <numeric>

@@ -1,4 +1,4 @@
-#include "proxy/request/exchange.h"
+#include "proxy/exchange/exchange.h"
 
 #include <algorithm>
 
@@ -10,12 +10,12 @@
 #include "cql/protocol/frame_edit.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
+#include "proxy/client/usage_report.h"
+#include "proxy/mirror/conditional_write.h"
+#include "proxy/mirror/effect_writes.h"
 #include "proxy/plan/cdc_read.h"
 #include "proxy/plan/closed_rows.h"
 #include "proxy/proxy_shard.h"
-#include "proxy/request/conditional_write.h"
-#include "proxy/request/effect_writes.h"
-#include "proxy/request/usage_report.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/schema_read.h"
 #include "proxy/split/split_write.h"

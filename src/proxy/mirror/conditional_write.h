@@ -4,9 +4,9 @@
 #include <memory>
 #include <optional>
 
+#include "proxy/mirror/row_copy.h"
 #include "proxy/request/merge_rule.h"
-#include "proxy/request/partition_order.h"
-#include "proxy/request/row_copy.h"
+#include "proxy/shard/partition_order.h"
 
 namespace penumbra::proxy {
 

@@ -1,11 +1,11 @@
-#include "proxy/request/effect_writes.h"
+#include "proxy/mirror/effect_writes.h"
 
 #include <algorithm>
 #include <iterator>
 #include <set>
 
 #include "cql/language/lexer.h"
-#include "proxy/split/binder.h"
+#include "proxy/plan/binder.h"
 #include "proxy/split/split_request.h"
 
 namespace penumbra::proxy {
