@@ -1,6 +1,6 @@
 penumbra_module(proxy
   USES base metrics runtime storage cql routing cluster journal sync schema fleet
-  FOLDERS topology plan stats+shard+client+request+mirror+exchange+split+forward+shadow_reads+system_tables+ddl+.
+  FOLDERS stats topology plan forward shard client shadow_reads system_tables ddl request mirror split exchange .
   LIBS fmt::fmt Boost::json OpenSSL::Crypto)
 
 if(PENUMBRA_TESTS)

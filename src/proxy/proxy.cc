@@ -41,32 +41,32 @@ Task<Unit> stop_shard(std::unique_ptr<ProxyShard>* proxy) {
 Task<Status> hold_gate(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, Deadline by) {
     if (!*proxy) co_return ok();
     // A stop waits for us, or the gate would go away under the wait.
-    const auto alive = (*proxy)->tasks().try_hold();
+    const auto alive = (*proxy)->services().tasks().try_hold();
     if (!alive) co_return ok();
-    auto held = co_await (*proxy)->gate(scope).hold(by);
+    auto held = co_await (*proxy)->services().gate(scope).hold(by);
     co_return held;
 }
 Task<Status> hold_place(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
     if (!*proxy) co_return ok();
-    const auto alive = (*proxy)->tasks().try_hold();
+    const auto alive = (*proxy)->services().tasks().try_hold();
     if (!alive) co_return ok();
-    auto held = co_await (*proxy)->hold(scope, std::move(place), by);
+    auto held = co_await (*proxy)->exchanges().hold(scope, std::move(place), by);
     co_return held;
 }
 Task<Status> pause_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, routing::Side lost,
                          Nanos grace) {
-    const auto alive = *proxy ? (*proxy)->tasks().try_hold() : std::nullopt;
+    const auto alive = *proxy ? (*proxy)->services().tasks().try_hold() : std::nullopt;
     if (!alive) co_return ok();
-    auto paused = co_await (*proxy)->pause(std::move(scopes), lost, grace);
+    auto paused = co_await (*proxy)->exchanges().pause(std::move(scopes), lost, grace);
     co_return paused;
 }
 
 Task<Status> settle_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, Deadline by) {
     if (!*proxy) co_return ok();
-    const auto alive = (*proxy)->tasks().try_hold();
+    const auto alive = (*proxy)->services().tasks().try_hold();
     if (!alive) co_return ok();
     for (const auto scope : scopes) {
-        auto& gate = (*proxy)->gate(scope);
+        auto& gate = (*proxy)->services().gate(scope);
         if (gate.in_flight() == 0) continue;
         auto settled = co_await gate.settle(by);
         CO_TRY(std::move(settled));
@@ -138,8 +138,8 @@ void Proxy::allow_writes(const std::vector<routing::ScopeId>& scopes) {
     for (auto& one : shards_) {
         one.shard->post([slot = &one, scopes] {
             if (!slot->proxy) return;
-            slot->proxy->written_scopes().allow(scopes);
-            slot->proxy->leader().look_again(slot->shard->now());
+            slot->proxy->services().written_scopes().allow(scopes);
+            slot->proxy->services().leader().look_again(slot->shard->now());
         });
     }
 }
@@ -148,7 +148,7 @@ Task<std::set<routing::ScopeId>> Proxy::sweep_writes() {
     std::set<routing::ScopeId> written;
     for (auto& one : shards_) {
         auto sweep = [slot = &one] {
-            return slot->proxy ? slot->proxy->written_scopes().sweep() : std::vector<routing::ScopeId>();
+            return slot->proxy ? slot->proxy->services().written_scopes().sweep() : std::vector<routing::ScopeId>();
         };
         const auto there = co_await call_on(*one.shard, sweep);
         written.insert(there.begin(), there.end());
@@ -169,7 +169,7 @@ Task<void> Proxy::hang_up() {
 Task<void> Proxy::lead_timestamps(Nanos lead) {
     for (auto& one : shards_) {
         auto set = [slot = &one, lead] {
-            if (slot->proxy) slot->proxy->lead_timestamps(lead);
+            if (slot->proxy) slot->proxy->services().timestamps().set_lead(lead);
             return Unit{};
         };
         co_await call_on(*one.shard, std::move(set));
@@ -240,7 +240,7 @@ Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lo
 Task<void> Proxy::resume(routing::ScopeId scope) {
     for (auto& one : shards_) {
         one.shard->post([slot = &one, scope] {
-            if (slot->proxy) slot->proxy->gate(scope).resume();
+            if (slot->proxy) slot->proxy->services().gate(scope).resume();
         });
     }
     co_await traffic();  // behind them in every shard's queue
@@ -250,7 +250,7 @@ Task<std::map<routing::ScopeId, ScopeErrors>> Proxy::failures() {
     std::map<routing::ScopeId, ScopeErrors> sum;
     for (auto& one : shards_) {
         auto add = [slot = &one, &sum] {
-            if (slot->proxy) slot->proxy->add_failures(sum);
+            if (slot->proxy) slot->proxy->services().gates().add_failures(sum);
             return Unit{};
         };
         co_await call_on(*one.shard, std::move(add));
@@ -262,7 +262,7 @@ Task<TenantRates> Proxy::tenant_rates() {
     TenantRates sum;
     for (auto& one : shards_) {
         auto add = [slot = &one, &sum] {
-            if (slot->proxy) slot->proxy->tenant_traffic().add_rates(sum, Shard::here().now());
+            if (slot->proxy) slot->proxy->services().stats().tenant_traffic.add_rates(sum, Shard::here().now());
             return Unit{};
         };
         co_await call_on(*one.shard, std::move(add));
@@ -275,7 +275,7 @@ Task<std::vector<ScopeOutcomes>> Proxy::outcomes(std::vector<routing::ScopeId> s
     for (auto& one : shards_) {
         auto add = [slot = &one, &scopes, &sums, slow_after] {
             for (std::size_t i = 0; slot->proxy && i < scopes.size(); ++i)
-                slot->proxy->gate(scopes[i]).add_outcomes(sums[i], slow_after);
+                slot->proxy->services().gate(scopes[i]).add_outcomes(sums[i], slow_after);
             return Unit{};
         };
         co_await call_on(*one.shard, std::move(add));
@@ -365,7 +365,7 @@ Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
     if (return_hold(scope, place)) co_return;
     for (auto& one : shards_) {
         auto let_go = [slot = &one, scope, place] {
-            if (slot->proxy) slot->proxy->release(scope, place);
+            if (slot->proxy) slot->proxy->services().gate(scope).release(place);
             return Unit{};
         };
         co_await call_on(*one.shard, std::move(let_go));
@@ -409,7 +409,7 @@ Task<void> Proxy::release(routing::ScopeId scope) {
         auto* slot = &one;
         report.requests_held += co_await call_on(*one.shard, [slot, scope] {
             if (!slot->proxy) return std::uint64_t{0};
-            auto& gate = slot->proxy->gate(scope);
+            auto& gate = slot->proxy->services().gate(scope);
             const auto waited = gate.waited();
             if (gate.is_held()) gate.release();
             return waited;

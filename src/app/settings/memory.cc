@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "proxy/exchange/exchange.h"
+#include "proxy/shard/request_cost.h"
 
 namespace penumbra::app {
 
@@ -17,7 +17,7 @@ constexpr std::size_t kParts = 8;
 /// What the longest request may take while it is under way: where it arrives, and what its exchange is charged.
 std::size_t memory_of_longest(const Settings& settings) {
     const auto frame = settings.max_frame().bytes;
-    return frame + proxy::Exchange::cost_of(frame);
+    return frame + proxy::request_cost(frame);
 }
 
 }  // namespace

@@ -9,13 +9,11 @@
 
 #include "base/bytes.h"
 #include "cluster/login.h"
-#include "cql/language/statement.h"
 #include "cql/protocol/frame.h"
 #include "cql/protocol/responses.h"
 #include "cql/protocol/wire_reader.h"
 #include "cql/protocol/wire_writer.h"
 #include "proxy/client/client_identity.h"
-#include "proxy/plan/plan.h"
 #include "routing/phase.h"
 #include "runtime/memory_budget.h"
 #include "runtime/stream.h"
@@ -23,9 +21,9 @@
 
 namespace penumbra::proxy {
 
-class ProxyShard;
+class ShardServices;
 
-/// One application's connection: STARTUP, its keyspace, its events; everything else becomes an Exchange. Lives on the
+/// One application's connection: STARTUP, its keyspace, its events; everything else goes to its Host. Lives on the
 /// shard that accepted it, and stays in memory (closed) until the last of its exchanges has ended.
 ///
 /// Its memory is the shard's budget's (MemoryBudget): what its stream's buffers hold, and a long request when its
@@ -33,13 +31,26 @@ class ProxyShard;
 /// not read from.
 class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
   public:
-    ClientConnection(ProxyShard& shard, int fd, const Endpoint& peer);
+    /// Keeps the list of connections, and serves their requests.
+    class Host {
+      public:
+        virtual void on_opened(ClientConnection& client) = 0;
+        virtual void on_closed(ClientConnection& client) = 0;
+        /// Takes a QUERY, EXECUTE, BATCH or PREPARE. Returns false if there is no memory for it.
+        virtual bool begin_request(ClientConnection& client, const cql::FrameView& frame) = 0;
+
+      protected:
+        ~Host() = default;
+    };
+
+    ClientConnection(ShardServices& shard, Host& host, int fd, const Endpoint& peer);
     ~ClientConnection();
 
     bool is_open() const { return stream_->is_open(); }
     cql::ProtocolVersion version() const { return version_; }
-    /// Of its last USE. A request has its own from the moment it came (Exchange), and may outlive this.
+    /// Of its last USE. A request has its own from the moment it came, and may outlive this.
     const std::string& keyspace() const { return keyspace_; }
+    void set_keyspace(const std::string& keyspace) { keyspace_ = keyspace; }
     const ClientIdentity& identity() const { return identity_; }
     /// Another proxy, which takes us for the leader of the fleet.
     bool is_forwarding() const { return is_forwarding_; }
@@ -115,16 +126,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     std::string unexpected(cql::Opcode opcode) const;
     void handle_register(const cql::FrameView& frame);
     static Task<void> authenticate(Ptr self, std::int16_t stream, Bytes token);
-    static Task<void> use(Ptr self, std::int16_t stream, std::string keyspace);
-    /// `work` for a request of so many bytes: paid for and counted in flight as an exchange is, until it has ended.
-    static Task<void> charged(Ptr self, std::size_t bytes, Task<void> work);
-    /// Answers a statement that is no exchange's: what is ours to say, or takes several steps on both clusters.
-    /// `frame`: the request as it came. `keyspace`: what completes the statement's names; not always the connection's.
-    void run(std::int16_t stream, Plan::Kind kind, BytesView frame, std::string_view text,
-             const cql::Statement& statement, const std::string& session_keyspace);
     void hold_back_if_busy();
-
-    friend class Exchange;
 
     enum class State : std::uint8_t {
         new_,
@@ -133,7 +135,8 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
         ready
     };
 
-    ProxyShard& shard_;
+    ShardServices& shard_;
+    Host& host_;
     std::unique_ptr<Stream> stream_;
     State state_ = State::new_;
     cql::ProtocolVersion version_ = cql::ProtocolVersion::v4;

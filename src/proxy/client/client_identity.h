@@ -1,12 +1,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <string>
 
 #include "cluster/identity.h"
 #include "cluster/pool.h"
+#include "proxy/shard/login_policy.h"
 #include "proxy/topology/location.h"
 #include "routing/phase.h"
 
@@ -14,17 +13,6 @@ namespace penumbra::proxy {
 
 /// What a cluster is to one request.
 enum class Role : std::uint8_t { primary, shadow };
-
-/// As whom the clients' requests reach the two clusters.
-struct LoginPolicy {
-    enum class Shadow : std::uint8_t {
-        service,  ///< the configured user writes to the shadow: permissions are the primary's business alone
-        client,   ///< the client's own user, or what it is called there
-    };
-    Shadow shadow = Shadow::service;
-    /// By Side: what a user of the other cluster is called there. Who is not listed has the same name and password.
-    std::map<std::string, cluster::Credentials, std::less<>> names[2];
-};
 
 /// Who one client is on both clusters, and the connections that its requests leave on: they behave as connections of
 /// its own would. Lives on the client's shard.

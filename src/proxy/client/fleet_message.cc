@@ -1,11 +1,11 @@
 #include "proxy/client/fleet_message.h"
 
 #include "cql/protocol/responses.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
-Task<void> answer_fleet_message(ProxyShard* shard, ClientPtr client, std::int16_t stream, Bytes frame) {
+Task<void> answer_fleet_message(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes frame) {
     constexpr std::size_t kLongestError = 1024;
     const auto& context = shard->context();
     const auto mark = take_mark(frame);

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cql/protocol/response_peeks.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
@@ -22,7 +22,7 @@ bool is_elsewhere(const Result<Bytes>& reply) {
     return code && code.value() == cql::ErrorCode::is_bootstrapping;
 }
 
-Task<cluster::CallRequest::Outcome> ask_once(ProxyShard* shard, ClientPtr client, std::string keyspace, Bytes frame,
+Task<cluster::CallRequest::Outcome> ask_once(ShardServices* shard, ClientPtr client, std::string keyspace, Bytes frame,
                                              Deadline by) {
     using Outcome = cluster::CallRequest::Outcome;
     auto* pool = shard->leader().pool();
@@ -43,7 +43,7 @@ Task<cluster::CallRequest::Outcome> ask_once(ProxyShard* shard, ClientPtr client
 
 }  // namespace
 
-Task<void> ask_leader_to_change(ProxyShard* shard, ClientPtr client, std::int16_t stream, Plan::Kind kind,
+Task<void> ask_leader_to_change(ShardServices* shard, ClientPtr client, std::int16_t stream, Plan::Kind kind,
                                 std::string text, std::string keyspace, cluster::Traced traced) {
     const auto& options = shard->options();
     // The leader waits for its turn, then for one cluster after the other.

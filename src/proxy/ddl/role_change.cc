@@ -12,7 +12,7 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/plan/role_statement.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
@@ -47,7 +47,7 @@ std::string mirrored_text(const std::string& text, const std::string& keyspace, 
     return cql::replace(qualified, std::array{cql::Replacement{statement.role_range, name}});
 }
 
-Task<std::optional<Unmirrored>> mirror_role_change(ProxyShard* shard, ClientPtr client, routing::Side other,
+Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientPtr client, routing::Side other,
                                                    std::string text) {
     const auto& cluster = shard->context().cluster(other);
     const auto statement = RoleStatement::parse(text);
@@ -90,8 +90,8 @@ bool matters_to_tenants(const routing::Router& router, routing::Side other, cons
 
 }  // namespace
 
-Task<void> change_role(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
-                       cluster::Traced traced) {
+Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
+                       std::string keyspace, cluster::Traced traced) {
     const auto primary = shard->default_primary();
     const auto other = routing::other(primary);
     const auto& clock = Shard::here().clock();

@@ -13,7 +13,7 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/ddl/key_change.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "schema/schema_there.h"
 
 namespace penumbra::proxy {
@@ -64,7 +64,7 @@ bool is_schema_change(const Result<Bytes>& reply) {
 
 /// One client's schema change on its way. Lives in the coroutine that serves it.
 struct Work {
-    ProxyShard* shard;
+    ShardServices* shard;
     ClientPtr client;
     cql::OwnedStatement statement;
     std::string keyspace;
@@ -260,7 +260,7 @@ Task<void> Work::see_schemas(const Work* work) {
 
 }  // namespace
 
-Task<void> change_schema(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text,
+Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
                          std::string keyspace, cluster::Traced traced) {
     Work work{shard, client, cql::OwnedStatement(std::move(text)), std::move(keyspace), traced};
     work.choose_primary();

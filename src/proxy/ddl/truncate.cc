@@ -8,12 +8,12 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/plan/closed_rows.h"
 #include "proxy/plan/plan.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "schema/table_orders.h"
 
 namespace penumbra::proxy {
 
-Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
+Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced) {
     const auto statement = cql::parse(text);
     const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
@@ -95,7 +95,7 @@ Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, st
         const auto disk_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
         owed = co_await schema::order_tables(shard->context().range_orders, plan->router, std::move(tables), disk_by);
         if (!owed && owed.error().code == Errc::timeout) {
-            shard->report_late_journal(routing::other(primary));
+            shard->throttled_log().late_journal(routing::other(primary));
             owed = fail(Errc::timeout, late_journal_text(routing::other(primary)));
         }
     }

@@ -9,12 +9,12 @@
 
 namespace penumbra::proxy {
 
-class ProxyShard;
+class ShardServices;
 
 /// A client's TRUNCATE: through the fences of its scopes, on the primary, then on the shadow. Where the two end
 /// differently the table's resync is owed before the client is answered. `keyspace`: what completes the table's name,
 /// empty if nothing. Runs on the client's shard.
-Task<void> truncate(ProxyShard* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
+Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced);
 
 }  // namespace penumbra::proxy

@@ -1,21 +1,15 @@
 #include "proxy/exchange/exchange.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "base/assert.h"
-#include "base/inject.h"
-#include "cql/language/parser.h"
-#include "cql/protocol/frame_edit.h"
-#include "proxy/client/backend_reply.h"
-#include "proxy/client/paging.h"
-#include "proxy/client/usage_report.h"
-#include "proxy/mirror/conditional_write.h"
-#include "proxy/mirror/effect_writes.h"
-#include "proxy/plan/cdc_read.h"
-#include "proxy/plan/closed_rows.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/exchange/exchange_pool.h"
+#include "proxy/exchange/hand_over.h"
+#include "proxy/exchange/read_sampling.h"
+#include "proxy/request/evaluated_frame.h"
+#include "proxy/request/request_reports.h"
+#include "proxy/request/request_rules.h"
+#include "proxy/shard/request_cost.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/schema_read.h"
 #include "proxy/split/split_write.h"
@@ -24,970 +18,412 @@ namespace penumbra::proxy {
 
 using cluster::Applied;
 
-namespace {
-
-constexpr std::size_t kKeptCapacity = 64 * 1024;
-
-void recycle(Bytes& buffer) {
-    if (buffer.capacity() > kKeptCapacity) {
-        Bytes().swap(buffer);
-    } else {
-        buffer.clear();
-    }
+Exchange::Exchange(ShardServices& shard, ExchangePool& pool)
+    : shard_(shard),
+      pool_(pool),
+      gates_(shard, request_),
+      primary_(shard, request_, Role::primary, *this),
+      response_(shard, request_, primary_, gates_),
+      request_(this),
+      write_(shard, request_, primary_, response_, *this) {
+    const auto common_bytes = reinterpret_cast<const char*>(&request_.query) - reinterpret_cast<const char*>(this);
+    const Footprint footprint{this, static_cast<std::uint16_t>(common_bytes), sizeof(Exchange)};
+    primary_.set_footprint(footprint);
+    write_.shadow().set_footprint(footprint);
 }
 
-/// Whether each cluster is the primary of some rows in every table of the statement.
-bool has_two_primaries(const Plan& plan) {
-    return !plan.parts.empty() && std::ranges::none_of(plan.parts, [](const auto& part) {
-        return routing::share_primary(part.routes->phases());
-    });
-}
-
-}  // namespace
-
-// ---- beginning
+// ---- from the client to the clusters
 
 void Exchange::begin(ClientPtr client, const cql::FrameView& frame) {
-    ASSERT(!active_);
-    active_ = true;
-    client_ = std::move(client);
-    client_->exchange_began();
-    stream_ = frame.header.stream;
-    version_ = frame.version();
-    opcode_ = frame.header.opcode;
-    if (!session_keyspace_.empty() || !client_->keyspace().empty()) session_keyspace_ = client_->keyspace();
-    frame_.assign(frame.whole.begin(), frame.whole.end());
-    view_ = {frame.header, frame_};
-    shard_.watch_request(*this);
-    if (view_.header.has(kForwardedFlag) && !takes_forwarded()) [[unlikely]]
-        return;
-    if (decode()) start();
+    ASSERT(is_free());
+    flags_.is_active = true;
+    client->exchange_began();
+    if (!request_.keyspace.empty() || !client->keyspace().empty()) request_.keyspace = client->keyspace();
+    request_.client = std::move(client);
+    request_.assign(frame);
+    shard_.deadlines().watch_request(request_.deadline, shard_.options().request_timeout);
+    if (frame.header.has(kForwardedFlag) && !accept_forwarded(shard_, request_)) [[unlikely]] {
+        response_.redirect(kNotTheLeader);
+        return finish();
+    }
+    if (check_decoded(request_.decode(shard_.statements()))) start();
 }
 
 void Exchange::begin(ClientPtr client, SubrequestPtr part) {
-    subrequest_ = std::move(part);
-    begin(std::move(client), cql::view_frame(subrequest_->frame, cql::Direction::request).value());
+    request_.subrequest = std::move(part);
+    begin(std::move(client), cql::view_frame(request_.subrequest->frame, cql::Direction::request).value());
 }
 
-bool Exchange::decode() {
-    const auto refuse = [this](const Error& error) {
-        reply_error(cql::ErrorCode::protocol_error, error.what);
-        answered_ = true;
-        finish();
-        return false;
-    };
-    if (opcode_ == cql::Opcode::query) {
-        auto query = cql::decode_query(view_);
-        if (!query) return refuse(query.error());
-        prefix_ = query.value().prefix;
-        parameters_ = query.value().parameters;
-        query_ = query.value().query;
-        add_text(query_, parameters_.values);
-    } else if (opcode_ == cql::Opcode::prepare) {
-        auto prepare = cql::decode_prepare(view_);
-        if (!prepare) return refuse(prepare.error());
-        parameters_ = {};
-        prefix_ = prepare.value().prefix;
-        query_ = prepare.value().query;
-        if (prepare.value().keyspace) session_keyspace_ = *prepare.value().keyspace;
-        add_text(query_, {});
-    } else if (opcode_ == cql::Opcode::execute) {
-        if (auto decoded = cql::decode_execute(view_, prefix_, executed_, parameters_); !decoded)
-            return refuse(decoded.error());
-        if (!add_prepared(executed_.id, parameters_.values)) return false;
-    } else {
-        auto batch = cql::decode_batch(view_);
-        if (!batch) return refuse(batch.error());
-        prefix_ = batch.value().prefix;
-        parameters_ = batch.value().parameters;
-        batch_type_ = batch.value().type;
-        children_ = batch.value().children;
-        for (const auto& child : children_) {
-            if (!child.prepared) {
-                add_text(child.query, child.values);
-            } else if (!add_prepared(child.id, child.values)) {
-                return false;
-            }
-        }
-    }
-    if (parameters_.keyspace) session_keyspace_ = *parameters_.keyspace;
-    if (parameters_.paging_state && parameters_.paging_state->has_value()) {
-        if (const auto tagged = untag_paging_state(parameters_.paging_state->bytes())) page_side_ = tagged->side;
-    }
-    return true;
-}
-
-bool Exchange::add_prepared(BytesView id, const cql::ValuesView& values) {
-    const auto& prepared = shard_.statements().find(id);
-    if (!prepared) {
-        // Prepared before our restart, or so long ago that it was dropped: every driver prepares again on this answer.
-        reply_unprepared(id);
-        answered_ = true;
-        finish();
-        return false;
-    }
-    auto& piece = pieces_.emplace_back();
-    piece.values = values;
-    piece.prepared = prepared;
-    return true;
-}
-
-void Exchange::add_text(std::string_view text, const cql::ValuesView& values) {
-    auto& piece = pieces_.emplace_back();
-    piece.values = values;
-    piece.text = text;
-}
-
-void Exchange::plan_pieces() {
-    const auto& router = shard_.router();
-    kind_ = Plan::Kind::read;
-    mirroring_ = Mirroring::exact;
-    needs_keyspace_ = has_strange_piece_ = repeats_names_ = binds_json_ = has_json_condition_ = has_observations_ =
-        needs_screening_ = false;
-    for (auto& piece : pieces_) {
-        if (piece.prepared) {
-            piece.plan = Statements::plan_of(*piece.prepared, router);
-        } else {
-            if (!piece.plan || piece.plan->router != router) {
-                piece.plan = piece.evaluated ? make_plan(cql::parse(piece.text), session_keyspace_, router)
-                                             : shard_.texts().plan(piece.text, session_keyspace_, router);
-            }
-            needs_keyspace_ |= piece.plan->needs_keyspace;
-        }
-        repeats_names_ |= piece.plan->repeated_names != nullptr;
-        binds_json_ |= !piece.plan->json.empty() || piece.plan->has_json_statics;
-        has_observations_ |= !piece.plan->observations.empty();
-        needs_screening_ |= piece.plan->needs_screening;
-        has_json_condition_ |= piece.plan->has_json_condition;
-        // A batch that also writes to a system table is still a write: its other rows belong on both clusters.
-        if (piece.plan->kind == Plan::Kind::write) kind_ = Plan::Kind::write;
-        if (piece.plan->kind == Plan::Kind::primary_only && kind_ == Plan::Kind::read) kind_ = Plan::Kind::primary_only;
-        mirroring_ = std::max(mirroring_, piece.plan->mirroring);
-        has_strange_piece_ |= piece.plan->not_understood;
-    }
-    if (opcode_ == cql::Opcode::batch && kind_ == Plan::Kind::read) kind_ = Plan::Kind::write;
-}
-
-bool Exchange::hand_over() {
-    if (opcode_ == cql::Opcode::prepare) return false;
-    const auto is_forwarded = [](const Plan& plan) {
-        return plan.kind == Plan::Kind::read || plan.kind == Plan::Kind::write || plan.kind == Plan::Kind::primary_only;
-    };
-    if (pieces_.size() == 1 && is_forwarded(*pieces_.front().plan)) return false;
-    // A batch has a say of its own only where one of its statements may not be run at all.
-    const auto refused =
-        std::ranges::find_if(pieces_, [](const auto& one) { return one.plan->kind == Plan::Kind::protected_table; });
-    if (opcode_ == cql::Opcode::batch && refused == pieces_.end()) return false;
-    const auto& piece = refused != pieces_.end() ? *refused : pieces_.front();
-    const auto kind = piece.plan->kind;
-    if (is_forwarded(*piece.plan)) return false;
-    if (piece.prepared) {
-        // What it means was said when it was prepared, whatever has been USEd since.
-        const auto& text = *piece.prepared->text;
-        client_->run(stream_, kind, frame_, text.text(), *text.statement, text.keyspace);
-    } else {
-        client_->run(stream_, kind, frame_, piece.text, cql::parse(piece.text), session_keyspace_);
-    }
-    answered_ = true;
+bool Exchange::check_decoded(const std::optional<DecodeFailure>& failure) {
+    if (!failure) [[likely]]
+        return true;
+    response_.refuse(*failure);
     finish();
-    return true;
-}
-
-bool Exchange::pass_gates() {
-    for (const auto scope : scopes_) {
-        auto& gate = shard_.gate(scope);
-        if (gate.stops(*this) && !INJECT("proxy.forget_fence")) {
-            leave_gates();
-            waiting_at_ = &gate;
-            if (!is_held_) {
-                is_held_ = true;
-                held_since_ = Shard::here().now();
-                held_for_place_ = !gate.is_closed();
-            }
-            gate.wait(*this, held_since_ + shard_.max_hold());
-            return false;
-        }
-        entered_.emplace_back(&gate, gate.enter());
-        if (kind_ == Plan::Kind::write) gate.open_writes().begin();
-        if (gate.has_place_of(*this)) [[unlikely]]
-            meets_repair_ = true;
-    }
-    if (is_held_) [[unlikely]]
-        count_hold();
-    return true;
-}
-
-void Exchange::count_hold() {
-    auto& counters = shard_.counters();
-    ++counters.held;
-    // The turn's time is when the fence opened; what waits in the socket was never ours to hold.
-    const auto held = Shard::here().clock().now() - held_since_;
-    shard_.served().held(held);
-    const auto waited = static_cast<std::uint64_t>(held.count());
-    counters.longest_hold_nanos = std::max(counters.longest_hold_nanos, waited);
-    if (held_for_place_) {
-        ++counters.held_for_places;
-        counters.longest_place_hold_nanos = std::max(counters.longest_place_hold_nanos, waited);
-    }
-    is_held_ = false;
-}
-
-bool Exchange::may_write_to(const sync::Place& place) const {
-    // A serial read ends what Paxos had begun: it may write.
-    if (kind_ != Plan::Kind::write && !cql::is_serial(parameters_.consistency)) return false;
-    for (const auto& piece : pieces_) {
-        if (piece.plan->parts.empty()) return true;  // what it touches is not known
-        for (const auto& part : piece.plan->parts) {
-            if (!place.is_of(part.keyspace, part.table)) continue;
-            const auto partition = token_of(part, piece.values, shard_.scratch());
-            if (!partition || place.has(*partition)) return true;
-        }
-    }
     return false;
 }
 
 void Exchange::start() {
-    if (subrequest_) [[unlikely]]
+    if (request_.subrequest) [[unlikely]]
         return start_subrequest();
-    waiting_at_ = nullptr;
-    waiting_for_schema_ = false;
-    plan_pieces();
-    if (hand_over()) return;
-
+    gates_.resume();
+    flags_.waits_for_schema = false;
+    request_.plan(shard_.router(), shard_.texts());
+    if (hand_over(shard_, request_)) return finish();
     Phases phases;
-    scopes_.clear();
-    if (opcode_ == cql::Opcode::prepare) {
-        const auto& plan = *pieces_.front().plan;
-        kind_ = Plan::Kind::read;
-        if (plan.unknown_table && !refreshed_ && shard_.may_borrow_schema()) return refresh_schema();
-        phases.push_back(preparing_phase(plan));
-    } else {
-        const bool unknown = std::ranges::any_of(pieces_, [](const auto& piece) { return piece.plan->unknown_table; });
-        if (unknown && !refreshed_) return refresh_schema();
-        for (const auto& piece : pieces_) collect_routes(*piece.plan, piece.values, phases, scopes_);
-        if (mirroring_ == Mirroring::resync) [[unlikely]]
-            note_conditions();
+    if (!route(phases)) return;
+    if (shard_.router()->has_cleanups()) [[unlikely]] {
+        if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
+            return refuse(cql::ErrorCode::invalid, why);
     }
-    phase_ = phases.empty()       ? shard_.router()->default_phase()
-             : phases.size() == 1 ? phases.front()
-                                  : routing::meet(phases);
-    if (shard_.router()->has_cleanups() && refuse_write_below_cleanup()) [[unlikely]]
+    if (shard_.fleet() && !serve_here()) [[unlikely]]
         return;
-    if (shard_.fleet() && is_elsewhere()) [[unlikely]]
+    if (request_.is_prepare()) return dispatch();
+    if (request_.traits.needs_screening && !screen()) [[unlikely]]
         return;
-    if (needs_screening_ && screen()) [[unlikely]]
+    if (request_.traits.mirroring == Mirroring::resync && !write_.shadow().take_turn()) [[unlikely]]
         return;
-    if (mirroring_ == Mirroring::resync && !take_turn()) [[unlikely]]
-        return;
-    if (opcode_ != cql::Opcode::prepare && !pass_gates()) return;
-    if ((phases.size() > 1 || parameters_.paging_state) && needs_split(phases)) [[unlikely]] {
-        if (kind_ == Plan::Kind::write && !evaluate_volatiles()) return;
-        is_split_ = true;
-        shard_.tasks().spawn(run_split(this));
+    if (!gates_.enter(*this)) return;
+    if ((phases.size() > 1 || request_.parameters.paging_state) && needs_split(request_, phases)) [[unlikely]] {
+        if (!request_.is_write() || evaluate_volatiles()) split();
         return;
     }
     dispatch();
 }
 
-void Exchange::refresh_schema() {
-    refreshed_ = true;
-    waiting_for_schema_ = true;
-    phase_ = shard_.router()->default_phase();
-    shard_.start_after_refresh(*this);
-}
-
-bool Exchange::screen() {
-    if (opcode_ == cql::Opcode::prepare) return false;
-    for (const auto& piece : pieces_) {
-        const auto why = closure_of(*piece.plan, piece.values);
-        if (why.empty()) continue;
-        if (is_held_) count_hold();
-        ++shard_.counters().errors;
-        count_failure();
-        reply_error(cql::ErrorCode::overloaded, why);
-        note_answered();
-        finish();
-        return true;
+bool Exchange::route(Phases& phases) {
+    request_.scopes.clear();
+    // An unknown table may have been created a moment ago, and may belong to a migration.
+    if (!flags_.has_refreshed_schema && request_.any_plan(&Plan::unknown_table) &&
+        (!request_.is_prepare() || shard_.may_borrow_schema())) [[unlikely]] {
+        flags_.has_refreshed_schema = flags_.waits_for_schema = true;
+        request_.phase = shard_.router()->default_phase();
+        pool_.start_after_refresh(*this);
+        return false;
     }
-    if (refuse_unsafe()) return true;
-    if (kind_ == Plan::Kind::read && pieces_.front().plan->estimated) route_estimates();
-    if (kind_ != Plan::Kind::read || !pieces_.front().plan->reads_borrowed_schema || has_cursor()) return false;
-    is_split_ = true;
-    shard_.tasks().spawn(run_split(this));
+    if (request_.is_prepare()) {
+        phases.push_back(preparing_phase(*request_.pieces.front().plan, shard_));
+    } else {
+        for (const auto& piece : request_.pieces) collect_routes(*piece.plan, piece.values, phases, request_.scopes);
+        if (request_.traits.mirroring == Mirroring::resync) [[unlikely]]
+            report_conditions(request_, *shard_.context().condition_use);
+    }
+    request_.phase = phases.empty()       ? shard_.router()->default_phase()
+                     : phases.size() == 1 ? phases.front()
+                                          : routing::meet(phases);
     return true;
 }
 
-bool Exchange::take_turn() {
-    if (conditional_ || kind_ != Plan::Kind::write || !routing::is_shadowed(phase_) || !is_conditional()) return true;
-    find_token();
-    if (!token_) return true;
-    conditional_ = std::make_shared<ConditionalWrite>(shard_, pieces_.front().plan->parts.front(), *token_);
-    return conditional_->take_turn([this] { start(); });
-}
-
-void Exchange::decide_on_row_copy() {
-    shadow_hook_.unlink();
-    if (primary_.outcome != Outcome::ok || nothing_changed_) return conditional_->pass_turn();
-    const auto& piece = pieces_.front();
-    copies_row_ = pieces_.size() == 1 && piece.plan->read_back && !piece.values.named() && !meets_repair_ &&
-                  routing::waits_for_shadow(phase_) && conditional_->is_ordered() &&
-                  shard_.context().cluster(routing::other(primary_.side)).is_connected();
-    if (!copies_row_) conditional_->end_turn();
-}
-
-bool Exchange::may_send_effect() const {
-    return mirroring_ == Mirroring::resync && routing::waits_for_shadow(phase_) && !subrequest_ && !meets_repair_ &&
-           !has_strange_piece_ && (conditional_ ? conditional_->is_ordered() : !is_conditional()) &&
-           !has_unrepeatable_values() && !is_backdated() && !is_postdated() &&
-           shard_.context().cluster(routing::other(routing::primary_of(phase_))).is_connected() &&
-           !INJECT("proxy.journal_effect_only");
-}
-
-void Exchange::make_direct_effect() {
-    std::vector<sync::EffectWrite> writes;
-    const auto timestamp = effect_timestamp();
-    for (const auto& piece : pieces_) append_effect_writes(piece, timestamp, writes);
-    direct_effect_ = DirectEffect::make(std::move(writes));
-    compares_lists_ = direct_effect_ != nullptr;
-}
-
-void Exchange::begin_list_write() {
-    for (const auto& piece : pieces_) {
-        if (!piece.plan->orders_lists) continue;
-        for (const auto& part : piece.plan->parts) {
-            const auto token = token_of(part, piece.values, shard_.scratch());
-            if (!token || std::ranges::count(list_partitions_, *token) > 0) continue;
-            list_partitions_.push_back(*token);
-            overlaps_list_write_ |= shard_.context().list_writes->begin(*token);
-        }
+bool Exchange::serve_here() {
+    const auto [to, why] = route_in_fleet(shard_, request_);
+    request_.flags.needs_lease = to == FleetRoute::To::here_with_lease;
+    if (to == FleetRoute::To::leader) {
+        assign_timestamp();
+        forward();
+        return false;
     }
+    if (to == FleetRoute::To::next_proxy) {
+        response_.redirect(why);
+        finish();
+        return false;
+    }
+    return true;
 }
 
-void Exchange::copy_row() {
-    shadow_.side = routing::other(primary_.side);
-    shadow_.outcome = Outcome::pending;
-    // A read at the level of the commit sees it. Not every server reads at EACH_QUORUM.
-    const auto committed = parameters_.consistency == cql::Consistency::each_quorum ? cql::Consistency::local_quorum
-                                                                                    : parameters_.consistency;
-    conditional_->copy(
-        RowCopy(*pieces_.front().plan, pieces_.front().values), primary_.side,
-        {{first_read().value_or(committed), client_->datacenter(primary_.side)},
-         {level_on(Role::shadow).value_or(cql::Consistency::local_quorum), client_->datacenter(shadow_.side)}},
-        [this](Outcome outcome) {
-            shadow_.outcome = outcome;
-            if (!conditional_->has_sent_copy() && request_hook_.is_linked() && may_send_effect()) make_direct_effect();
-            if (direct_effect_) {
-                copies_row_ = false;
-                shadow_.outcome = Outcome::unused;
-            }
-            advance();
-        });
+void Exchange::forward() {
+    if (!forwarder_)
+        forwarder_ = std::make_unique<Forwarder>(shard_, request_, response_, static_cast<Forwarder::Listener&>(*this));
+    forwarder_->send();
 }
 
-bool Exchange::needs_split(const Phases& phases) const {
-    if (kind_ == Plan::Kind::write) return !routing::share_clusters(phases) && touches_rows();
-    if (kind_ != Plan::Kind::read || !touches_rows() || !pieces_.front().plan->is_select) return false;
-    // A trace may be on either cluster.
-    const auto issuer = page_side_.value_or(issuer_of_untagged(phase_));
-    const bool follows_old_primary = has_cursor() && issuer != routing::primary_of(phase_) &&
-                                     !routing::is_system_keyspace(pieces_.front().plan->parts.front().keyspace);
-    return !routing::share_primary(phases) || follows_old_primary ||
-           (parameters_.paging_state && is_merged_paging_state(parameters_.paging_state->bytes()));
+bool Exchange::screen() {
+    if (const auto why = closed_rows_refusal(request_); !why.empty()) {
+        gates_.end_hold();
+        ++shard_.counters().errors;
+        gates_.count_failure();
+        refuse(cql::ErrorCode::overloaded, why);
+        return false;
+    }
+    if (const auto why = unsafe_write_refusal(request_, *shard_.router(), ServerKinds::of(shard_)); !why.empty()) {
+        gates_.end_hold();
+        refuse(cql::ErrorCode::invalid, why);
+        return false;
+    }
+    if (!request_.is_read()) return true;
+    const auto& piece = request_.pieces.front();
+    if (piece.plan->estimated) request_.phase = estimating_phase(piece, shard_.context()).value_or(request_.phase);
+    if (!piece.plan->reads_borrowed_schema || request_.has_cursor()) return true;
+    split();
+    return false;
+}
+
+bool Exchange::evaluate_volatiles() {
+    auto evaluated = EvaluatedFrame::of(request_, shard_.statements(), shard_.timestamps(), shard_.uuid_node());
+    if (!evaluated) return true;
+    if (evaluated->size() > request_.frame.size())
+        pool_.charge(*this, request_cost(evaluated->size()) - request_cost(request_.frame.size()));
+    if (!check_decoded(evaluated->move_into(request_, shard_.statements()))) return false;
+    request_.plan(shard_.router(), shard_.texts());
+    request_.find_token(shard_.scratch());
+    return true;
+}
+
+void Exchange::split() {
+    flags_.is_split = true;
+    shard_.tasks().spawn(run_split(this));
 }
 
 Task<void> Exchange::run_split(Exchange* self) {
-    const auto own_timestamp = self->parameters_.timestamp ? self->parameters_.timestamp : self->timestamp_;
+    const auto& whole = self->request_;
+    const auto own_timestamp = whole.parameters.timestamp ? whole.parameters.timestamp : whole.timestamp;
     SplitRequest request{.shard = self->shard_,
-                         .client = self->client_,
-                         .frame = self->view_,
-                         .pieces = self->pieces_,
-                         .parameters = self->parameters_,
-                         .keyspace = self->session_keyspace_,
-                         .batch_type = self->batch_type_,
-                         .timestamp = own_timestamp.value_or(self->shard_.next_timestamp()),
-                         .by = {self->request_due_}};
-    const bool reads_schema = self->pieces_.front().plan->reads_borrowed_schema && !self->has_cursor();
-    auto* const run = self->kind_ == Plan::Kind::write ? split_write : reads_schema ? schema_read : merged_read;
+                         .runner = self->pool_,
+                         .client = whole.client,
+                         .frame = whole.view,
+                         .pieces = whole.pieces,
+                         .parameters = whole.parameters,
+                         .keyspace = whole.keyspace,
+                         .batch_type = whole.batch_type,
+                         .timestamp = own_timestamp.value_or(self->shard_.timestamps().next()),
+                         .by = {whole.deadline.at()}};
+    const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
+    auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     auto running = run(&request);
     const auto response = co_await std::move(running);
-    if (self->needs_lease_ && self->lost_lease())
-        self->answer_failure(Error(Errc::timeout, "the fleet may have a new leader"), Applied::unknown);
-    if (!self->answered_) {
-        const auto frame = cql::view_frame(response.frame, cql::Direction::response).value();
-        self->note_answered();
-        if (frame.header.opcode == cql::Opcode::error) ++self->shard_.counters().errors;
-        self->client_->reply(self->stream_, frame, response.paged_by);
-    }
+    self->response_.answer_split(response.frame, response.paged_by);
     for (const auto& finished : request.unfinished) co_await finished;
-    self->is_split_ = false;
     self->finish();
 }
 
 void Exchange::start_subrequest() {
-    session_keyspace_ = subrequest_->keyspace;
-    phase_ = subrequest_->route.phase;
-    scopes_ = subrequest_->route.scopes;
-    plan_pieces();
-    if (opcode_ == cql::Opcode::prepare) kind_ = Plan::Kind::read;
-    if (kind_ == Plan::Kind::write && !parameters_.timestamp) timestamp_ = subrequest_->timestamp;
-    if (subrequest_->by_resync) mirroring_ = Mirroring::resync;
+    const auto& part = *request_.subrequest;
+    request_.keyspace = part.keyspace;
+    request_.phase = part.route.phase;
+    request_.scopes = part.route.scopes;
+    request_.plan(shard_.router(), shard_.texts());
+    if (request_.is_write() && !request_.parameters.timestamp) request_.timestamp = part.timestamp;
+    if (part.by_resync) request_.traits.mirroring = Mirroring::resync;
     dispatch();
 }
 
-void Exchange::adopt(const LegResult& sent) {
-    const bool is_primary = sent.side == routing::primary_of(phase_);
-    auto& leg = is_primary ? primary_ : shadow_;
-    leg.side = sent.side;
-    leg.ended_there = sent.ended_there;
-    // A statement that depends on state may have had another effect on the shadow.
-    leg.outcome = !is_primary && mirroring_ == Mirroring::resync ? Outcome::unknown : sent.outcome;
-    if (!is_primary) {
-        primary_.send(routing::primary_of(phase_));
-    } else if (sent.outcome == Outcome::ok) {
-        cql::encode_void(reply_, {.version = version_});
-        if (mirroring_ == Mirroring::exact) send_to_shadow();
-    } else {
-        failure_ = Error(Errc::timeout, "the primary did not confirm the write");
-    }
+/// A write to one cluster gets a timestamp too. A server orders its own timestamps only per connection and by
+/// milliseconds, and the writes of one client leave on several connections.
+void Exchange::assign_timestamp() {
+    if (request_.is_write() && !request_.parameters.timestamp && !request_.timestamp)
+        request_.timestamp = shard_.timestamps().next();
 }
 
 void Exchange::dispatch() {
-    find_token();
-    if (refuse_lost_condition() || refuse_cdc_read()) return;
-    mirrored_ = kind_ == Plan::Kind::write && routing::is_shadowed(phase_);
-    if (mirrored_ && mirroring_ == Mirroring::resync && !subrequest_ && !evaluate_volatiles()) return;
-    if (mirrored_ && binds_json_ && mirroring_ != Mirroring::resync && json_differs()) mirroring_ = Mirroring::resync;
-    if (mirrored_ && shard_.context().write_samples->any_differs() && is_known_to_differ()) [[unlikely]]
-        mirroring_ = Mirroring::resync;
-    // Also where one cluster takes the write alone: a server orders its own timestamps per connection and by
-    // milliseconds, and one client's writes leave on several of ours.
-    if (kind_ == Plan::Kind::write && !parameters_.timestamp && !timestamp_) timestamp_ = shard_.next_timestamp();
-
-    // A backdated write takes the way of a list append: the shadow gets it, and then its rows are compared.
-    const bool is_old = mirrored_ && is_backdated() && !INJECT("proxy.trust_old_timestamps");
-    if (is_old || (mirrored_ && is_postdated())) [[unlikely]]
-        mirroring_ = std::max(mirroring_, Mirroring::once);
-    if (mirrored_ && mirroring_ != Mirroring::exact) [[unlikely]] {
-        compares_lists_ = adds_to_lists() && (is_old || !overwrites_lists_only());
-        if (compares_lists_ || mirroring_ == Mirroring::resync) begin_list_write();
-        if (conditional_) shard_.watch_shadow(*this);  // bounds its turn
-        if (conditional_ && may_send_effect()) conditional_->date_before_paxos(shard_.next_timestamp());
+    request_.find_token(shard_.scratch());
+    if (request_.traits.has_json_condition) [[unlikely]] {
+        if (const auto why = lost_condition_refusal(request_, ServerKinds::of(shard_)); !why.empty())
+            return refuse(cql::ErrorCode::invalid, why);
     }
-    if (opcode_ == cql::Opcode::prepare && has_two_primaries(*pieces_.front().plan)) shard_.watch_shadow(*this);
-    if (mirrored_ && !subrequest_ && append_intents()) return;
-    send_legs();
-}
-
-void Exchange::note_conditions() const {
-    for (const auto& piece : pieces_) {
-        if (!piece.plan->is_conditional || std::exchange(piece.plan->condition_noted, true)) continue;
-        for (const auto& part : piece.plan->parts) shard_.context().condition_use->note(part.keyspace, part.table);
-    }
+    if (const auto why = cdc_refusal(request_, *shard_.router()); !why.empty()) [[unlikely]]
+        return refuse(cql::ErrorCode::invalid, why);
+    const bool is_mirrored = request_.is_write() && routing::is_shadowed(request_.phase);
+    request_.flags.is_mirrored = is_mirrored;
+    if (is_mirrored && request_.traits.mirroring == Mirroring::resync && !request_.subrequest && !evaluate_volatiles())
+        return;
+    assign_timestamp();
+    if (request_.is_prepare() && has_two_primaries(*request_.pieces.front().plan)) write_.shadow().arm_deadline();
+    if (!is_mirrored || write_.begin()) send_legs();
 }
 
 void Exchange::send_legs() {
-    advancing_ = true;  // a send that fails at once must not answer before both legs have been looked at
-    if (subrequest_ && subrequest_->sent) [[unlikely]] {
-        adopt(*subrequest_->sent);
+    flags_.is_advancing = true;  // a send that fails at once must not end the request before both legs have started
+    const auto primary = routing::primary_of(request_.phase);
+    if (!request_.subrequest || !request_.subrequest->sent) [[likely]] {
+        primary_.send(request_.is_read() ? request_.page_side.value_or(primary) : primary);
+        // The shadow must not get a write that surely did not reach the primary.
+        if (request_.flags.is_mirrored && request_.traits.mirroring == Mirroring::exact && primary_.is_in_flight())
+            write_.shadow().send();
+    } else if (const auto& sent = *request_.subrequest->sent; sent.side == primary) {
+        primary_.adopt(sent);
+        write_.on_primary_adopted();
     } else {
-        primary_.send(kind_ == Plan::Kind::read && page_side_ ? *page_side_ : routing::primary_of(phase_));
-        // Where the primary is surely not asked, the shadow must not be either: it would have what nobody else has.
-        if (mirrored_ && mirroring_ == Mirroring::exact && primary_.is_pending_outcome()) send_to_shadow();
+        write_.shadow().adopt(sent);
+        primary_.send(primary);
     }
-    advancing_ = false;
+    flags_.is_advancing = false;
     advance();
 }
 
-void Exchange::find_token() {
-    token_.reset();
-    // A batch may be empty; any node answers it then.
-    if (pieces_.empty() || pieces_.front().plan->parts.empty()) return;
-    const auto& first = pieces_.front();
-    token_ = token_of(first.plan->parts.front(), first.values, shard_.scratch());
-}
+// ---- from the clusters to the client
 
-routing::Phase Exchange::preparing_phase(const Plan& plan) const {
-    const auto& router = *shard_.router();
-    Phases phases;
-    for (const auto& part : plan.parts) phases.push_back(routing::meet(part.routes->phases()));
-    const auto phase = phases.empty() ? router.default_phase() : routing::meet(phases);
-    // Either cluster can prepare it. Applications prepare all their statements when they start.
-    const auto side = routing::primary_of(phase);
-    const auto& cluster = shard_.context().cluster(side);
-    const bool is_replaced = side == routing::primary_of(router.default_phase()) && side != router.metadata_side();
-    const bool is_down = cluster.is_down() || !shard_.pool(side).topology();
-    const auto has_tables = [&](routing::Side one) {
-        const auto schema = shard_.context().cluster(one).schema();
-        return schema && std::ranges::all_of(plan.parts, [&](const PlanPart& part) {
-                   return schema->table(part.keyspace, part.table) != nullptr;
-               });
+void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
+    const auto answer = [&] {
+        frame ? response_.answer(*frame) : response_.answer_failure(*error, primary_.applied());
     };
-    // A batch may name a table that only the other cluster serves.
-    const bool lacks_table = plan.parts.size() > 1 && !has_tables(side) && has_tables(routing::other(side));
-    return is_replaced || lacks_table || (is_down && shard_.context().cluster(routing::other(side)).is_connected())
-               ? routing::only(routing::other(side))
-               : phase;
-}
-
-bool Exchange::refuse_write_below_cleanup() {
-    if (kind_ != Plan::Kind::write) return false;
-    std::int64_t cleaned_at = 0;
-    for (const auto scope : scopes_) cleaned_at = std::max(cleaned_at, shard_.router()->of_scope(scope).cleaned_at);
-    const auto is_hidden = [&](const Piece& piece) {
-        return oldest_timestamp(*piece.plan, piece.values, parameters_.timestamp).value_or(INT64_MAX) <= cleaned_at;
-    };
-    if (cleaned_at == 0 || std::ranges::none_of(pieces_, is_hidden)) return false;
-    reply_error(
-        cql::ErrorCode::invalid,
-        fmt::format("a cleanup deleted this tenant on the target at timestamp {}, and its tombstones would hide "
-                    "this write. Write with a later timestamp. The write was not executed",
-                    cleaned_at));
-    note_answered();
-    finish();
-    return true;
-}
-
-bool Exchange::refuse_cdc_read() {
-    if (kind_ != Plan::Kind::read || pieces_.empty() || pieces_.front().plan->cdc_base.empty()) return false;
-    const auto& plan = *pieces_.front().plan;
-    const auto why = cdc_read_refusal(*shard_.router(), plan.parts.front().keyspace, plan.cdc_base);
-    if (why.empty()) return false;
-    reply_error(cql::ErrorCode::invalid, why);
-    note_answered();
-    finish();
-    return true;
-}
-
-bool Exchange::refuse_lost_condition() {
-    if (!has_json_condition_) return false;
-    const auto is_scylla = [this](routing::Side side) {
-        const auto& topology = shard_.pool(side).topology();
-        return topology && topology->is_scylla;
-    };
-    // Whoever came from a ScyllaDB finds what it was used to.
-    if (!is_scylla(routing::primary_of(phase_)) || is_scylla(routing::Side::source)) return false;
-    reply_error(cql::ErrorCode::invalid,
-                "INSERT JSON with IF NOT EXISTS: ScyllaDB would write the row even if it exists. List the columns and "
-                "values instead of JSON. The statement was not executed");
-    note_answered();
-    finish();
-    return true;
-}
-
-// ---- what goes to the clusters
-
-cluster::TableRoute* Exchange::place_on(routing::Side side) {
-    if (!token_) return nullptr;
-    const auto& part = pieces_.front().plan->parts.front();
-    auto& place = part.place[static_cast<std::size_t>(side)];
-    if (!place) place = shard_.pool(side).table(part.keyspace, part.table);
-    return place.get();
-}
-
-std::optional<cql::Consistency> Exchange::level_on(Role role) const {
-    if (role != Role::shadow || kind_ == Plan::Kind::read) return std::nullopt;
-    return shard_.options().shadow_consistency;
-}
-
-void Exchange::report_strange_pieces() {
-    if (opcode_ == cql::Opcode::prepare) return;
-    for (const auto& piece : pieces_) {
-        if (piece.plan->not_understood)
-            shard_.report_not_understood(piece.prepared ? piece.prepared->text->text() : piece.text, kind_);
-    }
-}
-
-void Exchange::note_usage() {
-    const auto& client = client_->identity();
-    const auto now = Shard::here().now();
-    const auto sampled = shard_.tenant_traffic().sample(now);
-    for (const auto& piece : pieces_) {
-        for (const auto& part : piece.plan->parts) {
-            if (sampled > 0) [[unlikely]]
-                report_tenant(shard_.tenant_traffic(), *shard_.router(), part, piece.values, sampled, now);
-            if (!shard_.usage_filter().is_due(part.shape ^ client.id(), now)) [[likely]]
-                continue;
-            const auto text = piece.prepared ? std::string_view(piece.prepared->text->text()) : piece.text;
-            report_usage(*shard_.context().usage, client, cql::parse(text), part, shard_.router()->schema().get(), now);
+    if (request_.is_prepare()) {
+        write_.shadow().cancel_deadline();
+        if (!frame && retry_prepare()) return;
+        if (!frame && may_prepare_on_leader(shard_, request_)) return forward();
+    } else if (flags_.asked_both) [[unlikely]] {
+        // Drivers poll until a trace is there. So the first cluster's empty result is better than the second's error.
+        const auto empty = response_.take_kept();
+        if (!primary_.is_ok() && !empty.empty()) {
+            response_.answer(cql::view_frame(empty, cql::Direction::response).value());
+        } else {
+            answer();
         }
+        return advance();
+    } else if (request_.is_read() && retry_trace(frame)) {
+        return;
     }
+    if (primary_.is_ok()) report_executed(shard_, request_);
+    if (request_.flags.is_mirrored) {
+        if (frame && write_.keeps_response()) pool_.charge(*this, frame->whole.size());
+        write_.on_primary_end(frame, error);
+    } else if (request_.is_prepare() && frame) {
+        response_.answer_prepare(*frame);
+    } else {
+        answer();
+        if (const auto share = pool_.read_share(); share != 0 && !request_.subrequest) [[unlikely]]
+            offer_read(shard_, pool_.shadow_reads(), share, request_, primary_, frame);
+    }
+    advance();
 }
 
-bool Exchange::looks_for_trace(const cql::FrameView* frame) {
-    const bool is_trace = pieces_.size() == 1 && pieces_.front().plan->reads_traces && opcode_ != cql::Opcode::prepare;
-    const bool late = !request_hook_.is_linked();
-    if (!is_trace || asked_both_ || late || has_cursor() || shard_.router()->is_retired(routing::other(primary_.side)))
+bool Exchange::retry_trace(const cql::FrameView* frame) {
+    if (request_.pieces.size() != 1 || !request_.pieces.front().plan->reads_traces) [[likely]]
         return false;
+    const auto other = routing::other(primary_.side());
+    if (!request_.deadline.is_armed() || request_.has_cursor() || shard_.router()->is_retired(other)) return false;
     if (frame && frame->header.opcode == cql::Opcode::result) {
         const auto rows = cql::decode_rows(*frame);
         if (!rows || rows.value().row_count() > 0) return false;
-        reply_.assign(frame->whole.begin(), frame->whole.end());
+        response_.keep(*frame);
     }
-    asked_both_ = true;
-    primary_.send(routing::other(primary_.side));
+    flags_.asked_both = true;
+    primary_.send(other);
     return true;
 }
 
-void Exchange::trace_ended(const cql::FrameView* frame, const Error* error) {
-    // A trace is written a moment after its request, and drivers ask until it is there: "not yet" is an answer, and the
-    // other cluster may be away.
-    const auto none = std::exchange(reply_, {});
-    if (primary_.outcome != Outcome::ok && !none.empty()) {
-        answer_with(cql::view_frame(none, cql::Direction::response).value());
-    } else if (frame) {
-        answer_with(*frame);
-    } else {
-        answer_failure(*error, primary_.outcome == Outcome::unknown ? Applied::unknown : Applied::no);
-    }
-    advance();
-}
-
-bool Exchange::prepare_on_other_cluster() {
-    const auto other = routing::other(primary_.side);
-    const bool has_time = request_hook_.is_linked();
-    const bool may_answer = shard_.context().cluster(other).is_connected() || has_two_primaries(*pieces_.front().plan);
-    if (!has_time || !may_answer || shard_.router()->is_retired(other) || std::exchange(asked_both_, true))
+/// Either cluster can answer a PREPARE, and the failure detector takes seconds to report a silent one.
+bool Exchange::retry_prepare() {
+    const auto other = routing::other(primary_.side());
+    const bool may_answer =
+        shard_.context().cluster(other).is_connected() || has_two_primaries(*request_.pieces.front().plan);
+    if (!request_.deadline.is_armed() || !may_answer || shard_.router()->is_retired(other) ||
+        std::exchange(flags_.asked_both, true))
         return false;
     primary_.cancel();
     primary_.send(other);
     return true;
 }
 
-void Exchange::primary_ended(const cql::FrameView* frame, const Error* error) {
-    if (kind_ == Plan::Kind::read && looks_for_trace(frame)) return;
-    if (opcode_ == cql::Opcode::prepare) {
-        shadow_hook_.unlink();
-        if (!frame && (prepare_on_other_cluster() || prepare_on_leader())) return;
-    } else if (asked_both_) {
-        return trace_ended(frame, error);
-    }
-    if (has_strange_piece_ && primary_.outcome == Outcome::ok) report_strange_pieces();
-    if (primary_.outcome == Outcome::ok && opcode_ != cql::Opcode::prepare) note_usage();
-    if (binds_json_ && primary_.outcome == Outcome::ok) [[unlikely]]
-        note_json_statics();
-    if (has_observations_ && primary_.outcome == Outcome::ok) [[unlikely]] {
-        for (const auto& piece : pieces_) shard_.observe(piece.plan->observations);
-    }
-    if (opcode_ == cql::Opcode::prepare && frame) {
-        answer_prepared(*frame);
-    } else if (!mirrored_) {
-        if (frame) {
-            answer_with(*frame);
-        } else {
-            answer_failure(*error, primary_.outcome == Outcome::unknown ? Applied::unknown : Applied::no);
-        }
-        if (shard_.read_share() != 0 && !subrequest_) [[unlikely]]
-            offer_read(frame);
-    } else if (frame) {
-        if (primary_.outcome == Outcome::ok && mirroring_ == Mirroring::resync)
-            nothing_changed_ = changed_nothing(*frame);
-        // When the shadow has it already, the answer can go out from where it was read.
-        if (primary_.outcome == Outcome::ok && shadow_.outcome == Outcome::ok) {
-            answer_with(*frame);
-        } else {
-            shard_.charge(*this, frame->whole.size());
-            reply_.assign(frame->whole.begin(), frame->whole.end());
-        }
-    } else {
-        failure_ = *error;
-    }
-    if (mirrored_ && conditional_) [[unlikely]]
-        decide_on_row_copy();
-    if (mirroring_ == Mirroring::resync && mirrored_) [[unlikely]] {
-        if (primary_.outcome == Outcome::ok && !nothing_changed_ && !copies_row_ && may_send_effect())
-            make_direct_effect();
-    }
+void Exchange::on_shadow_end(const cql::FrameView* frame, const Error* error) {
+    write_.shadow().record_end(frame, error);
     advance();
-}
-
-void Exchange::shadow_ended(const cql::FrameView* frame, const Error* error) {
-    if (grace_began_at_) shard_.end_grace_by_shadow(*this);
-    auto& breaker = shard_.breaker(shadow_.side);
-    bool answered = shadow_.outcome == Outcome::ok;
-    if (!answered && frame) {
-        const auto code = cql::peek_error_code(*frame);
-        shadow_forbids_ = code && code.value() == cql::ErrorCode::unauthorized &&
-                          client_->identity().login(shadow_.side, Role::shadow) != nullptr;
-        if (shadow_refused_text_ || shadow_forbids_) {
-            const auto refusal = cql::decode_error(*frame);
-            shadow_refusal_ = refusal ? refusal.value().message : std::string_view();
-        }
-        answered = code && meaning_of(code.value(), shadow_.side).cluster_is_well;
-    }
-    if (answered) {
-        breaker.answered();
-    } else {
-        breaker.failed(Shard::here().now());
-    }
-    if (shadow_.outcome != Outcome::ok) {
-        ++shard_.counters().shadow_failures;
-        shard_.report_shadow_failure(frame, error, shadow_.side);
-    }
-    advance();
-}
-
-void Exchange::send_to_shadow() {
-    if (copies_row_) [[unlikely]]
-        return copy_row();
-    const auto side = routing::other(primary_.side);
-    if (shard_.context().cluster(side).is_down() || !shard_.breaker(side).allows(Shard::here().now())) {
-        // Owed as soon as the primary has it.
-        shadow_.side = side;
-        shadow_.outcome = Outcome::refused;
-        ++shard_.counters().shadow_not_sent;
-        return;
-    }
-    ++shard_.counters().shadow_writes;
-    shard_.watch_shadow(*this);
-    if (INJECT("proxy.drop_shadow_write")) {
-        shadow_.outcome = Outcome::ok;
-        shard_.breaker(side).answered();
-    } else {
-        shadow_.send(side);
-    }
-}
-
-bool Exchange::is_strict() const {
-    if (shard_.options().on_shadow_failure != OnShadowFailure::strict || phase_ != routing::Phase::shadow_sync)
-        return false;
-    if (shadow_.outcome != Outcome::refused && shadow_.outcome != Outcome::unknown) return true;
-    // A failover is the decision to go on without the other cluster.
-    return std::ranges::none_of(scopes_,
-                                [this](auto scope) { return shard_.router()->of_scope(scope).has_failed_over; });
-}
-
-// ---- what the merge rule says
-
-MergeState Exchange::merge_state() const {
-    MergeState state;
-    state.primary = primary_.outcome;
-    state.shadow = shadow_.outcome;
-    state.owing = owed_.state();
-    state.mirroring = mirroring_;
-    state.answered = answered_;
-    state.adds_to_lists = compares_lists_;
-    state.sends_result = copies_row_ || direct_effect_;
-    state.nothing_changed = nothing_changed_;
-    state.shadow_refuses_text = shadow_refused_text_;
-    state.waits_for_shadow = routing::waits_for_shadow(phase_);
-    state.grace_ended = grace_ended_at_.has_value();
-    state.may_be_made_sure = may_be_made_sure();
-    state.strict = is_strict();
-    state.is_logged = subrequest_ && subrequest_->is_committed;
-    state.is_refused_for_good = is_refused_for_good();
-    return state;
-}
-
-bool Exchange::carry_out(MergeStep step) {
-    switch (step) {
-        case MergeStep::wait:
-        case MergeStep::finish:
-            return false;
-        case MergeStep::wait_for_grace:
-            shard_.begin_grace(*this);
-            return false;
-        case MergeStep::send_to_shadow:
-            send_to_shadow();
-            return true;
-        case MergeStep::owe_write:
-            owe(owed_as());
-            return true;
-        case MergeStep::owe_rows:
-            owe(Owed::rows);
-            return true;
-        case MergeStep::owe_to_both:
-            owe(Owed::for_both);
-            return true;
-        case MergeStep::acknowledge:
-            answer_kept();
-            return true;
-        case MergeStep::tell_of_primary:
-            if (!reply_.empty()) {
-                answer_kept();
-            } else {
-                answer_failure(failure_, primary_.outcome == Outcome::unknown ? Applied::unknown : Applied::no);
-            }
-            return true;
-        case MergeStep::tell_of_shadow:
-            // It is on its way there all the same: the clusters are to be equal, whatever the client does now.
-            answer_failure(Error(Errc::timeout, "the primary applied the write, but the shadow did not confirm it"),
-                           Applied::unknown);
-            return true;
-        case MergeStep::tell_of_journal:
-            answer_failure(owed_.error(), Applied::unknown);
-            return true;
-    }
-    return false;
-}
-
-void Exchange::advance() {
-    if (advancing_ || !active_ || primary_.is_pending_outcome()) return;
-    if (mirrored_) {
-        // What a step sets off may end at once and come back here: the next step sees it.
-        advancing_ = true;
-        if (INJECT("proxy.ack_before_append") && primary_.outcome == Outcome::ok && !answered_) answer_kept();
-        auto step = next_step(merge_state());
-        while (carry_out(step)) step = next_step(merge_state());
-        advancing_ = false;
-        if (step != MergeStep::finish) return;
-        if (shadow_.outcome == Outcome::ok && primary_.outcome == Outcome::ok) sample_write();
-        settle_or_release();
-    } else if (!answered_ || primary_.outcome == Outcome::unused) {
-        return;
-    }
-    finish();
-}
-
-void Exchange::on_request_deadline() {
-    if (forward_deadline()) return;
-    if (is_split_)
-        return answer_failure(Error(Errc::timeout, "a request that spans both clusters timed out"), Applied::unknown);
-    if (intents_under_way_ > 0) {
-        if (answered_) return;
-        // Nothing was sent anywhere; what the journal still writes for it ends first.
-        reply_error(cql::ErrorCode::overloaded, "the proxy could not journal the write in time; it was not executed");
-        note_answered();
-        return;
-    }
-    if (conditional_ && conditional_->is_waiting()) {
-        reply_error(cql::ErrorCode::overloaded,
-                    "the request timed out waiting for other conditional writes to its partition; it was not executed");
-        note_answered();
-        count_failure();
-        return finish();
-    }
-    if (conditional_ && conditional_->is_copying()) return conditional_->abort_copy();
-    if (waiting_at_ || waiting_for_schema_) {
-        count_failure();
-        // Nothing was sent anywhere.
-        if (is_held_) count_hold();
-        if (waiting_at_) waiting_at_->forget(*this);
-        waiting_at_ = nullptr;
-        waiting_for_schema_ = false;
-        reply_error(cql::ErrorCode::overloaded,
-                    "the request timed out waiting for a phase or schema change; it was not executed");
-        note_answered();
-        finish();
-        return;
-    }
-    if (primary_.is_pending_outcome()) {
-        primary_.give_up();
-        const Error late(Errc::timeout,
-                         fmt::format("the {} cluster did not respond in time", routing::to_string(primary_.side)));
-        primary_ended(nullptr, &late);
-        return;
-    }
-    if (!answered_ && is_refused_for_good()) return answer_kept();
-    if (owed_.state() == Owing::appending && !answered_) {
-        // To acknowledge what a crash could lose would be to lie. It goes on, and is owed once the disk has it.
-        const auto owed_to = routing::other(primary_.side);
-        shard_.report_late_journal(owed_to);
-        answer_failure(Error(Errc::timeout, late_journal_text(owed_to)), Applied::unknown);
-    }
 }
 
 void Exchange::on_grace_end() {
-    grace_ended_at_ = Shard::here().now();
+    write_.shadow().end_grace();
     advance();
 }
 
-void Exchange::abandon(routing::Side lost) {
-    const Error why(Errc::timeout,
-                    fmt::format("the {} cluster did not respond before the failover", routing::to_string(lost)));
-    if (conditional_ && conditional_->is_copying()) {
-        conditional_->abort_copy();
-    } else if (primary_.is_pending_outcome() && primary_.side == lost) {
-        shard_.breaker(lost).trip(Shard::here().now());
-        primary_.give_up();
-        primary_ended(nullptr, &why);
-    } else if (shadow_.is_pending_outcome() && shadow_.side == lost) {
-        end_waiting_for_shadow(why);
+void Exchange::advance() {
+    if (flags_.is_advancing || is_free() || primary_.is_in_flight()) return;
+    if (request_.flags.is_mirrored) {
+        // What a step starts may end at once and call this again. The next step sees its result.
+        flags_.is_advancing = true;
+        const bool is_complete = write_.run();
+        flags_.is_advancing = false;
+        if (is_complete) finish();
+    } else if (response_.is_answered() && primary_.outcome() != LegOutcome::unused) {
+        finish();
     }
+}
+
+// ---- deadlines and other events
+
+void Exchange::on_request_deadline() {
+    if (forwarder_ && forwarder_->is_active()) return forwarder_->give_up("the leader proxy did not respond in time");
+    if (flags_.is_split) {
+        return response_.answer_failure(Error(Errc::timeout, "a request that spans both clusters timed out"),
+                                        Applied::unknown);
+    }
+    if (write_.time_out_intents()) return;
+    if (write_.shadow().is_waiting_for_turn()) {
+        gates_.count_failure();
+        return refuse(
+            cql::ErrorCode::overloaded,
+            "the request timed out waiting for other conditional writes to its partition; it was not executed");
+    }
+    if (write_.shadow().abort_copy()) return;
+    if (gates_.is_waiting() || flags_.waits_for_schema) {
+        gates_.count_failure();
+        gates_.end_hold();
+        gates_.stop_waiting(*this);
+        return refuse(cql::ErrorCode::overloaded,
+                      "the request timed out waiting for a phase or schema change; it was not executed");
+    }
+    if (!primary_.is_in_flight()) return write_.time_out();
+    primary_.abandon();
+    const Error late(Errc::timeout,
+                     fmt::format("the {} cluster did not respond in time", routing::to_string(primary_.side())));
+    on_primary_end(nullptr, &late);
 }
 
 void Exchange::on_shadow_deadline() {
-    if (opcode_ == cql::Opcode::prepare) {
-        prepare_on_other_cluster();
-        return;
+    if (request_.is_prepare()) {
+        retry_prepare();
+    } else {
+        write_.shadow().on_deadline();
     }
-    if (conditional_ && !direct_effect_) {
-        if (primary_.is_pending_outcome()) conditional_->forfeit_turn();
-        return;
-    }
-    if (!shadow_.is_pending_outcome()) return;
-    end_waiting_for_shadow(
-        Error(Errc::timeout, fmt::format("the {} cluster did not respond in time", routing::to_string(shadow_.side))));
 }
 
-bool Exchange::give_up_shadow() {
-    // What cannot be repeated would have to be settled or read back; and who is to be told of the shadow gets its time.
-    const bool journal_will_do = mirroring_ == Mirroring::exact && !is_strict();
-    if (!shadow_.is_pending_outcome() || primary_.outcome != Outcome::ok || owed_.state() == Owing::appending ||
-        !journal_will_do)
-        return false;
-    shadow_hook_.unlink();
-    ++shard_.counters().shadow_given_up;
-    end_waiting_for_shadow(Error(
-        Errc::overloaded, fmt::format("the {} cluster is lagging, and its buffered writes reached the memory limit",
-                                      routing::to_string(shadow_.side))));
-    return true;
+void Exchange::on_new_leader() {
+    if (forwarder_ && forwarder_->is_active()) forwarder_->on_new_leader();
 }
 
-void Exchange::end_waiting_for_shadow(const Error& why) {
-    shadow_.give_up();
-    shadow_ended(nullptr, &why);
+void Exchange::abandon(routing::Side lost) {
+    auto& shadow = write_.shadow();
+    if (shadow.abort_copy()) return;
+    const Error why(Errc::timeout,
+                    fmt::format("the {} cluster did not respond before the failover", routing::to_string(lost)));
+    if (primary_.is_in_flight() && primary_.side() == lost) {
+        shard_.breaker(lost).trip(Shard::here().now());
+        primary_.abandon();
+        on_primary_end(nullptr, &why);
+    } else if (shadow.leg().is_in_flight() && shadow.leg().side() == lost) {
+        shadow.give_up(why);
+    }
+}
+
+bool Exchange::may_write_to(const sync::Place& place) const {
+    return request_.may_write_to(place, shard_.scratch());
 }
 
 // ---- the end
 
-void Exchange::leave_gates() {
-    for (auto& [gate, turn] : entered_) {
-        if (kind_ == Plan::Kind::write) gate->open_writes().end();
-        gate->leave(turn);
-    }
-    entered_.clear();
+void Exchange::refuse(cql::ErrorCode code, std::string_view why) {
+    response_.refuse(code, why);
+    finish();
 }
 
 void Exchange::finish() {
-    if (mirrored_ && may_come_late()) [[unlikely]]
-        expect_late_writes();
-    if ((shadow_refused_text_ || shadow_forbids_) && primary_.outcome == Outcome::ok) [[unlikely]]
-        note_refused_text();
-    if (mirroring_ != Mirroring::exact) [[unlikely]] {
-        if (conditional_) std::exchange(conditional_, nullptr)->cancel();
-        for (const auto partition : list_partitions_) shard_.context().list_writes->end(partition);
-        list_partitions_.clear();
-        direct_effect_.reset();
-        compares_lists_ = copies_row_ = overlaps_list_write_ = false;
-    }
+    // A conditional write takes its turn before it is known to be mirrored.
+    const bool has_write = request_.flags.is_mirrored || request_.traits.mirroring != Mirroring::exact;
+    if (has_write) write_.end();
     primary_.reset();
-    leave_gates();
-    auto client = std::move(client_);
-    recycle(frame_);
-    pieces_.clear();
-    timestamp_.reset();
-    page_side_.reset();
-    request_hook_.unlink();
-    if (mirrored_) {
-        shadow_.reset();
-        shadow_hook_.unlink();
-        recycle(reply_);
-        owed_.reset();
-        grace_hook_.unlink();
-        grace_began_at_ = grace_ended_at_ = std::nullopt;
-        failure_ = {};
-    }
-    meets_repair_ = mirrored_ = answered_ = shadow_refused_text_ = nothing_changed_ = refreshed_ = is_held_ =
-        asked_both_ = needs_lease_ = shadow_forbids_ = false;
-    if (is_awaited_) [[unlikely]]
-        shard_.awaited_ended(*this);
-    unprepared_.reset();
-    if (subrequest_) [[unlikely]]
-        std::exchange(subrequest_, nullptr)->finished.set(Unit{});
-    active_ = false;
-    ++serial_;
-    shard_.give_back(*this);
+    gates_.reset();
+    if (has_write) write_.reset();
+    response_.reset();
+    const auto client = std::move(request_.client);
+    request_.reset();
+    if (account_.is_awaited) [[unlikely]]
+        pool_.on_awaited_end(*this);
+    if (request_.subrequest) [[unlikely]]
+        std::exchange(request_.subrequest, nullptr)->finished.set(Unit{});
+    flags_ = {};
+    pool_.give_back(*this);
     client->exchange_ended();
+}
+
+void Exchange::free_buffers() {
+    Bytes().swap(request_.frame);
+    response_.take_kept();
 }
 
 }  // namespace penumbra::proxy

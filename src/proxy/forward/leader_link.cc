@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "cql/protocol/frame.h"
-#include "proxy/exchange/exchange.h"
 
 namespace penumbra::proxy {
 
@@ -78,21 +77,21 @@ bool LeaderLink::lead_by(const std::optional<Endpoint>& leader) {
     return true;
 }
 
-void LeaderLink::wait(Exchange& exchange, SteadyTime until) {
-    waiting_.push_back({&exchange, exchange.serial(), until});
+void LeaderLink::wait(Waiter& waiter, SteadyTime until) {
+    waiting_.push_back({&waiter, waiter.serial(), until});
 }
 
 void LeaderLink::look_again(SteadyTime now) {
     int in_vain = 0;
     for (const auto& one : std::exchange(waiting_, {})) {
-        if (one.exchange->serial() != one.serial || one.exchange->is_free()) continue;
+        if (one.waiter->serial() != one.serial) continue;
         if (one.until <= now) {
-            one.exchange->on_no_leader();
+            one.waiter->on_no_leader();
         } else if (in_vain >= kVainTries) {
             waiting_.push_back(one);
         } else {
             const auto before = waiting_.size();
-            one.exchange->plan_again();
+            one.waiter->retry();
             in_vain = waiting_.size() > before ? in_vain + 1 : 0;
         }
     }

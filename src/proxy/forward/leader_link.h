@@ -17,8 +17,6 @@
 
 namespace penumbra::proxy {
 
-class Exchange;
-
 /// What a proxy of a fleet has to know besides the routes.
 struct FleetPart {
     bool leads = false;                   ///< by the record; whether it has the lease now is for `standing` to say
@@ -54,6 +52,19 @@ constexpr Nanos kLeaderPatience = std::chrono::milliseconds(1500);
 /// Requests for the leader wait here while none is known or reached.
 class LeaderLink {
   public:
+    /// A request that waits for a leader.
+    class Waiter {
+      public:
+        /// Changes when the request ends. The link then forgets the waiter.
+        virtual std::uint64_t serial() const = 0;
+        /// The request is routed again, and may wait again.
+        virtual void retry() = 0;
+        virtual void on_no_leader() = 0;
+
+      protected:
+        ~Waiter() = default;
+    };
+
     explicit LeaderLink(cluster::PoolOptions options);
 
     /// Whom to ask from now on; nobody while none is known. True: another one than before.
@@ -61,8 +72,8 @@ class LeaderLink {
     /// Null while no leader is known.
     cluster::Pool* pool() { return known_ ? &pool_ : nullptr; }
 
-    /// The exchange is started again soon, and told when it is `until`.
-    void wait(Exchange& exchange, SteadyTime until);
+    /// The waiter gets retry() soon, or on_no_leader() from `until` on.
+    void wait(Waiter& waiter, SteadyTime until);
     bool has_waiting() const { return !waiting_.empty(); }
     /// Starts those that wait, as many as the leader takes, and ends those whose time is over.
     void look_again(SteadyTime now);
@@ -71,7 +82,7 @@ class LeaderLink {
 
   private:
     struct Waiting {
-        Exchange* exchange;
+        Waiter* waiter;
         std::uint64_t serial;
         SteadyTime until;
     };

@@ -1,11 +1,11 @@
 #include "proxy/mirror/conditional_write.h"
 
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "sync/io/requester.h"
 
 namespace penumbra::proxy {
 
-ConditionalWrite::ConditionalWrite(ProxyShard& shard, const PlanPart& part, cql::Token token)
+ConditionalWrite::ConditionalWrite(ShardServices& shard, const PlanPart& part, cql::Token token)
     : shard_(shard),
       order_(shard.context().partition_order),
       key_{std::hash<std::string>()(part.keyspace) * 31 + std::hash<std::string>()(part.table), token} {}
@@ -26,7 +26,7 @@ void ConditionalWrite::pass_turn() {
 
 void ConditionalWrite::end_turn(std::optional<std::int64_t> ballot) {
     if (state_ != State::has_turn) return;
-    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(before_paxos_.value_or(shard_.next_timestamp())));
+    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(before_paxos_.value_or(shard_.timestamps().next())));
     pass_turn();
 }
 
@@ -64,7 +64,7 @@ Task<void> ConditionalWrite::run_copy(std::shared_ptr<ConditionalWrite> self, Ro
     auto ballot = co_await row.read(&shard.session(primary), levels.read, soon());
     if (!self->is_copying()) co_return;
     // A cell from the future is a client's, and hides this write.
-    if (ballot && *ballot > shard.next_timestamp() + kMaxSkew) ballot.reset();
+    if (ballot && *ballot > shard.timestamps().next() + kMaxSkew) ballot.reset();
     self->end_turn(ballot);
     // Below the floor, a pending effect or a repair could win over the copy.
     if (ballot != self->effect_timestamp_ || !shard.breaker(shadow).allows(Shard::here().now())) {

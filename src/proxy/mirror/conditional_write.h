@@ -10,13 +10,13 @@
 
 namespace penumbra::proxy {
 
-class ProxyShard;
+class ShardServices;
 
 /// A conditional write of a shadowed scope: its turn on the partition, the timestamp of its effect, and the copy of its
 /// cells to the shadow. It may outlive its request, and calls nothing after cancel().
 class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
   public:
-    ConditionalWrite(ProxyShard& shard, const PlanPart& part, cql::Token token);
+    ConditionalWrite(ShardServices& shard, const PlanPart& part, cql::Token token);
 
     /// True if it has the turn now. Otherwise `granted` runs when it has.
     bool take_turn(Job granted);
@@ -52,7 +52,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
                                Levels levels);
     void end_copy(LegOutcome outcome);
 
-    ProxyShard& shard_;
+    ShardServices& shard_;
     const std::shared_ptr<PartitionOrder> order_;
     const PartitionOrder::Key key_;
     State state_ = State::waiting;

@@ -6,7 +6,6 @@
 
 #include "cql/language/lexer.h"
 #include "proxy/plan/binder.h"
-#include "proxy/split/split_request.h"
 
 namespace penumbra::proxy {
 
@@ -84,7 +83,7 @@ std::vector<routing::ScopeId> owners_of(const PlanPart& part, const cql::ValuesV
 
 }  // namespace
 
-EffectShare share_of(const sync::Effect& whole, std::span<const Exchange::Piece> pieces, const Scopes& scopes,
+EffectShare share_of(const sync::Effect& whole, std::span<const Piece> pieces, const Scopes& scopes,
                      routing::ScopeId scope) {
     using State = sync::Effect::State;
     EffectShare share{{whole.state, whole.sequence}};
@@ -105,12 +104,12 @@ EffectShare share_of(const sync::Effect& whole, std::span<const Exchange::Piece>
     return share;
 }
 
-void append_effect_rows(const Exchange::Piece& piece, std::vector<sync::EffectWrite>& out) {
+void append_effect_rows(const Piece& piece, std::vector<sync::EffectWrite>& out) {
     for (const auto& part : piece.plan->parts) out.push_back({.row = effect_row(part, piece.values)});
 }
 
-void append_effect_writes(const Exchange::Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out) {
-    const auto whole = parse_piece(piece);
+void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out) {
+    const auto whole = piece.parse();
     const auto binder = Binder::make(whole, piece.values);
     const auto& plan = *piece.plan;
     const auto& schema = plan.router->schema();

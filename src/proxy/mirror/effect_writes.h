@@ -4,16 +4,16 @@
 #include <span>
 #include <vector>
 
-#include "proxy/exchange/exchange.h"
+#include "proxy/request/client_request.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::proxy {
 
 /// Appends one write without a statement for each part of the piece's plan.
-void append_effect_rows(const Exchange::Piece& piece, std::vector<sync::EffectWrite>& out);
+void append_effect_rows(const Piece& piece, std::vector<sync::EffectWrite>& out);
 
 /// Appends one write for each part of the piece's plan. A timestamp in the text wins over `timestamp`.
-void append_effect_writes(const Exchange::Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out);
+void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out);
 
 /// What one scope's journal entries carry of an effect.
 struct EffectShare {
@@ -23,7 +23,7 @@ struct EffectShare {
 
 /// A failover applies each scope's entries on its own, so a write must be in one share only. A list or counter change
 /// of several scopes is applied by the first of them, and is at risk in all. `scopes` are those that get entries.
-EffectShare share_of(const sync::Effect& whole, std::span<const Exchange::Piece> pieces, const Scopes& scopes,
+EffectShare share_of(const sync::Effect& whole, std::span<const Piece> pieces, const Scopes& scopes,
                      routing::ScopeId scope);
 
 }  // namespace penumbra::proxy

@@ -48,7 +48,7 @@ enum class MergeStep : std::uint8_t {
 };
 std::string_view to_string(MergeStep step);
 
-/// The merge rule. Pure: `Exchange` carries out each step and asks again.
+/// The merge rule. Pure: MirroredWrite carries out each step and asks again.
 ///
 /// The primary's answer is the answer. A write that the primary took is acknowledged when the shadow has it too or the
 /// journal has it on disk. A write that the primary did not surely refuse or take is sent again to both clusters where

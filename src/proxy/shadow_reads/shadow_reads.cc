@@ -11,7 +11,7 @@
 #include "cql/protocol/write_error.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/usage_report.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/range_orders.h"
 
@@ -70,7 +70,7 @@ std::string shape_of(const DrawnRead& read) {
 
 }  // namespace
 
-ShadowReads::ShadowReads(ProxyShard& shard, ReadReports& reports, const ShadowReadOptions& options)
+ShadowReads::ShadowReads(ShardServices& shard, ReadReports& reports, const ShadowReadOptions& options)
     : shard_(shard),
       reports_(reports),
       options_(options),

@@ -13,6 +13,7 @@
 #include "proxy/plan/plan.h"
 #include "proxy/plan/prepared.h"
 #include "proxy/shadow_reads/read_comparison.h"
+#include "proxy/shard/proxy_options.h"
 #include "proxy/shard/shadow_breaker.h"
 #include "proxy/stats/read_reports.h"
 #include "runtime/async.h"
@@ -20,16 +21,7 @@
 
 namespace penumbra::proxy {
 
-class ProxyShard;
-
-struct ShadowReadOptions {
-    std::size_t at_once = 32;                 ///< per shard
-    std::size_t looks_at_once = 4;            ///< of these: answers that differed
-    std::size_t largest_answer = 256 * 1024;  ///< bytes
-    Nanos before_second_look = Seconds(5);    ///< clusters end expiring cells by clocks of their own
-    Nanos patience = Seconds(60);             ///< for what is pending to reach the other cluster
-    ShadowBreaker::Options breaker{.failures = 4};
-};
+class ShardServices;
 
 /// A read that was drawn, and what the primary said.
 struct DrawnRead {
@@ -50,7 +42,7 @@ struct DrawnRead {
     MemoryHold memory;
 };
 
-/// Asks the other cluster what clients read on the primary, and compares. One per ProxyShard.
+/// Asks the other cluster what clients read on the primary, and compares. One per shard.
 ///
 ///     drawn → asked there → equal
 ///                         ↘ pending writes arrive → both asked again → equal: late
@@ -60,7 +52,7 @@ struct DrawnRead {
 /// cluster nor a slow comparison makes anybody wait.
 class ShadowReads {
   public:
-    ShadowReads(ProxyShard& shard, ReadReports& reports, const ShadowReadOptions& options);
+    ShadowReads(ShardServices& shard, ReadReports& reports, const ShadowReadOptions& options);
     ShadowReads(const ShadowReads&) = delete;
 
     /// Whether this read is one of the share.
@@ -103,7 +95,7 @@ class ShadowReads {
     ReadResult why_no_rows(const DrawnRead& read, const Answered& answered);
     void tell(LogLimit& limit, std::string_view sentence, const DrawnRead& read);
 
-    ProxyShard& shard_;
+    ShardServices& shard_;
     ReadReports& reports_;
     const ShadowReadOptions options_;
     ShadowBreaker breakers_[2];

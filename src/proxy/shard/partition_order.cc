@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+
 namespace penumbra::proxy {
 
 bool PartitionOrder::acquire(const Key& key, Job granted) {

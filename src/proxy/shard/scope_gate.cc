@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "proxy/exchange/exchange.h"
-
 namespace penumbra::proxy {
 
 void ScopeGate::last_left(Turn turn) {
@@ -47,7 +45,7 @@ void ScopeGate::release() {
 void ScopeGate::start_waiting() {
     if (expiry_timer_ != 0) Shard::here().cancel(std::exchange(expiry_timer_, 0));
     auto waiting = std::exchange(waiting_, {});
-    for (auto* exchange : waiting) exchange->start();
+    for (auto* request : waiting) request->start();
     for (const auto& opening : std::exchange(openings_, {})) opening.set(true);
 }
 
@@ -62,13 +60,13 @@ Task<bool> ScopeGate::opened(Deadline by) {
     co_return open;
 }
 
-bool ScopeGate::writes_to_place(const Exchange& exchange, bool is_expired) const {
+bool ScopeGate::writes_to_place(const Waiter& request, bool is_expired) const {
     return std::ranges::any_of(
-        places_, [&](const auto& place) { return place->is_expired() == is_expired && exchange.may_write_to(*place); });
+        places_, [&](const auto& place) { return place->is_expired() == is_expired && request.may_write_to(*place); });
 }
 
-void ScopeGate::wait(Exchange& exchange, SteadyTime expiry) {
-    waiting_.push_back(&exchange);
+void ScopeGate::wait(Waiter& request, SteadyTime expiry) {
+    waiting_.push_back(&request);
     ++waited_;
     if (is_closed() || expiry_timer_ != 0) return;
     expiry_timer_ = Shard::here().call_at(expiry, [this] {
@@ -80,7 +78,7 @@ void ScopeGate::wait(Exchange& exchange, SteadyTime expiry) {
 void ScopeGate::expire_places() {
     if (is_closed()) return;
     for (const auto& place : places_) {
-        if (std::ranges::any_of(waiting_, [&](const auto* exchange) { return exchange->may_write_to(*place); }))
+        if (std::ranges::any_of(waiting_, [&](const auto* request) { return request->may_write_to(*place); }))
             place->expire();
     }
     start_waiting();

@@ -8,15 +8,13 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "proxy/data_plane.h"
+#include "proxy/stats/traffic.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
 #include "storage/open_writes.h"
 #include "sync/locks/place.h"
 
 namespace penumbra::proxy {
-
-class Exchange;
 
 /// The requests of one scope on one shard: counts those under way, and holds new ones while a fence is up. A fence is
 /// around all of the scope (a change of phase), or around one place, where only writes to its partitions wait.
@@ -26,6 +24,17 @@ class ScopeGate {
     /// come.
     using Turn = std::uint8_t;
 
+    /// A request that a fence may hold.
+    class Waiter {
+      public:
+        /// The fence was lifted, or its hold has expired.
+        virtual void start() = 0;
+        virtual bool may_write_to(const sync::Place& place) const = 0;
+
+      protected:
+        ~Waiter() = default;
+    };
+
     ScopeGate() = default;
     ScopeGate(const ScopeGate&) = delete;
     ~ScopeGate();
@@ -34,11 +43,11 @@ class ScopeGate {
     bool is_paused() const { return paused_; }
     bool is_closed() const { return held_ || paused_; }
     /// Whether this request has to wait here.
-    bool stops(const Exchange& exchange) const {
-        return is_closed() || (!places_.empty() && writes_to_place(exchange, false));
+    bool stops(const Waiter& request) const {
+        return is_closed() || (!places_.empty() && writes_to_place(request, false));
     }
     /// The same for a request that may pass: whether it writes to a place whose hold has expired.
-    bool has_place_of(const Exchange& exchange) const { return !places_.empty() && writes_to_place(exchange, true); }
+    bool has_place_of(const Waiter& request) const { return !places_.empty() && writes_to_place(request, true); }
 
     /// For a failover. It is independent of the holds, whose owners may be waiting for the lost cluster.
     void pause() { paused_ = true; }
@@ -80,13 +89,13 @@ class ScopeGate {
     Task<Status> hold(Deadline by);
     /// Lets the waiting ones start, in the order they came.
     void release();
-    /// Holds new writes to the place. ProxyShard::hold() waits for those that are under way.
+    /// Holds new writes to the place. The caller waits for those that are under way.
     void hold(sync::PlacePtr place) { places_.push_back(std::move(place)); }
     void release(const sync::PlacePtr& place);
     /// At `expiry`, the holds of places that requests wait for expire.
-    void wait(Exchange& exchange, SteadyTime expiry);
-    void forget(Exchange& exchange) { std::erase(waiting_, &exchange); }
-    /// For what is no exchange: returns when a fence that is up now has been taken down; false: not by the deadline.
+    void wait(Waiter& request, SteadyTime expiry);
+    void forget(Waiter& request) { std::erase(waiting_, &request); }
+    /// For a coroutine: returns when a fence that is up now has been taken down; false: not by the deadline.
     Task<bool> opened(Deadline by);
     /// Requests that waited during the last hold.
     std::uint64_t waited() const { return waited_; }
@@ -96,7 +105,7 @@ class ScopeGate {
 
   private:
     void last_left(Turn turn);
-    bool writes_to_place(const Exchange& exchange, bool is_expired) const;
+    bool writes_to_place(const Waiter& request, bool is_expired) const;
     void expire_places();
     void start_waiting();
     /// settle() for all who asked before this call.
@@ -108,7 +117,7 @@ class ScopeGate {
     storage::OpenWrites::Counter private_writes_;  ///< for a process without shared counters
     std::array<std::uint64_t, 2> in_flight_{};
     storage::OpenWrites::Counter* open_writes_ = &private_writes_;
-    std::deque<Exchange*> waiting_;
+    std::deque<Waiter*> waiting_;
     std::vector<OneShot<bool>> openings_;  ///< told by release()
     std::uint64_t waited_ = 0;
     std::vector<sync::PlacePtr> places_;

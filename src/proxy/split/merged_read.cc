@@ -9,7 +9,7 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
 #include "proxy/plan/mergeable.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "proxy/split/merge_cursor.h"
 #include "proxy/split/merge_query.h"
 
@@ -330,7 +330,7 @@ Result<MergeQuery> plan_merge(const SplitRequest& request) {
     const auto* table =
         router.schema() ? router.schema()->table(read_part(request).keyspace, read_part(request).table) : nullptr;
     if (!table) return fail(Errc::not_found, "the table is unknown");
-    const auto select = parse_piece(piece);
+    const auto select = piece.parse();
     const auto tenant_column = router.tenant_column_of(table->keyspace, table->name);
     const auto obstacle = merge_obstacle(select, *table, *router.schema(), tenant_column);
     if (!obstacle.empty()) return fail(Errc::unsupported, fmt::format("{} cannot be merged", obstacle));

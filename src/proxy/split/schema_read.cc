@@ -7,7 +7,7 @@
 
 #include "proxy/plan/binder.h"
 #include "proxy/plan/schema_select.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
@@ -128,7 +128,7 @@ class SchemaMerge {
 Task<SplitResponse> schema_read(SplitRequest* request) {
     const auto& piece = request->pieces.front();
     const auto side = piece.plan->router->metadata_side();
-    const auto select = parse_piece(piece);
+    const auto select = piece.parse();
     const auto binder = Binder::make(select, piece.values);
     if (!binder || !request->shard.context().cluster(routing::other(side)).is_connected()) {
         const auto sent = request->send(side, copy_of(request->frame.whole));

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "cql/language/parser.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
@@ -13,8 +13,7 @@ SubrequestPtr SplitRequest::start(Subrequest part) {
     started->timestamp = timestamp;
     if (!unfinished.empty() && unfinished.back().is_set()) unfinished.pop_back();
     unfinished.push_back(started->finished);
-    // The request was admitted as a whole. A part cannot be refused after another part was applied.
-    shard.take_exchange(started->frame.size(), Stream::Refusal::never)->begin(client, started);
+    runner.run(client, started);
     return started;
 }
 
@@ -43,10 +42,6 @@ Task<SplitResponse> SplitRequest::refuse(std::string what) {
         if (sent->primary.outcome != LegOutcome::ok) co_return SplitResponse{std::move(response)};
     }
     co_return refusal(what);
-}
-
-cql::Statement parse_piece(const Exchange::Piece& piece) {
-    return piece.prepared ? *piece.prepared->text->statement : cql::parse(piece.text);
 }
 
 }  // namespace penumbra::proxy

@@ -5,9 +5,19 @@
 #include <string>
 #include <vector>
 
-#include "proxy/exchange/exchange.h"
+#include "proxy/request/client_request.h"
 
 namespace penumbra::proxy {
+
+/// Executes the parts of a split request.
+class SubrequestRunner {
+  public:
+    /// The part may end within this call.
+    virtual void run(ClientPtr client, SubrequestPtr part) = 0;
+
+  protected:
+    ~SubrequestRunner() = default;
+};
 
 struct SplitResponse {
     Bytes frame;
@@ -17,10 +27,11 @@ struct SplitResponse {
 /// A client's request whose rows go to different clusters. Its Exchange holds the gates of all its scopes, so their
 /// phases do not change. The views point into that Exchange.
 struct SplitRequest {
-    ProxyShard& shard;
+    ShardServices& shard;
+    SubrequestRunner& runner;
     ClientPtr client;
     cql::FrameView frame;
-    std::span<const Exchange::Piece> pieces;
+    std::span<const Piece> pieces;
     cql::ParametersView parameters;
     std::string keyspace;
     cql::BatchType batch_type;  ///< valid for a BATCH frame
@@ -38,8 +49,5 @@ struct SplitRequest {
     /// The server's own error if it cannot prepare a statement of the request, or else refusal().
     Task<SplitResponse> refuse(std::string what);
 };
-
-/// The result points into the text of the piece.
-cql::Statement parse_piece(const Exchange::Piece& piece);
 
 }  // namespace penumbra::proxy

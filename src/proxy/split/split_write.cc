@@ -6,7 +6,7 @@
 
 #include "cluster/raw_reply.h"
 #include "proxy/client/backend_reply.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "proxy/split/write_parts.h"
 
 namespace penumbra::proxy {

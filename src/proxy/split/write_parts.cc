@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
 
@@ -36,7 +36,7 @@ Routed common_route(std::span<const routing::Route> routes) {
 Task<Status> WriteParts::divide() {
     if (request_.frame.header.opcode == cql::Opcode::batch) type_ = request_.batch_type;
     for (const auto& piece : request_.pieces) {
-        const auto whole = parse_piece(piece);
+        const auto whole = piece.parse();
         const bool is_batch = whole.kind == cql::StatementKind::batch;
         if (whole.parts().size() != piece.plan->parts.size() || (is_batch && !whole.complete))
             co_return fail(Errc::unsupported, "the proxy cannot parse it. Send one statement for each tenant");

@@ -10,8 +10,9 @@
 #include <span>
 #include <string_view>
 
+#include "base/clock.h"
 #include "metrics/exposition.h"
-#include "proxy/shadow_reads/read_comparison.h"
+#include "proxy/stats/not_compared.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 

@@ -5,7 +5,7 @@
 #include "cql/protocol/requests.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/plan/prepared.h"
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/shard_services.h"
 #include "proxy/system_tables/virtual_select.h"
 
 namespace penumbra::proxy {
@@ -13,7 +13,7 @@ namespace penumbra::proxy {
 namespace {
 
 /// The columns that all who prepared this EXECUTE's statement were told of.
-std::optional<cql::Md5> told(ProxyShard& shard, BytesView request) {
+std::optional<cql::Md5> told(ShardServices& shard, BytesView request) {
     const auto frame = cql::view_frame(request, cql::Direction::request);
     if (!frame || frame.value().header.opcode != cql::Opcode::execute) return std::nullopt;
     const auto execute = cql::decode_execute(frame.value());
@@ -24,7 +24,7 @@ std::optional<cql::Md5> told(ProxyShard& shard, BytesView request) {
 
 }  // namespace
 
-Task<void> answer_virtual(ProxyShard* shard, ClientPtr client, std::int16_t stream, Bytes frame, std::string text,
+Task<void> answer_virtual(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes frame, std::string text,
                           std::string keyspace) {
     const auto side = shard->default_primary();
     auto& cluster = shard->context().cluster(side);

@@ -1,6 +1,7 @@
 // What requests and answers may hold: every byte is paid for, given back, and refused with OVERLOADED past the budget.
 #include <gtest/gtest.h>
 
+#include "proxy/shard/request_cost.h"
 #include "proxy/tests/support/world.h"
 
 namespace penumbra::proxy::testing {
@@ -83,7 +84,7 @@ TEST_F(MemoryTest, WhatWasTakenIsGivenBackInEveryPhase) {
 
 TEST_F(MemoryTest, RequestsPastTheBudgetAreOverloadedAndMakeRoomWhenTheyEnd) {
     world.source->on_request = [](const auto&) {};
-    memory().set_limit(base + 10 * Exchange::cost_of(3'000));
+    memory().set_limit(base + 10 * request_cost(3'000));
     std::vector<std::int16_t> sent;
     for (int i = 0; i < 40; ++i) sent.push_back(client->query(insert(3'000)));
     std::size_t overloaded = 0, timed_out = 0;
@@ -110,7 +111,7 @@ TEST_P(StalledShadowTest, TakesNoMemoryFromRequests) {
     world.target->on_request = [](const auto& asked) {
         if (!asked.is_write()) asked.server->obey(asked);
     };
-    memory.set_limit(memory.used() + 60 * (Exchange::cost_of(30'000) + sizeof(Exchange)));
+    memory.set_limit(memory.used() + 60 * (request_cost(30'000) + sizeof(Exchange)));
     // In shadow_sync they wait for the shadow until memory is short; in shadow_async for the disk alone. One by one:
     // what comes in one turn must be less than the last quarter.
     const std::size_t unanswered = GetParam() == Phase::shadow_sync ? 45 : 4;

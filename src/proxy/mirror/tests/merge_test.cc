@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "cql/protocol/write_error.h"
 #include "cql/types/token.h"
 #include "proxy/tests/support/world.h"
 #include "sync/rows/ring_slice.h"

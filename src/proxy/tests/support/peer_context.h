@@ -1,6 +1,6 @@
 #pragma once
 
-#include "proxy/proxy_shard.h"
+#include "proxy/shard/proxy_context.h"
 
 namespace penumbra::proxy::testing {
 

@@ -1,0 +1,158 @@
+#include <fmt/format.h>
+
+#include "base/assert.h"
+#include "cql/protocol/requests.h"
+#include "proxy/client/client_connection.h"
+#include "proxy/client/login_verifiers.h"
+#include "proxy/client/supported_options.h"
+#include "proxy/client/usage_report.h"
+#include "proxy/shard/shard_services.h"
+
+// STARTUP and the login of a ClientConnection.
+namespace penumbra::proxy {
+
+std::string ClientConnection::unexpected(cql::Opcode opcode) const {
+    const auto name = cql::to_string(opcode);
+    switch (state_) {
+        case State::new_:
+            return fmt::format("Unexpected message {}, expecting STARTUP or OPTIONS", name);
+        case State::judged:
+            if (opcode == cql::Opcode::auth_response)
+                return fmt::format("Unexpected message {}, the previous one is still in progress", name);
+            [[fallthrough]];
+        case State::authenticating:
+            return fmt::format("Unexpected message {}, expecting SASL_RESPONSE", name);
+        case State::ready:
+            break;
+    }
+    return fmt::format("Unexpected message {}, the connection is already initialized", name);
+}
+
+void ClientConnection::handle_startup(const cql::FrameView& frame) {
+    const auto stream = frame.header.stream;
+    const auto startup = cql::decode_startup(frame);
+    if (!startup) {
+        reply_error(stream, cql::ErrorCode::protocol_error, startup.error().what);
+        return;
+    }
+    // A second STARTUP is refused, because later frames may already use the options of the first.
+    if (state_ != State::new_) {
+        reply_error(stream, cql::ErrorCode::protocol_error, unexpected(cql::Opcode::startup));
+        return;
+    }
+    if (!startup.value().option("CQL_VERSION")) {
+        reply_error(stream, cql::ErrorCode::protocol_error, "Missing value CQL_VERSION in STARTUP message");
+        return;
+    }
+    auto compression = cql::Compression::none;
+    if (const auto name = startup.value().option("COMPRESSION")) {
+        const auto known = cql::compression_named(*name);
+        if (!known) {
+            reply_error(stream, cql::ErrorCode::protocol_error,
+                        fmt::format("Unknown compression algorithm: {}", *name));
+            return;
+        }
+        if (!cql::may_agree(version_, *known)) {
+            reply_error(stream, cql::ErrorCode::protocol_error, "Snappy compression is not supported in protocol V5");
+            return;
+        }
+        compression = *known;
+    }
+    for (const auto side : routing::kSides) {
+        // A follower in our own data centre shares the connections of our clients.
+        const auto named = startup.value().option(kDatacenterOptions[static_cast<std::size_t>(side)]);
+        if (named && *named != local_datacenter(shard_, side)) identity_.set_datacenter(side, *named);
+    }
+    // A cluster that stands in does not decide whether clients need a password.
+    login_side_ = routing::primary_of(shard_.router()->default_phase());
+    const auto authenticator = shard_.context().cluster(login_side_).authenticator();
+    state_ = authenticator ? State::authenticating : State::ready;
+    const auto answer = [&](Bytes& out, const cql::ResponseHead& head) {
+        if (authenticator) {
+            cql::encode_authenticate(out, head, *authenticator);
+        } else {
+            cql::encode_ready(out, head);
+        }
+    };
+    reader_.agree(version_, compression);
+    if (version_ == cql::ProtocolVersion::v5) {
+        // The response is the last frame outside of segments.
+        respond(stream, answer);
+        stream_->seal();
+        writer_.agree(version_, compression);
+        in_segments_ = true;
+    } else {
+        stream_->seal();
+        writer_.agree(version_, compression);
+        respond(stream, answer);
+    }
+}
+
+Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes token) {
+    // The primary checks the credentials, and the client gets its response.
+    auto& shard = self->shard_;
+    const auto side = self->login_side_;
+    const auto other = routing::other(side);
+    const bool other_asks = shard.context().cluster(other).authenticator().has_value();
+    const auto other_can_check = [&](const std::string& user) {
+        return other_asks && !shard.options().logins.names[static_cast<std::size_t>(other)].contains(user);
+    };
+    auto* verifiers = shard.context().login_verifiers;
+    if (shard.default_primary() != side && !self->login_attempt_ && !other_can_check(cluster::plain_user(token))) {
+        const auto login = std::make_shared<const cluster::Login>(cluster::Login{cluster::plain_user(token), {token}});
+        bool is_known = false;
+        if (verifiers) is_known = co_await verifiers->matches(login);
+        self->state_ = is_known ? State::ready : State::authenticating;
+        if (!is_known) {
+            self->reply_error(
+                stream, cql::ErrorCode::bad_credentials,
+                fmt::format("the {} cluster is down, and this proxy has no cached login for this user and password",
+                            routing::to_string(side)));
+            co_return;
+        }
+        self->identity_.accepted(side, login, shard.options().logins, other_asks);
+        report_login(*shard.context().usage, self->identity_, Shard::here().now());
+        self->respond(stream,
+                      [](Bytes& out, const cql::ResponseHead& head) { cql::encode_auth_success(out, head, {}); });
+        co_return;
+    }
+    auto& pool = shard.pool(shard.default_primary());
+    const auto by = Deadline::in(Shard::here().clock(), shard.options().request_timeout);
+    // State::judged refuses another AUTH_RESPONSE, so only this coroutine uses the attempt.
+    ASSERT(self->state_ == State::judged);
+    auto attempt = std::move(self->login_attempt_);
+    if (!attempt) {
+        auto begun = co_await pool.begin_login(self->version_, by);
+        if (!begun) {
+            self->state_ = State::authenticating;
+            self->reply_error(stream, cql::ErrorCode::overloaded, begun.error().what);
+            co_return;
+        }
+        attempt = std::move(begun).value();
+    }
+    auto answered = co_await attempt->answer(std::move(token), by);
+    if (!answered) {
+        self->state_ = State::authenticating;
+        self->reply_error(stream, cql::ErrorCode::server_error, answered.error().what);
+        co_return;
+    }
+    const auto verdict = cql::view_frame(answered.value(), cql::Direction::response);
+    if (!verdict) {
+        self->state_ = State::authenticating;
+        self->reply_error(stream, cql::ErrorCode::server_error, "the proxy cannot decode the cluster's response");
+        co_return;
+    }
+    if (auto login = attempt->finish()) {
+        if (verifiers && !other_can_check(login->user) && !shard.router()->is_retired(other))
+            verifiers->remember(login);
+        self->identity_.accepted(side, std::move(login), shard.options().logins, other_asks);
+        report_login(*shard.context().usage, self->identity_, Shard::here().now());
+        self->state_ = State::ready;
+    } else {
+        self->state_ = State::authenticating;
+    }
+    if (verdict.value().header.opcode == cql::Opcode::auth_challenge) self->login_attempt_ = std::move(attempt);
+    self->reply(stream, verdict.value(), side);
+}
+
+}  // namespace penumbra::proxy

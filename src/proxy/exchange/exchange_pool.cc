@@ -1,0 +1,168 @@
+#include "proxy/exchange/exchange_pool.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "proxy/shard/request_cost.h"
+
+namespace penumbra::proxy {
+
+ExchangePool::ExchangePool(ShardServices& shard)
+    : shard_(shard),
+      memory_(shard.memory()),
+      idle_(memory_),
+      read_share_(shard.context().reads->share()),
+      shadow_reads_(shard, *shard.context().reads, shard.options().reads) {}
+
+ExchangePool::~ExchangePool() {
+    memory_.give_back(exchanges_.size() * sizeof(Exchange));
+}
+
+Exchange* ExchangePool::take(std::size_t frame_bytes, Stream::Refusal refusal) {
+    const auto cost = request_cost(frame_bytes);
+    // A write holds its memory while it waits for a late shadow. The journal takes over before requests are refused.
+    if (memory_.is_tight() && shard_.deadlines().has_shadows() && bytes_in_flight_ > memory_.limit() / 8) [[unlikely]]
+        shard_.deadlines().shed_shadows();
+    if (!memory_.try_take(cost)) {
+        if (refusal == Stream::Refusal::allowed) return nullptr;
+        memory_.take(cost);
+    }
+    bytes_in_flight_ += cost;
+    if (free_.empty()) {
+        memory_.take(sizeof(Exchange));  // an exchange lives as long as the pool
+        exchanges_.push_back(std::make_unique<Exchange>(shard_, *this));
+        free_.push_back(exchanges_.back().get());
+    }
+    auto* exchange = free_.back();
+    free_.pop_back();
+    exchange->account().memory = cost;
+    prefetch_next();
+    return exchange;
+}
+
+/// With thousands of requests in flight, the free exchanges have left the caches. This loads the exchange that is two
+/// requests ahead, and the buffer of the next one, whose address the previous call has loaded.
+void ExchangePool::prefetch_next() const {
+    constexpr std::size_t kLine = 64;
+    constexpr std::size_t kCommonLines = 15;  // what every request uses of an Exchange
+    const auto left = free_.size();
+    if (left > 1) {
+        const auto* at = reinterpret_cast<const char*>(free_[left - 2]);
+        for (std::size_t line = 0; line < kCommonLines; ++line) __builtin_prefetch(at + kLine * line, 1);
+    }
+    if (const auto* buffer = left > 0 ? free_[left - 1]->request().frame.data() : nullptr) {
+        __builtin_prefetch(buffer, 1);
+        __builtin_prefetch(buffer + kLine, 1);
+        __builtin_prefetch(buffer + 2 * kLine, 1);
+    }
+}
+
+void ExchangePool::run(ClientPtr client, SubrequestPtr part) {
+    // The request was admitted as a whole. A part cannot be refused after another part was applied.
+    auto* exchange = take(part->frame.size(), Stream::Refusal::never);
+    exchange->begin(std::move(client), std::move(part));
+}
+
+void ExchangePool::give_back(Exchange& exchange) {
+    auto& account = exchange.account();
+    bytes_in_flight_ -= account.memory;
+    memory_.give_back(std::exchange(account.memory, 0));
+    // The kept buffers of all exchanges may take an eighth of the budget.
+    if (const auto bytes = exchange.buffer_bytes(); bytes != account.idle_bytes) {
+        idle_.set(idle_.bytes() - account.idle_bytes + bytes);
+        account.idle_bytes = bytes;
+        if (idle_.bytes() > memory_.limit() / 8) {
+            exchange.free_buffers();
+            idle_.set(idle_.bytes() - std::exchange(account.idle_bytes, 0));
+        }
+    }
+    free_.push_back(&exchange);
+}
+
+/// Scans all exchanges. Holds are rare, and an index by partition would cost every request.
+Task<Status> ExchangePool::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
+    auto& gate = shard_.gate(scope);
+    gate.hold(place);
+    const auto awaited = std::make_shared<Awaited>();
+    for (const auto& exchange : exchanges_) {
+        if (!exchange->gates().is_inside(gate) || !exchange->may_write_to(*place)) continue;
+        exchange->account().is_awaited = true;
+        awaited_.emplace_back(exchange.get(), awaited);
+        ++awaited->left;
+    }
+    if (awaited->left == 0) co_return ok();
+    const auto timer = Shard::here().call_at(by.at, [awaited] { awaited->ended.set(false); });
+    const bool ended = co_await awaited->ended;
+    Shard::here().cancel(timer);
+    if (ended) co_return ok();
+    std::erase_if(awaited_, [&](const auto& one) { return one.second == awaited; });
+    gate.release(place);
+    co_return fail(Errc::timeout,
+                   fmt::format("{} writes to the rows under repair did not finish in time", awaited->left));
+}
+
+void ExchangePool::on_awaited_end(Exchange& exchange) {
+    exchange.account().is_awaited = false;
+    std::erase_if(awaited_, [&](const auto& one) {
+        if (one.first != &exchange) return false;
+        if (--one.second->left == 0) one.second->ended.set(true);
+        return true;
+    });
+}
+
+Task<Status> ExchangePool::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
+    for (const auto scope : scopes) shard_.gate(scope).pause();
+    const auto is_paused = [](const std::unique_ptr<Exchange>& one) { return one->gates().is_inside_paused_gate(); };
+    const auto& clock = Shard::here().clock();
+    const auto began = clock.now();
+    // A split request sends its parts one after another, so one round may not be enough.
+    while (std::ranges::any_of(exchanges_, is_paused)) {
+        const auto waited = clock.now() - began;
+        if (waited > shard_.options().request_timeout + shard_.options().shadow_timeout)
+            co_return fail(Errc::timeout, "requests in flight are still waiting for the journal's disk");
+        for (std::size_t i = 0; i < exchanges_.size() && waited >= grace; ++i) {
+            if (is_paused(exchanges_[i]) || exchanges_[i]->request().subrequest) exchanges_[i]->abandon(lost);
+        }
+        co_await sleep(Millis(2));
+    }
+    co_return ok();
+}
+
+void ExchangePool::on_new_leader() {
+    for (const auto& exchange : exchanges_) {
+        if (!exchange->is_free()) exchange->on_new_leader();
+    }
+}
+
+void ExchangePool::time_out_all() {
+    for (const auto& exchange : exchanges_) {
+        if (!exchange->is_free()) exchange->on_request_deadline();
+    }
+    for (const auto& exchange : exchanges_) {
+        if (!exchange->is_free()) exchange->on_shadow_deadline();
+    }
+}
+
+void ExchangePool::start_after_refresh(Exchange& exchange) {
+    waiting_for_schema_.emplace_back(&exchange, exchange.request().serial);
+    if (!is_refreshing_) shard_.tasks().spawn(refresh_and_start(this));
+}
+
+Task<void> ExchangePool::refresh_and_start(ExchangePool* self) {
+    self->is_refreshing_ = true;
+    while (!self->waiting_for_schema_.empty()) {
+        const auto waiting = std::exchange(self->waiting_for_schema_, {});
+        const auto refreshed = co_await self->shard_.see_schema();
+        if (!refreshed) {
+            self->shard_.log().warn("cannot load the schema for an unknown table",
+                                    {kv("error", refreshed.error().what)});
+        }
+        for (const auto& [exchange, serial] : waiting) {
+            if (exchange->request().serial == serial) exchange->start();
+        }
+    }
+    self->is_refreshing_ = false;
+}
+
+}  // namespace penumbra::proxy

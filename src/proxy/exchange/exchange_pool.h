@@ -1,0 +1,73 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "proxy/exchange/exchange.h"
+#include "proxy/shadow_reads/shadow_reads.h"
+#include "proxy/split/split_request.h"
+
+namespace penumbra::proxy {
+
+/// The exchanges of one shard. It admits requests against the shard's memory budget, reuses exchanges with their
+/// buffers, and does what concerns all requests in flight.
+class ExchangePool final : public SubrequestRunner {
+  public:
+    explicit ExchangePool(ShardServices& shard);
+    ~ExchangePool();
+    ExchangePool(const ExchangePool&) = delete;
+
+    /// An exchange for a request of this size. Null if the memory budget has no room.
+    Exchange* take(std::size_t frame_bytes, Stream::Refusal refusal = Stream::Refusal::allowed);
+    void run(ClientPtr client, SubrequestPtr part) override;
+    bool is_idle() const { return free_.size() == exchanges_.size(); }
+
+    /// From success until ScopeGate::release(): no write to the place is in flight here, and new ones wait.
+    Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by);
+    /// See DataPlane.
+    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
+    void on_new_leader();
+    /// Ends every wait for a cluster as if its deadline had come.
+    void time_out_all();
+
+    // For exchanges.
+    void give_back(Exchange& exchange);
+    /// Counts memory that the request has allocated beyond its admission.
+    void charge(Exchange& exchange, std::size_t bytes) {
+        memory_.take(bytes);
+        exchange.account().memory += bytes;
+        bytes_in_flight_ += bytes;
+    }
+    void on_awaited_end(Exchange& exchange);
+    /// Starts the exchange again when the router has the current schema. One load serves all that wait.
+    void start_after_refresh(Exchange& exchange);
+    /// How many of a million reads are asked of both clusters.
+    std::uint32_t read_share() const { return read_share_.load(std::memory_order_relaxed); }
+    ShadowReads& shadow_reads() { return shadow_reads_; }
+
+  private:
+    /// The writes that one hold() waits for.
+    struct Awaited {
+        std::size_t left = 0;
+        OneShot<bool> ended;
+    };
+
+    void prefetch_next() const;
+    static Task<void> refresh_and_start(ExchangePool* self);
+
+    ShardServices& shard_;
+    MemoryBudget& memory_;
+    MemoryHold idle_;  ///< the buffers that exchanges keep for their next request
+    std::size_t bytes_in_flight_ = 0;
+    std::vector<std::unique_ptr<Exchange>> exchanges_;
+    std::vector<Exchange*> free_;
+    const std::atomic<std::uint32_t>& read_share_;
+    std::vector<std::pair<Exchange*, std::shared_ptr<Awaited>>> awaited_;
+    std::vector<std::pair<Exchange*, std::uint64_t>> waiting_for_schema_;  ///< with the serial of the request
+    bool is_refreshing_ = false;
+    ShadowReads shadow_reads_;
+};
+
+}  // namespace penumbra::proxy

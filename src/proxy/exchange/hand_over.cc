@@ -1,0 +1,128 @@
+#include "proxy/exchange/hand_over.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/assert.h"
+#include "cql/language/parser.h"
+#include "cql/language/rewrite.h"
+#include "proxy/ddl/leader_change.h"
+#include "proxy/ddl/role_change.h"
+#include "proxy/ddl/schema_change.h"
+#include "proxy/ddl/truncate.h"
+#include "proxy/shard/request_cost.h"
+#include "proxy/system_tables/virtual_answer.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+/// Counts `work` as a request in flight, with the memory of a request of this size.
+Task<void> run_as_request(ShardServices* shard, ClientPtr client, std::size_t frame_bytes, Task<void> work) {
+    MemoryHold memory(shard->memory());
+    memory.add(request_cost(frame_bytes));
+    client->exchange_began();
+    const auto began = Shard::here().now();
+    co_await std::move(work);
+    shard->stats().served.answered(Operation::other, shard->router()->default_phase(), Shard::here().now() - began);
+    client->exchange_ended();
+}
+
+Task<void> use_keyspace(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string keyspace) {
+    auto schema = shard->router()->schema();
+    if (!schema || !schema->has_keyspace(keyspace)) {
+        // The keyspace may be on one cluster while the other one is down.
+        [[maybe_unused]] const auto refreshed = co_await shard->see_schema();
+        schema = shard->router()->schema();
+    }
+    if (!schema || !schema->has_keyspace(keyspace)) {
+        client->reply_error(stream, cql::ErrorCode::invalid, fmt::format("Keyspace '{}' does not exist", keyspace));
+        co_return;
+    }
+    client->set_keyspace(keyspace);
+    client->respond(stream,
+                    [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_set_keyspace(out, head, keyspace); });
+}
+
+/// `session_keyspace` completes the names of the statement.
+void run_statement(ShardServices& shard, const ClientRequest& request, const Piece& piece,
+                   const cql::Statement& statement, const std::string& session_keyspace) {
+    const auto& client = request.client;
+    const auto stream = request.stream;
+    const auto kind = piece.plan->kind;
+    // A cluster refuses connections in a keyspace that only the other one has.
+    const auto& borrowed = shard.router()->borrowed_schema();
+    const bool leaves_keyspace =
+        borrowed && borrowed->keyspaces.contains(session_keyspace) && cql::fully_qualified(statement);
+    const auto keyspace = leaves_keyspace ? std::string() : session_keyspace;
+    const auto text = [&piece] { return std::string(piece.cql()); };
+    const auto traced =
+        request.view.header.has(cql::header_flag::kTracing) ? cluster::Traced::yes : cluster::Traced::no;
+    const auto spawn = [&](Task<void> work) {
+        shard.tasks().spawn(run_as_request(&shard, client, request.frame.size(), std::move(work)));
+    };
+    const bool is_change =
+        kind == Plan::Kind::schema_change || kind == Plan::Kind::truncate || kind == Plan::Kind::role_change;
+    if (const auto& fleet = shard.fleet(); is_change && fleet && !(fleet->leads && fleet->standing->leads())) {
+        if (!client->is_forwarding())
+            return spawn(ask_leader_to_change(&shard, client, stream, kind, text(), keyspace, traced));
+        return client->reply_error(stream, cql::ErrorCode::is_bootstrapping,
+                                   "this proxy is not the leader of the fleet; the statement was not executed");
+    }
+    switch (kind) {
+        case Plan::Kind::use:
+            return spawn(use_keyspace(&shard, client, stream, std::string(statement.keyspace)));
+        case Plan::Kind::virtual_table:
+            return spawn(answer_virtual(&shard, client, stream, request.frame, text(), keyspace));
+        case Plan::Kind::protected_table:
+            // This is the message of a server that checks permissions. Other servers would take the write, and break
+            // at their next start.
+            return client->reply_error(
+                stream, cql::ErrorCode::unauthorized,
+                fmt::format("{} keyspace is not user-modifiable.", protected_keyspace(statement, keyspace)));
+        case Plan::Kind::schema_change:
+            return spawn(change_schema(&shard, client, stream, text(), keyspace, traced));
+        case Plan::Kind::role_change:
+            return spawn(change_role(&shard, client, stream, text(), keyspace, traced));
+        case Plan::Kind::truncate:
+            return spawn(truncate(&shard, client, stream, text(), keyspace, traced));
+        case Plan::Kind::read:
+        case Plan::Kind::write:
+        case Plan::Kind::primary_only:
+            break;
+    }
+    ASSERT(!"an exchange's own kind");
+}
+
+/// Null if the request goes to the clusters as it is.
+const Piece* piece_to_hand_over(const ClientRequest& request) {
+    if (request.is_prepare()) return nullptr;
+    if (request.opcode == cql::Opcode::batch) {
+        // A server judges a batch, unless one of its statements must not run at all.
+        const auto refused = std::ranges::find_if(
+            request.pieces, [](const Piece& piece) { return piece.plan->kind == Plan::Kind::protected_table; });
+        return refused == request.pieces.end() ? nullptr : &*refused;
+    }
+    const auto& piece = request.pieces.front();
+    const auto kind = piece.plan->kind;
+    return kind == Plan::Kind::read || kind == Plan::Kind::write || kind == Plan::Kind::primary_only ? nullptr : &piece;
+}
+
+}  // namespace
+
+bool hand_over(ShardServices& shard, const ClientRequest& request) {
+    const auto* piece = piece_to_hand_over(request);
+    if (!piece) [[likely]]
+        return false;
+    if (piece->prepared) {
+        // A prepared statement keeps the keyspace of its PREPARE.
+        const auto& text = *piece->prepared->text;
+        run_statement(shard, request, *piece, *text.statement, text.keyspace);
+    } else {
+        run_statement(shard, request, *piece, cql::parse(piece->text), request.keyspace);
+    }
+    return true;
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,194 @@
+#include "proxy/mirror/journal_entries.h"
+
+#include <algorithm>
+
+#include "base/inject.h"
+#include "proxy/mirror/conditional_write.h"
+#include "proxy/plan/collection_effect.h"
+#include "proxy/plan/key_only_insert.h"
+#include "proxy/request/request_encoder.h"
+#include "proxy/request/request_rules.h"
+
+namespace penumbra::proxy {
+
+std::int64_t effect_timestamp(const ClientRequest& request, const ConditionalWrite* conditional,
+                              Timestamps& timestamps) {
+    if (!request.is_conditional()) return request.write_timestamp();
+    return conditional ? conditional->effect_timestamp() : timestamps.next();
+}
+
+sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome, EffectRisks risks,
+                       Timestamps& timestamps) {
+    using State = sync::Effect::State;
+    sync::Effect effect{State::unsent, sync::next_effect_sequence()};
+    const bool is_applied = outcome.primary.outcome == LegOutcome::ok;
+    const auto shadow = outcome.shadow.outcome;
+    if (shadow == LegOutcome::ok || !is_applied) {
+        effect.state = State::delivered;
+        if (is_applied && !risks.is_backdated && !outcome.overlaps_list_write) return effect;
+        for (const auto& piece : request.pieces) append_effect_rows(piece, effect.writes);
+        return effect;
+    }
+    auto timestamp = effect_timestamp(request, outcome.conditional, timestamps);
+    const bool may_have_it = !outcome.copies_row && (shadow == LegOutcome::pending || shadow == LegOutcome::unknown);
+    const auto is_exact = [](const Piece& piece) { return piece.plan->mirroring == Mirroring::exact; };
+    if (risks.is_backdated) {
+        effect.state =
+            may_have_it && !std::ranges::all_of(request.pieces, is_exact) ? State::in_doubt : State::approximate;
+    } else if (may_have_it && adds_to_lists(request, outcome.direct_effect) && !request.any_plan(&Plan::orders_lists)) {
+        ++timestamp;  // a later overwrite removes the elements of the first attempt
+    } else if (may_have_it) {
+        effect.state = State::in_doubt;
+    } else if (outcome.shadow_refuses_text || risks.has_unrepeatable_values ||
+               (outcome.conditional && !outcome.conditional->is_ordered())) {
+        effect.state = State::approximate;
+    }
+    for (const auto& piece : request.pieces) append_effect_writes(piece, timestamp, effect.writes);
+    return effect;
+}
+
+std::vector<RingRange> ring_ranges(const ClientRequest& request, Bytes& scratch) {
+    std::vector<RingRange> ranges;
+    for (const auto& piece : request.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto token = token_of(part, piece.values, scratch);
+            ranges.push_back({part.keyspace, part.table, token ? std::optional(sync::slice_of(*token)) : std::nullopt});
+        }
+    }
+    std::ranges::sort(ranges);
+    const auto repeated = std::ranges::unique(ranges);
+    ranges.erase(repeated.begin(), repeated.end());
+    return ranges;
+}
+
+BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& options, cql::FrameEdit& edit) {
+    buffer_.clear();
+    sync::OwedStatementWriter writer(buffer_, request_.required_keyspace(),
+                                     form == PendingForm::lists ? sync::AddsToLists::yes : sync::AddsToLists::no,
+                                     form == PendingForm::for_both ? sync::ForBoth::yes : sync::ForBoth::no);
+    for (const auto& piece : request_.pieces) {
+        if (!piece.prepared) continue;
+        const auto& text = *piece.prepared->text;
+        writer.add_prepared({text.id, text.text_for_clusters(), text.keyspace});
+    }
+    writer.close_prepared();
+    const bool single_rows = names_single_rows();
+    for (const auto& piece : request_.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            writer.begin_row(part.keyspace, part.table);
+            const bool has_partition = append_partition_key(part, piece.values, buffer_);
+            writer.end_row(has_partition && single_rows ? clustering_key(part, piece.values) : ClusteringKey());
+        }
+    }
+    writer.close_rows();
+    edit.reset(request_.view);
+    edit.set_stream(0);
+    if (!request_.prefix.payload.empty()) edit.strip_payload(request_.prefix);
+    RequestEncoder(request_, options.max_frame_bytes).expand_repeated_names(edit);
+    auto level = level_on(Role::shadow, request_, options);
+    // A replay to one replica of the primary would leave the outcome as uncertain as before.
+    if (!level && form == PendingForm::for_both) level = cql::Consistency::local_quorum;
+    if (level) edit.replace_consistency(request_.parameters, *level);
+    if (request_.timestamp) edit.add_timestamp(request_.parameters, *request_.timestamp);
+    edit.append_to(buffer_);
+    return buffer_;
+}
+
+JournalEntries::Entries JournalEntries::resyncs(EffectShare share) {
+    std::vector<std::size_t> entry_of_part;
+    auto entries = encode_resyncs(&entry_of_part);
+    std::vector<sync::Effect> effects(entries.size());
+    for (auto& one : effects) one = {share.effect.state, sync::next_effect_sequence()};
+    for (std::size_t at = 0; at < share.parts.size(); ++at)
+        effects[entry_of_part[share.parts[at]]].writes.push_back(std::move(share.effect.writes[at]));
+    const Bytes plain = buffer_;
+    buffer_.clear();
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+        const auto at = buffer_.size();
+        sync::encode_with_effect(BytesView(plain).subspan(entries[i].at, entries[i].size), effects[i], buffer_);
+        entries[i] = {at, buffer_.size() - at};
+    }
+    return entries;
+}
+
+void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes element_times, SteadyTime now,
+                                       Timestamps& timestamps) {
+    // The timestamp is from before the Paxos round, so that every later write wins.
+    const auto elapsed = std::chrono::duration_cast<Micros>(now - outcome_.sent_at).count();
+    const auto before_paxos = [&] { return timestamps.next() - elapsed; };
+    for (const auto& piece : request_.pieces) {
+        std::vector<sync::EffectWrite> plain;  // by part, without the condition
+        if (std::ranges::any_of(piece.plan->parts, &PlanPart::deletes_rows) && !INJECT("proxy.forget_deletion"))
+            append_effect_writes(piece, before_paxos(), plain);
+        for (std::size_t i = 0; i < piece.plan->parts.size(); ++i) {
+            const auto& part = piece.plan->parts[i];
+            const auto at = buffer_.size();
+            if (part.deletes_rows) {
+                // A resync cannot see the deletion once the row is written again, and the row marker would stay.
+                if (!plain.empty() && !plain[i].frame.empty())
+                    sync::encode_owed_statement({}, {}, {plain[i].row}, plain[i].frame, buffer_);
+            } else if (part.key_only) {
+                append_key_only_row(part, piece.values, effect_timestamp(request_, outcome_.conditional, timestamps),
+                                    buffer_);
+            } else if (part.collection_effect && element_times == sync::ElementTimes::hidden) {
+                append_collection_effect(part, piece.values, before_paxos(), buffer_);
+            }
+            if (buffer_.size() > at) entries.push_back({at, buffer_.size() - at});
+        }
+    }
+}
+
+bool JournalEntries::names_single_rows() const {
+    // Each row costs an entry and a read. Beyond a few rows, reading their partition costs little more.
+    constexpr std::size_t kMostRows = 8;
+    std::size_t parts = 0;
+    for (const auto& piece : request_.pieces) parts += piece.plan->parts.size();
+    return parts <= kMostRows;
+}
+
+JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_part) {
+    const auto first_read = first_read_level(request_, outcome_.primary.outcome);
+    const bool single_rows = names_single_rows();
+    Entries entries;
+    buffer_.clear();
+    for (const auto& piece : request_.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            Entry added{buffer_.size(), 0};
+            append_resync(piece, part, single_rows ? clustering_key(part, piece.values) : ClusteringKey(), first_read);
+            added.size = buffer_.size() - added.at;
+            const auto known =
+                std::ranges::find_if(entries, [&](const Entry& one) { return equal(payload(one), payload(added)); });
+            if (entry_of_part) entry_of_part->push_back(static_cast<std::size_t>(known - entries.begin()));
+            if (known != entries.end()) {
+                buffer_.resize(added.at);
+            } else {
+                entries.push_back(added);
+            }
+        }
+    }
+    return entries;
+}
+
+void JournalEntries::append_resync(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
+                                   std::optional<cql::Consistency> first_read) {
+    const auto at = buffer_.size();
+    if (part.key_only) {
+        if (const auto resync = key_only_order(part, piece.values, first_read, clock_.wall_micros() / 1'000'000))
+            return sync::encode_owed_resync(*resync, buffer_);
+    }
+    if (!row.empty()) {
+        const auto key_at = sync::begin_owed_row_resync(part.keyspace, part.table, first_read, buffer_);
+        const auto before = buffer_.size();
+        if (append_partition_key(part, piece.values, buffer_) && buffer_.size() > before)
+            return sync::end_owed_row_resync(key_at, row, buffer_);
+        buffer_.resize(at);
+    }
+    sync::begin_owed_resync(part.keyspace, part.table, first_read, buffer_);
+    if (!append_partition_key(part, piece.values, buffer_) && first_read && cql::is_serial(*first_read)) {
+        // A serial read requires a partition.
+        buffer_.resize(at);
+        sync::begin_owed_resync(part.keyspace, part.table, std::nullopt, buffer_);
+    }
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,203 @@
+#include "proxy/mirror/mirrored_write.h"
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+#include "cql/protocol/response_peeks.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/mirror/write_reports.h"
+
+namespace penumbra::proxy {
+
+using cluster::Applied;
+
+MirroredWrite::MirroredWrite(ShardServices& shard, ClientRequest& request, const Leg& primary, ResponseWriter& response,
+                             Coordinator& coordinator)
+    : shard_(shard),
+      request_(request),
+      primary_(primary),
+      response_(response),
+      coordinator_(coordinator),
+      shadow_(shard, request, primary, coordinator),
+      pending_(shard, request, *this) {}
+
+bool MirroredWrite::begin() {
+    shadow_.begin();
+    return request_.subrequest || !pending_.append_intents();
+}
+
+void MirroredWrite::on_intents_end(const Error* failure) {
+    if (failure && !response_.is_answered()) {
+        shard_.log().error("a write was refused because it could not be journalled", {kv("error", failure->what)});
+        response_.refuse(cql::ErrorCode::overloaded, "the proxy cannot journal the write; it was not executed");
+    }
+    if (!response_.is_answered()) return coordinator_.send_legs();
+    pending_.acknowledge();
+    coordinator_.finish();
+}
+
+void MirroredWrite::on_primary_end(const cql::FrameView* frame, const Error* error) {
+    if (!frame) {
+        primary_error_ = *error;
+    } else if (keeps_response()) {
+        response_.keep(*frame);
+    } else {
+        response_.answer(*frame);
+    }
+    shadow_.on_primary_end(frame);
+}
+
+void MirroredWrite::on_primary_adopted() {
+    if (!primary_.is_ok()) {
+        primary_error_ = Error(Errc::timeout, "the primary did not confirm the write");
+        return;
+    }
+    response_.keep_void();
+    if (request_.traits.mirroring == Mirroring::exact) shadow_.send();
+}
+
+bool MirroredWrite::run() {
+    if (INJECT("proxy.ack_before_append") && primary_.is_ok() && !response_.is_answered()) response_.answer_kept();
+    auto step = next_step(merge_state());
+    while (carry_out(step)) step = next_step(merge_state());
+    if (step != MergeStep::finish) return false;
+    if (is_on_both() && !shadow_.compares_lists()) {
+        if (request_.traits.mirroring != Mirroring::resync) sample_write(shard_, request_, primary_.side());
+        pending_.acknowledge();
+    } else {
+        pending_.release();
+    }
+    return true;
+}
+
+MergeState MirroredWrite::merge_state() const {
+    MergeState state;
+    state.primary = primary_.outcome();
+    state.owing = pending_.state();
+    state.mirroring = request_.traits.mirroring;
+    state.answered = response_.is_answered();
+    state.waits_for_shadow = routing::waits_for_shadow(request_.phase);
+    state.may_be_made_sure = may_replay_to_both(request_, primary_.result());
+    state.is_logged = request_.is_committed();
+    state.is_refused_for_good = is_refused_for_good();
+    shadow_.describe(state);
+    return state;
+}
+
+WriteOutcome MirroredWrite::outcome() const {
+    WriteOutcome made{.primary = primary_.result(),
+                      .sent_at = primary_.sent_at(),
+                      .has_response = !response_.kept().empty(),
+                      .is_refused_for_good = is_refused_for_good()};
+    shadow_.describe(made);
+    return made;
+}
+
+bool MirroredWrite::is_refused_for_good() const {
+    if (primary_.outcome() != LegOutcome::refused || response_.kept().empty()) return false;
+    const auto code = cql::peek_error_code(cql::view_frame(response_.kept(), cql::Direction::response).value());
+    return code && code.value() >= cql::ErrorCode::syntax_error;
+}
+
+bool MirroredWrite::carry_out(MergeStep step) {
+    switch (step) {
+        case MergeStep::wait:
+        case MergeStep::finish:
+            return false;
+        case MergeStep::wait_for_grace:
+            shadow_.begin_grace();
+            return false;
+        case MergeStep::send_to_shadow:
+            shadow_.send();
+            return true;
+        case MergeStep::owe_write:
+            make_pending(pending_form(request_, outcome()));
+            return true;
+        case MergeStep::owe_rows:
+            make_pending(PendingForm::rows);
+            return true;
+        case MergeStep::owe_to_both:
+            make_pending(PendingForm::for_both);
+            return true;
+        case MergeStep::acknowledge:
+            response_.answer_kept();
+            return true;
+        case MergeStep::tell_of_primary:
+            if (response_.kept().empty()) {
+                response_.answer_failure(primary_error_, primary_.applied());
+            } else {
+                response_.answer_kept();
+            }
+            return true;
+        case MergeStep::tell_of_shadow:
+            // The write is pending all the same. The clusters must become equal, whatever the client does next.
+            response_.answer_failure(
+                Error(Errc::timeout, "the primary applied the write, but the shadow did not confirm it"),
+                Applied::unknown);
+            return true;
+        case MergeStep::tell_of_journal:
+            response_.answer_failure(pending_.error(), Applied::unknown);
+            return true;
+    }
+    return false;
+}
+
+void MirroredWrite::make_pending(PendingForm form) {
+    // The wait for a cluster may have used up the request's time. The disk then gets one more request timeout.
+    if (!response_.is_answered() && !request_.deadline.is_armed())
+        shard_.deadlines().watch_request(request_.deadline, shard_.options().request_timeout);
+    pending_.append(form, outcome());
+}
+
+void MirroredWrite::on_append_end() {
+    shadow_.record_append();
+    coordinator_.advance();
+}
+
+bool MirroredWrite::time_out_intents() {
+    if (!pending_.is_appending_intents()) return false;
+    // Nothing was sent. The request ends when the journal has responded.
+    if (!response_.is_answered()) {
+        response_.refuse(cql::ErrorCode::overloaded,
+                         "the proxy could not journal the write in time; it was not executed");
+    }
+    return true;
+}
+
+void MirroredWrite::time_out() {
+    if (response_.is_answered()) return;
+    if (is_refused_for_good()) return response_.answer_kept();
+    if (pending_.state() != Owing::appending) return;
+    // A crash could still lose the entry, so the write must not be acknowledged.
+    const auto destination = routing::other(primary_.side());
+    shard_.throttled_log().late_journal(destination);
+    response_.answer_failure(Error(Errc::timeout, late_journal_text(destination)), Applied::unknown);
+}
+
+void MirroredWrite::shed_shadow() {
+    // Any other write would require a resync, or would fail for its client.
+    const bool journal_suffices = request_.traits.mirroring == Mirroring::exact && !shadow_.is_strict();
+    if (!journal_suffices || !shadow_.leg().is_in_flight() || !primary_.is_ok() || pending_.state() == Owing::appending)
+        return;
+    shadow_.cancel_deadline();
+    ++shard_.counters().shadow_given_up;
+    shadow_.give_up(
+        {Errc::overloaded, fmt::format("the {} cluster is lagging, and its buffered writes reached the memory limit",
+                                       routing::to_string(shadow_.leg().side()))});
+}
+
+void MirroredWrite::end() {
+    if (request_.flags.is_mirrored && !is_on_both()) {
+        if (const auto last = outcome(); may_arrive_late(request_, last, pending_.are_ranges())) [[unlikely]]
+            pending_.expect_late_writes(last);
+    }
+    shadow_.end();
+}
+
+void MirroredWrite::reset() {
+    shadow_.reset();
+    pending_.reset();
+    primary_error_ = {};
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,73 @@
+#pragma once
+
+#include "proxy/mirror/pending_entries.h"
+#include "proxy/mirror/shadow_write.h"
+#include "proxy/request/response_writer.h"
+
+namespace penumbra::proxy {
+
+/// Runs the merge rule for one write to two clusters. It asks next_step() and has the step carried out by the shadow's
+/// side, the journal or the response writer. A read touches none of its memory.
+class MirroredWrite final : PendingEntries::Listener {
+  public:
+    class Coordinator : public ShadowWrite::Owner {
+      public:
+        /// The intents are on disk, so the write may be sent.
+        virtual void send_legs() = 0;
+        /// The write was refused before it was sent.
+        virtual void finish() = 0;
+
+      protected:
+        ~Coordinator() = default;
+    };
+
+    MirroredWrite(ShardServices& shard, ClientRequest& request, const Leg& primary, ResponseWriter& response,
+                  Coordinator& coordinator);
+
+    ShadowWrite& shadow() { return shadow_; }
+
+    /// Returns false if the write has to wait for its intents. The coordinator continues it then.
+    bool begin();
+    /// Whether on_primary_end() copies the response. It need not if both clusters have the write.
+    bool keeps_response() const { return !is_on_both(); }
+    /// Takes the primary's response, or the reason why there is none.
+    void on_primary_end(const cql::FrameView* frame, const Error* error);
+    /// The same for a part of a split request that the primary got with the whole request.
+    void on_primary_adopted();
+    /// Carries out steps until the write has to wait. Returns true if it is complete.
+    bool run();
+
+    /// Answers a write that is still waiting for its intents. Returns false for any other.
+    bool time_out_intents();
+    /// Answers a write whose primary has ended, if the client must not wait any longer. The write goes on.
+    void time_out();
+    /// Lets the journal stand in for the shadow, if the write waits for nothing else.
+    void shed_shadow();
+
+    /// Call it before the other parts of the request are reset.
+    void end();
+    void reset();
+
+  private:
+    void on_intents_end(const Error* failure) override;
+    void on_append_end() override;
+
+    bool is_on_both() const { return primary_.is_ok() && shadow_.leg().is_ok(); }
+    MergeState merge_state() const;
+    WriteOutcome outcome() const;
+    bool is_refused_for_good() const;
+    /// Returns false if no step follows now.
+    bool carry_out(MergeStep step);
+    void make_pending(PendingForm form);
+
+    ShardServices& shard_;
+    ClientRequest& request_;
+    const Leg& primary_;
+    ResponseWriter& response_;
+    Coordinator& coordinator_;
+    ShadowWrite shadow_;
+    PendingEntries pending_;
+    Error primary_error_;  ///< why the primary has no response
+};
+
+}  // namespace penumbra::proxy

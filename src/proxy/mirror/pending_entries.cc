@@ -1,0 +1,238 @@
+#include "proxy/mirror/pending_entries.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "base/inject.h"
+#include "proxy/mirror/journal_entries.h"
+#include "proxy/plan/key_only_insert.h"
+#include "proxy/request/request_rules.h"
+#include "sync/pending/range_orders.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+/// The journal's stream for the shadow of this primary.
+std::uint8_t shadow_stream(routing::Side primary) {
+    return static_cast<std::uint8_t>(routing::other(primary));
+}
+
+}  // namespace
+
+bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& shard) {
+    return request.any_plan(&Plan::is_volatile) ||
+           (request.traits.binds_json && json_differs(request, ServerKinds::of(shard))) ||
+           is_known_to_differ(request, *shard.context().write_samples);
+}
+
+bool PendingEntries::append_intents() {
+    if (shard_.options().durability != Durability::intent || !request_.touches_rows()) return false;
+    // Past the quota, ranges stand for writes. The resync of a range could run before this write is sent.
+    if (shard_.journal_is_full()) return false;
+    const auto stream = shadow_stream(routing::primary_of(request_.phase));
+    const auto scopes = pending_scopes(request_);
+    const WriteOutcome unsent;
+    JournalEntries builder(request_, unsent, Shard::here().clock(), shard_.scratch());
+    const auto entries = builder.resyncs();
+    progress_.intents_in_flight = entries.size() * scopes.size();
+    for (const auto scope : scopes) {
+        for (const auto& entry : entries) {
+            shard_.context().journal->append(
+                stream, scope.value(), builder.payload(entry),
+                [this](Result<journal::EntryId> appended) { on_intent(std::move(appended)); });
+        }
+    }
+    return true;
+}
+
+void PendingEntries::on_intent(Result<journal::EntryId> appended) {
+    if (appended) {
+        intents_.push_back(appended.value());
+    } else {
+        error_ = std::move(appended.error());
+    }
+    if (--progress_.intents_in_flight > 0) return;
+    if (!has_error()) return listener_.on_intents_end(nullptr);
+    const auto failure = std::exchange(error_, {});
+    acknowledge_intents();  // an incomplete set protects nothing
+    // A full journal does not stop the write. Ranges stand for it afterwards.
+    listener_.on_intents_end(failure.code == Errc::overloaded ? nullptr : &failure);
+}
+
+void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
+    progress_.state = Owing::appending;
+    progress_.primary = outcome.primary;
+    if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {
+        promote_intents();
+        progress_.state = Owing::durable;
+    } else if (shard_.journal_is_full() && request_.touches_rows()) {
+        append_ranges();
+    } else if (form == PendingForm::rows && request_.touches_rows()) {
+        append_resyncs(outcome);
+    } else {
+        append_statement(form, outcome);
+    }
+}
+
+sync::Effect PendingEntries::effect(const WriteOutcome& outcome) const {
+    const EffectRisks risks{is_backdated(request_, *shard_.router()), has_unrepeatable_values(request_, shard_)};
+    return effect_of(request_, outcome, risks, shard_.timestamps());
+}
+
+void PendingEntries::append_resyncs(const WriteOutcome& outcome) {
+    const auto scopes = pending_scopes(request_);
+    const bool has_effect = outcome.is_decided();
+    const auto whole = has_effect ? effect(outcome) : sync::Effect();
+    // After an unknown outcome the row may be an older one, which lives longer.
+    const bool has_hidden_writes = outcome.primary.outcome == LegOutcome::ok &&
+                                   outcome.shadow.outcome != LegOutcome::ok && request_.is_conditional();
+    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
+    for (const auto scope : scopes) {
+        auto entries =
+            has_effect ? builder.resyncs(share_of(whole, request_.pieces, scopes, scope)) : builder.resyncs();
+        if (has_hidden_writes) {
+            builder.add_hidden_writes(entries, sync::element_times(shard_.session(outcome.primary.side)),
+                                      Shard::here().now(), shard_.timestamps());
+        }
+        if (scope == scopes.front()) progress_.appends_in_flight = entries.size() * scopes.size();
+        // The statements go first, because the resyncs of their rows wait for them.
+        for (const auto& entry : std::views::reverse(entries)) append_payload(scope, builder.payload(entry));
+    }
+}
+
+void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outcome) {
+    const auto scopes = pending_scopes(request_);
+    const bool has_effect = form == PendingForm::lists;
+    const auto whole = has_effect ? effect(outcome) : sync::Effect();
+    progress_.appends_in_flight = scopes.size();
+    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
+    const auto statement = builder.statement(form, shard_.options(), shard_.edit());
+    for (const auto scope : scopes) {
+        Bytes with_effect;
+        if (has_effect)
+            sync::encode_with_effect(statement, share_of(whole, request_.pieces, scopes, scope).effect, with_effect);
+        append_payload(scope, has_effect ? BytesView(with_effect) : statement);
+    }
+}
+
+void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload) {
+    if (INJECT("proxy.drop_owed_write")) return on_appended(ok());
+    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), payload,
+                                     [this](Result<journal::EntryId> appended) {
+                                         if (!appended) return on_appended(fail(std::move(appended.error())));
+                                         entries_.push_back(appended.value());
+                                         on_appended(ok());
+                                     });
+}
+
+void PendingEntries::append_ranges() {
+    keep_write_open();
+    note_row_marker_expiries();
+    const auto ranges = ring_ranges(request_, shard_.scratch());
+    const auto stream = shadow_stream(progress_.primary.side);
+    const auto scopes = pending_scopes(request_);
+    progress_.are_ranges = true;
+    progress_.appends_in_flight = scopes.size() * ranges.size();
+    error_ = {};
+    for (const auto scope : scopes) {
+        for (const auto& range : ranges) {
+            shard_.context().range_orders->order(stream, scope, range.keyspace, range.table, range.slice,
+                                                 [this](const Status& status) { on_appended(status); });
+        }
+    }
+}
+
+/// A range does not say when a row expires that has only its key. A write that may not have been applied, such as the
+/// release of a lock, keeps the known expiry.
+void PendingEntries::note_row_marker_expiries() const {
+    auto& expiries = shard_.context().range_orders->ends();
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    const bool is_applied = progress_.primary.outcome == LegOutcome::ok;
+    for (const auto& piece : request_.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto resync = part.key_only ? key_only_order(part, piece.values, {}, now) : std::nullopt;
+            if (resync) {
+                using enum sync::KeyOnlyEnds::Sure;
+                expiries.add(*resync, is_applied ? yes : no, now);
+            } else if (is_applied && !expiries.is_empty()) {
+                sync::OwedResync rows{part.keyspace, part.table};
+                append_partition_key(part, piece.values, rows.partition_key);
+                for (const auto column : clustering_key(part, piece.values)) rows.clustering.push_back(copy_of(column));
+                expiries.forget(rows);
+            }
+        }
+    }
+}
+
+void PendingEntries::on_appended(const Status& status) {
+    if (!status) error_ = status.error();
+    if (--progress_.appends_in_flight > 0) return;
+    // A range is small, and may be in the journal already.
+    if (has_error() && !progress_.are_ranges && request_.touches_rows()) return append_ranges();
+    progress_.state = has_error() ? Owing::failed : Owing::durable;
+    if (has_error()) {
+        promote_intents();
+        keep_write_open();
+        shard_.throttled_log().journal_failure(error_);
+    }
+    listener_.on_append_end();
+}
+
+void PendingEntries::promote_intents() {
+    entries_.insert(entries_.end(), intents_.begin(), intents_.end());
+    intents_.clear();
+}
+
+void PendingEntries::acknowledge_intents() {
+    for (const auto intent : intents_) shard_.context().journal->settle(intent);
+    intents_.clear();
+}
+
+void PendingEntries::acknowledge() {
+    acknowledge_intents();
+    for (const auto entry : entries_) shard_.context().journal->settle(entry);
+    entries_.clear();
+}
+
+void PendingEntries::release() {
+    acknowledge_intents();
+    for (const auto entry : entries_) shard_.context().journal->release(entry);
+    entries_.clear();
+}
+
+void PendingEntries::keep_write_open() const {
+    for (const auto scope : request_.scopes) shard_.gate(scope).open_writes().keep_open();
+}
+
+void PendingEntries::expect_late_writes(const WriteOutcome& outcome) {
+    keep_write_open();
+    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
+    const auto entries = builder.resyncs();
+    std::optional<std::int64_t> on_shadow;  // the timestamp of list elements that may still arrive there
+    if (outcome.shadow.outcome == LegOutcome::unknown && adds_to_lists(request_, outcome.direct_effect)) {
+        const auto& piece = request_.pieces.front();
+        const std::optional given = outcome.direct_effect
+                                        ? outcome.direct_effect->timestamp()
+                                        : effect_timestamp(request_, outcome.conditional, shard_.timestamps());
+        on_shadow = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
+    }
+    const auto stream = shadow_stream(outcome.primary.side);
+    for (const auto& entry : entries) {
+        const auto resync = sync::decode_owed(builder.payload(entry));
+        for (const auto scope : pending_scopes(request_)) {
+            shard_.context().late_writes->expect({stream, scope, std::get<sync::OwedResync>(resync.value())},
+                                                 Shard::here().now(), on_shadow);
+        }
+    }
+}
+
+void PendingEntries::reset() {
+    progress_ = {};
+    entries_.clear();
+    intents_.clear();
+    error_ = {};
+}
+
+}  // namespace penumbra::proxy

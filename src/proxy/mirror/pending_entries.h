@@ -1,0 +1,94 @@
+#pragma once
+
+#include <cstddef>
+#include <vector>
+
+#include "journal/journal.h"
+#include "proxy/mirror/write_outcome.h"
+#include "proxy/request/merge_rule.h"
+#include "proxy/shard/shard_services.h"
+
+namespace penumbra::proxy {
+
+/// The journal entries of one write: it appends them, and acknowledges or releases them at the end. JournalEntries
+/// builds their payloads. Reused with its buffers.
+///
+/// With `durability: intent`, resync requests for the rows are on disk before any cluster is asked. A crash during the
+/// write then leaves these intents pending.
+class PendingEntries {
+  public:
+    /// Either call may come from within the call that appends.
+    class Listener {
+      public:
+        /// `failure` is null if the write may be sent.
+        virtual void on_intents_end(const Error* failure) = 0;
+        /// state() is now durable or failed.
+        virtual void on_append_end() = 0;
+
+      protected:
+        ~Listener() = default;
+    };
+
+    PendingEntries(ShardServices& shard, const ClientRequest& request, Listener& listener)
+        : shard_(shard), request_(request), listener_(listener) {}
+
+    /// Returns false if the write requires no intents. The listener is not called then.
+    bool append_intents();
+    bool is_appending_intents() const { return progress_.intents_in_flight > 0; }
+
+    /// Makes the write pending. If its intents already say the same, state() is durable at once, and the listener is
+    /// not called.
+    void append(PendingForm form, const WriteOutcome& outcome);
+    Owing state() const { return progress_.state; }
+    /// Why state() is failed.
+    const Error& error() const { return error_; }
+    /// Whether token ranges stand for the write, because the journal had no room for it.
+    bool are_ranges() const { return progress_.are_ranges; }
+
+    /// These two end the entries, when both clusters and the journal have responded. Both acknowledge the intents.
+    /// The shadow has the write.
+    void acknowledge();
+    /// The replay may take the entries.
+    void release();
+    /// Tells LateWrites that the rows have to be resynced again.
+    void expect_late_writes(const WriteOutcome& outcome);
+
+    void reset();
+
+  private:
+    struct Progress {
+        Owing state = Owing::no;
+        bool are_ranges = false;
+        LegResult primary = {};  ///< as append() got it
+        std::size_t appends_in_flight = 0;
+        std::size_t intents_in_flight = 0;
+    };
+
+    void append_resyncs(const WriteOutcome& outcome);
+    void append_statement(PendingForm form, const WriteOutcome& outcome);
+    void append_ranges();
+    void append_payload(routing::ScopeId scope, BytesView payload);
+    void on_appended(const Status& status);
+    void on_intent(Result<journal::EntryId> appended);
+    sync::Effect effect(const WriteOutcome& outcome) const;
+    /// The intents become pending. They carry no effect, so they do not make up for a failed append.
+    void promote_intents();
+    void acknowledge_intents();
+    /// The journal lacks something that this write requires, so a crash puts its scopes in doubt.
+    void keep_write_open() const;
+    void note_row_marker_expiries() const;
+    bool has_error() const { return !error_.what.empty(); }
+
+    ShardServices& shard_;
+    const ClientRequest& request_;
+    Listener& listener_;
+    Progress progress_;
+    std::vector<journal::EntryId> entries_;
+    std::vector<journal::EntryId> intents_;
+    Error error_;  ///< the last failure of the appends in flight
+};
+
+/// Whether another cluster may compute other values from the write.
+bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& shard);
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,63 @@
+#include "proxy/mirror/write_outcome.h"
+
+#include "base/inject.h"
+#include "cql/protocol/write_error.h"
+
+namespace penumbra::proxy {
+
+PendingForm pending_form(const ClientRequest& request, const WriteOutcome& outcome) {
+    if (request.traits.mirroring != Mirroring::once || INJECT("proxy.replay_twice")) return PendingForm::statement;
+    return adds_to_lists(request, outcome.direct_effect) ? PendingForm::lists : PendingForm::rows;
+}
+
+Scopes pending_scopes(const ClientRequest& request) {
+    Scopes scopes;  // every path returns this one, so it is built in place
+    if (request.scopes.size() == 1) {
+        scopes = request.scopes;
+        return scopes;
+    }
+    for (const auto scope : request.scopes) {
+        const auto phase = request.pieces.front().plan->router->of_scope(scope).route.phase;
+        if (routing::is_shadowed(phase) && routing::primary_of(phase) == routing::primary_of(request.phase))
+            scopes.push_back(scope);
+    }
+    // Only a statement without a known table has no such scope.
+    if (scopes.empty()) scopes.push_back(routing::kDefaultScope);
+    return scopes;
+}
+
+bool adds_to_lists(const ClientRequest& request, const DirectEffect* direct_effect) {
+    if (direct_effect) return direct_effect->changes_lists();
+    return request.traits.mirroring == Mirroring::once && !request.is_counter();
+}
+
+bool may_replay_to_both(const ClientRequest& request, const LegResult& primary) {
+    const bool may_arrive = (primary.outcome == LegOutcome::unknown && !primary.ended_there) || request.is_committed();
+    return may_arrive && request.traits.mirroring == Mirroring::exact && !request.traits.has_unparsed_piece &&
+           request.touches_rows();
+}
+
+bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges) {
+    const auto& primary = outcome.primary;
+    if (request.is_committed() && primary.outcome != LegOutcome::ok && !may_replay_to_both(request, primary))
+        return true;
+    if (primary.outcome != LegOutcome::unknown) {
+        return outcome.shadow.outcome == LegOutcome::unknown &&
+               (adds_to_lists(request, outcome.direct_effect) || outcome.copies_row || outcome.direct_effect ||
+                outcome.is_refused_for_good);
+    }
+    if (may_replay_to_both(request, primary)) return is_stored_as_ranges;
+    // A serial read decides a condition, and a counter is read from all replicas. That resync is final, unless the
+    // coordinator has yet to begin the write.
+    return !outcome.has_response || !(request.is_conditional() || request.is_counter());
+}
+
+std::optional<cql::Consistency> first_read_level(const ClientRequest& request, LegOutcome primary) {
+    const bool is_known = primary == LegOutcome::ok || primary == LegOutcome::refused;
+    if (is_known && cql::is_majority(request.parameters.consistency)) return std::nullopt;
+    if (!request.is_conditional()) return cql::Consistency::all;
+    const auto serial = request.parameters.serial_consistency.value_or(cql::Consistency::serial);
+    return cql::is_serial(serial) ? serial : cql::Consistency::serial;  // some servers accept any level there
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,80 @@
+#include "proxy/mirror/write_reports.h"
+
+#include <utility>
+
+#include "cql/language/parser.h"
+#include "cql/language/rewrite.h"
+#include "proxy/client/usage_report.h"
+#include "proxy/mirror/write_outcome.h"
+#include "proxy/plan/shape_hash.h"
+#include "proxy/request/request_rules.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+/// Adds the row, the statement and its columns. Returns false if the partition is not known.
+bool describe_write(const Piece& piece, const PlanPart& part, sync::WriteSample& sample) {
+    sample.row = {part.keyspace, part.table};
+    if (!append_partition_key(part, piece.values, sample.row.partition_key)) return false;
+    for (const auto column : clustering_key(part, piece.values)) sample.row.clustering.push_back(copy_of(column));
+    const auto whole = cql::parse(piece.cql());
+    for (const auto& statement : whole.parts()) {
+        if (shape_hash(statement, part.keyspace) != part.shape) continue;
+        sample.statement = cql::shape(statement.range.in(whole.text));
+        for (const auto& one : statement.assignments) sample.columns.emplace_back(one.column);
+        for (const auto& one : statement.deletions) sample.columns.emplace_back(one.column);
+        return true;
+    }
+    return false;
+}
+
+}  // namespace
+
+void sample_write(ShardServices& shard, const ClientRequest& request, routing::Side primary) {
+    auto& samples = *shard.context().write_samples;
+    const auto level = request.parameters.consistency;
+    // No read has to see a write at ANY.
+    if (!samples.is_open() || request.scopes.size() != 1 || level == cql::Consistency::any) return;
+    auto& sampler = shard.stats().write_sampler;
+    const auto scope = request.scopes.front();
+    const auto now = Shard::here().now();
+    for (const auto& piece : request.pieces) {
+        if (piece.plan->is_counter) return;
+        for (const auto& part : piece.plan->parts) {
+            const auto key = part.shape + 2 * std::uint64_t{scope.value()} + static_cast<std::uint64_t>(primary);
+            if (!sampler.is_due(key, now)) [[likely]]
+                continue;
+            if (!shard.context().whole_shadows->contains(scope)) continue;
+            sync::WriteSample sample{scope, primary, {}, part.shape};
+            sample.timestamp =
+                oldest_timestamp(*piece.plan, piece.values, std::nullopt).value_or(request.write_timestamp());
+            sample.is_on_quorum = cql::is_majority(level) &&
+                                  cql::is_majority(level_on(Role::shadow, request, shard.options()).value_or(level));
+            sample.taken_at = now;
+            if (!describe_write(piece, part, sample) || samples.add(std::move(sample))) sampler.taken(key, now);
+        }
+    }
+}
+
+void report_shadow_refusal(ShardServices& shard, const ClientRequest& request, routing::Side shadow,
+                           Incident::Kind kind, const std::string& message) {
+    std::string shapes;
+    for (const auto& piece : request.pieces) {
+        const auto shape = cql::shape(piece.cql());
+        if (shapes.find(shape) != std::string::npos) continue;  // a batch often repeats one statement
+        if (!shapes.empty()) shapes += "; ";
+        shapes += shape;
+    }
+    const Plan* reported = nullptr;
+    for (const auto& piece : request.pieces) {
+        if (std::exchange(reported, piece.plan.get()) == piece.plan.get()) continue;
+        report_refusal(*shard.context().usage, *piece.plan,
+                       {kind, shadow, 0, {}, shapes, message, Shard::here().now()});
+    }
+    if (kind == Incident::Kind::forbidden) return;
+    shard.context().refused_texts->add(pending_scopes(request), shadow, shapes, message,
+                                       Shard::here().clock().wall_micros());
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <string>
+
+#include "proxy/request/client_request.h"
+#include "proxy/shard/shard_services.h"
+
+// What the control plane learns from mirrored writes.
+namespace penumbra::proxy {
+
+/// Offers a write that both clusters have acknowledged to sync::WriteAudit.
+void sample_write(ShardServices& shard, const ClientRequest& request, routing::Side primary);
+
+/// Records that the shadow has refused a statement which the primary executed. `kind` is `refused` or `forbidden`.
+void report_shadow_refusal(ShardServices& shard, const ClientRequest& request, routing::Side shadow,
+                           Incident::Kind kind, const std::string& message);
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,192 @@
+#include "proxy/request/leg.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "cql/protocol/response_peeks.h"
+#include "proxy/request/request_encoder.h"
+#include "proxy/request/request_rules.h"
+
+namespace penumbra::proxy {
+
+void Leg::send(routing::Side to) {
+    side_ = to;
+    state_.outcome = LegOutcome::pending;
+    if (state_.retries == 0) sent_at_ = Shard::here().now();
+    send_next(nullptr);
+}
+
+void Leg::abandon() {
+    cancel();
+    state_.outcome = LegOutcome::unknown;
+    record_time();
+}
+
+void Leg::adopt(const LegResult& result) {
+    side_ = result.side;
+    state_.outcome = result.outcome;
+    state_.ended_there = result.ended_there;
+}
+
+void Leg::send_next(const Endpoint* node) {
+    if (!request_.is_prepare() && !state_.effect) {
+        for (const auto& piece : request_.pieces) {
+            if (!piece.prepared) continue;
+            const auto& there = piece.prepared->on_side(side_);
+            if (!there.id.empty() && (request_.version < cql::ProtocolVersion::v5 || !there.result_metadata_id.empty()))
+                continue;
+            state_.preparing = piece.prepared;
+            break;
+        }
+    }
+    submit(node);
+}
+
+void Leg::submit(const Endpoint* node) {
+    auto& pool = shard_.pool(side_);
+    const auto keyspace =
+        state_.preparing ? std::string_view(state_.preparing->text->keyspace) : request_.required_keyspace();
+    cluster::Pool::Placement to;
+    to.group = request_.client->group(side_, role_, keyspace);
+    if (request_.token) {
+        const auto& part = request_.pieces.front().plan->parts.front();
+        auto& table = part.place[static_cast<std::size_t>(side_)];
+        if (!table) table = pool.table(part.keyspace, part.table);
+        to.table = table.get();
+    }
+    to.token = request_.token;
+    to.node = node;
+    if (const auto submitted = pool.submit(*this, to); !submitted)
+        end(LegOutcome::refused, nullptr, &submitted.error());
+}
+
+void Leg::write_to(Bytes& out, std::int16_t stream) {
+    if (state_.preparing) {
+        cql::encode_prepare(out, {.version = request_.version, .stream = stream},
+                            state_.preparing->text->text_for_clusters());
+    } else if (state_.effect) [[unlikely]] {
+        state_.effect->encode(out, {.version = request_.version, .stream = stream},
+                              level_on(role_, request_, shard_.options()).value_or(cql::Consistency::local_quorum));
+    } else {
+        encode_request(shard_, request_, side_, role_, stream, out);
+    }
+}
+
+void Leg::prefetch() const {
+    constexpr std::size_t kCacheLine = 64;
+    const auto* const first = static_cast<const char*>(footprint_.begin);
+    std::size_t at = 0;
+    for (; at < footprint_.bytes; at += kCacheLine) __builtin_prefetch(first + at, 1);
+    if (!request_.flags.is_mirrored) return;
+    for (; at < footprint_.mirrored_bytes; at += kCacheLine) __builtin_prefetch(first + at, 1);
+}
+
+void Leg::on_reply(const cql::FrameView& frame) {
+    prefetch();
+    if (state_.preparing) return on_prepared(frame);
+    if (!frame.is_compressed()) {
+        if (frame.header.opcode == cql::Opcode::result) return end(LegOutcome::ok, &frame, nullptr);
+        if (frame.header.opcode == cql::Opcode::error) return on_error(frame);
+    }
+    const Error unexpected(Errc::malformed,
+                           fmt::format("{} responded to a request with {}", penumbra::to_string(node()),
+                                       cql::to_string(frame.header.opcode)));
+    end(LegOutcome::unknown, nullptr, &unexpected);
+}
+
+void Leg::on_error(const cql::FrameView& frame) {
+    if (cql::is_unprepared(frame) && state_.retries <= static_cast<int>(request_.pieces.size())) {
+        // The node is new, has restarted, or has seen a schema change. It executed nothing.
+        ++state_.retries;
+        const auto error = cql::decode_error(frame);
+        const auto* unprepared = error ? std::get_if<cql::Unprepared>(&error.value().detail) : nullptr;
+        for (const auto& piece : request_.pieces) {
+            if (!piece.prepared || !unprepared || !equal(piece.prepared->on_side(side_).id, unprepared->id)) continue;
+            state_.preparing = piece.prepared;
+            const auto responder = node();
+            return submit(&responder);
+        }
+    }
+    const auto code = cql::peek_error_code(frame);
+    const auto meaning =
+        code ? error_meaning(request_, code.value(), side_, ServerKinds::of(shard_)) : cql::WriteError{};
+    state_.is_text_refused = meaning.again == cql::WriteError::Again::never;
+    state_.ended_there = meaning.fate != cql::WriteError::Fate::under_way;
+    end(meaning.fate == cql::WriteError::Fate::refused ? LegOutcome::refused : LegOutcome::unknown, &frame, nullptr);
+}
+
+void Leg::on_prepared(const cql::FrameView& frame) {
+    const auto statement = std::exchange(state_.preparing, nullptr);
+    if (frame.header.opcode == cql::Opcode::error) return on_prepare_error(statement, frame);
+    const auto decoded = cql::decode_prepared(frame);
+    if (!decoded) return end(LegOutcome::refused, nullptr, &decoded.error());
+    const auto& prepared = decoded.value();
+    auto& there = statement->on_side(side_);
+    const auto columns = digest_of(prepared.result_metadata);
+    const bool changed = !there.id.empty() && there.columns != columns;
+    there.id.assign(prepared.id.begin(), prepared.id.end());
+    there.columns = columns;
+    if (const auto& id = prepared.result_metadata_id) there.result_metadata_id.assign(id->begin(), id->end());
+    if (changed && role_ == Role::primary && request_.version < cql::ProtocolVersion::v5) {
+        // The client would decode the new rows with the old columns. From v5 on, the rows announce the change.
+        statement->columns_changed = true;
+        return end_stale(statement, "the columns of its result have changed");
+    }
+    const auto responder = node();
+    send_next(&responder);
+}
+
+void Leg::on_prepare_error(const PreparedPtr& statement, const cql::FrameView& frame) {
+    const auto code = cql::peek_error_code(frame);
+    state_.is_text_refused = code && error_meaning(request_, code.value(), side_, ServerKinds::of(shard_)).again ==
+                                         cql::WriteError::Again::never;
+    if (role_ == Role::primary && state_.is_text_refused) {
+        const auto piece = std::ranges::find(request_.pieces, statement, &Piece::prepared);
+        if (piece != request_.pieces.end() && piece->asked) {
+            // The server refuses the proxy's form of the statement. It may accept the application's.
+            piece->asked->keeps_its_words = true;
+            return end_stale(piece->asked, "the statement has to be prepared again");
+        }
+        // The client prepares again and gets the server's reason, such as a dropped table. That would never end if
+        // the other cluster answered its PREPARE.
+        if (side_ == routing::primary_of(preparing_phase(*statement->plan, shard_)))
+            return end_stale(statement, "the statement can no longer be prepared");
+    }
+    end(LegOutcome::refused, &frame, nullptr);
+}
+
+void Leg::on_failed(const Error& error, cluster::Applied applied) {
+    const bool did_nothing = applied == cluster::Applied::no || state_.preparing;
+    state_.preparing.reset();
+    // A driver would send a read to the next node, but it sees only this proxy.
+    const bool is_lost_read =
+        request_.is_read() && error.code != Errc::overloaded && shard_.pool(side_).topology()->nodes.size() > 1;
+    if ((did_nothing || is_lost_read) && state_.retries++ < 2) return send(side_);  // the pool picks a node that is up
+    end(did_nothing ? LegOutcome::refused : LegOutcome::unknown, nullptr, &error);
+}
+
+void Leg::end_stale(const PreparedPtr& statement, std::string why) {
+    state_.stale = statement;
+    const Error error(Errc::server, std::move(why), static_cast<std::int32_t>(cql::ErrorCode::unprepared));
+    end(LegOutcome::refused, nullptr, &error);
+}
+
+void Leg::end(LegOutcome how, const cql::FrameView* frame, const Error* error) {
+    state_.outcome = how;
+    // A refusal without a response never left the proxy, so it does not measure the cluster.
+    if (frame || how != LegOutcome::refused) record_time();
+    if (role_ == Role::primary) {
+        listener_.on_primary_end(frame, error);
+    } else {
+        listener_.on_shadow_end(frame, error);
+    }
+}
+
+void Leg::record_time() const {
+    shard_.stats().answer_times.record(side_, Shard::here().now() - sent_at_);
+}
+
+}  // namespace penumbra::proxy

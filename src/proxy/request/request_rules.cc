@@ -1,0 +1,190 @@
+#include "proxy/request/request_rules.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "proxy/client/paging.h"
+#include "proxy/plan/cdc_read.h"
+#include "proxy/plan/closed_rows.h"
+#include "proxy/plan/server_rules.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+bool has_row_on_target(const PlanPart& part, const cql::ValuesView& values) {
+    return std::ranges::any_of(routes_of(part, values), [](const auto& route) {
+        return routing::primary_of(route.phase) == routing::Side::target;
+    });
+}
+
+}  // namespace
+
+ServerKinds ServerKinds::of(const ShardServices& shard) {
+    const auto runs_scylla = [&shard](routing::Side side) {
+        const auto& topology = shard.pool(side).topology();
+        return topology ? std::optional(topology->is_scylla) : std::nullopt;
+    };
+    return {runs_scylla(routing::Side::source), runs_scylla(routing::Side::target)};
+}
+
+std::string_view closed_rows_refusal(const ClientRequest& request) {
+    for (const auto& piece : request.pieces) {
+        if (const auto why = closure_of(*piece.plan, piece.values); !why.empty()) return why;
+    }
+    return {};
+}
+
+std::string cleanup_refusal(const ClientRequest& request, const routing::Router& router) {
+    if (!request.is_write()) return {};
+    std::int64_t cleaned_at = 0;
+    for (const auto scope : request.scopes) cleaned_at = std::max(cleaned_at, router.of_scope(scope).cleaned_at);
+    const auto is_hidden = [&](const Piece& piece) {
+        const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.parameters.timestamp);
+        return oldest.value_or(INT64_MAX) <= cleaned_at;
+    };
+    if (cleaned_at == 0 || std::ranges::none_of(request.pieces, is_hidden)) return {};
+    return fmt::format(
+        "a cleanup deleted this tenant on the target at timestamp {}, and its tombstones would hide "
+        "this write. Write with a later timestamp. The write was not executed",
+        cleaned_at);
+}
+
+std::string_view unsafe_write_refusal(const ClientRequest& request, const routing::Router& router,
+                                      ServerKinds servers) {
+    // An application that came from ScyllaDB already expects its behaviour.
+    const bool loses_statics =
+        servers.is_scylla(routing::Side::target) && !servers.source_is_scylla.value_or(router.source_is_done());
+    std::string_view why;
+    for (const auto& piece : request.pieces) {
+        if (piece.plan->is_transaction && routing::is_shadowed(request.phase)) {
+            why =
+                "BEGIN TRANSACTION on a table that is being migrated: each cluster would decide the transaction for "
+                "itself. The statement was not executed";
+        }
+        for (const auto& part : piece.plan->parts) {
+            if (!loses_statics || !writes_json_statics(part, piece.values) || !has_row_on_target(part, piece.values))
+                continue;
+            why =
+                "INSERT JSON into a table with static columns: ScyllaDB would neither set nor clear them. List the "
+                "columns and values instead of JSON, or omit the static columns and add DEFAULT UNSET. The statement "
+                "was not executed";
+        }
+    }
+    return why;
+}
+
+std::string_view lost_condition_refusal(const ClientRequest& request, ServerKinds servers) {
+    // An application that came from ScyllaDB already expects its behaviour.
+    if (!servers.is_scylla(routing::primary_of(request.phase)) || servers.is_scylla(routing::Side::source)) return {};
+    return "INSERT JSON with IF NOT EXISTS: ScyllaDB would write the row even if it exists. List the columns and "
+           "values instead of JSON. The statement was not executed";
+}
+
+std::string_view cdc_refusal(const ClientRequest& request, const routing::Router& router) {
+    if (!request.is_read() || request.pieces.empty() || request.pieces.front().plan->cdc_base.empty()) return {};
+    const auto& plan = *request.pieces.front().plan;
+    return cdc_read_refusal(router, plan.parts.front().keyspace, plan.cdc_base);
+}
+
+bool needs_split(const ClientRequest& request, const Phases& phases) {
+    if (request.is_write()) return !routing::share_clusters(phases) && request.touches_rows();
+    if (!request.is_read() || !request.touches_rows()) return false;
+    const auto& plan = *request.pieces.front().plan;
+    if (!plan.is_select) return false;
+    const auto issuer = request.page_side.value_or(issuer_of_untagged(request.phase));
+    // System keyspaces are exempt, because a trace may be on either cluster.
+    const bool follows_old_primary = request.has_cursor() && issuer != routing::primary_of(request.phase) &&
+                                     !routing::is_system_keyspace(plan.parts.front().keyspace);
+    const auto& paging_state = request.parameters.paging_state;
+    return !routing::share_primary(phases) || follows_old_primary ||
+           (paging_state && is_merged_paging_state(paging_state->bytes()));
+}
+
+bool has_two_primaries(const Plan& plan) {
+    return !plan.parts.empty() && std::ranges::none_of(plan.parts, [](const auto& part) {
+        return routing::share_primary(part.routes->phases());
+    });
+}
+
+routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
+    const auto& router = *shard.router();
+    const auto& context = shard.context();
+    Phases phases;
+    for (const auto& part : plan.parts) phases.push_back(routing::meet(part.routes->phases()));
+    const auto phase = phases.empty() ? router.default_phase() : routing::meet(phases);
+    // Either cluster can prepare it. Applications prepare all their statements when they start.
+    const auto side = routing::primary_of(phase);
+    const bool is_replaced = side == routing::primary_of(router.default_phase()) && side != router.metadata_side();
+    const bool is_down = context.cluster(side).is_down() || !shard.pool(side).topology();
+    const auto has_tables = [&](routing::Side one) {
+        const auto schema = context.cluster(one).schema();
+        return schema && std::ranges::all_of(plan.parts, [&](const PlanPart& part) {
+                   return schema->table(part.keyspace, part.table) != nullptr;
+               });
+    };
+    // A batch may name a table that only the other cluster serves.
+    const bool lacks_table = plan.parts.size() > 1 && !has_tables(side) && has_tables(routing::other(side));
+    return is_replaced || lacks_table || (is_down && context.cluster(routing::other(side)).is_connected())
+               ? routing::only(routing::other(side))
+               : phase;
+}
+
+std::optional<routing::Phase> estimating_phase(const Piece& piece, const ProxyContext& context) {
+    const auto side = estimating_side(*piece.plan, piece.values);
+    if (!side) return std::nullopt;
+    const auto& cluster = context.cluster(*side);
+    const auto schema = cluster.schema();
+    // ScyllaDB has no table_estimates. An old estimate is better than an error.
+    if (!cluster.is_connected() || !schema || !schema->table("system", piece.plan->parts.front().table))
+        return std::nullopt;
+    return routing::only(*side);
+}
+
+cql::WriteError error_meaning(const ClientRequest& request, cql::ErrorCode code, routing::Side side,
+                              ServerKinds servers) {
+    const auto kind = !request.is_of_one_partition() ? cql::WriteKind::several_partitions
+                      : request.is_counter()         ? cql::WriteKind::counter
+                      : request.is_conditional()     ? cql::WriteKind::conditional
+                                                     : cql::WriteKind::plain;
+    return cql::meaning_of(code, kind, servers.is_scylla(side) ? cql::ServerKind::scylla : cql::ServerKind::cassandra);
+}
+
+bool json_differs(const ClientRequest& request, ServerKinds servers) {
+    const bool are_alike = servers.source_is_scylla && servers.source_is_scylla == servers.target_is_scylla;
+    return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
+        const auto writes_statics = [&](const PlanPart& part) { return writes_json_statics(part, piece.values); };
+        return binds_server_time(*piece.plan, piece.values) ||
+               (!are_alike && std::ranges::any_of(piece.plan->parts, writes_statics));
+    });
+}
+
+bool is_known_to_differ(const ClientRequest& request, const sync::WriteSamples& samples) {
+    return samples.any_differs() && std::ranges::any_of(request.pieces, [&](const Piece& piece) {
+               return std::ranges::any_of(piece.plan->parts,
+                                          [&](const PlanPart& part) { return samples.differs(part.shape); });
+           });
+}
+
+bool is_backdated(const ClientRequest& request, const routing::Router& router) {
+    auto oldest = INT64_MAX;
+    for (const auto& piece : request.pieces) {
+        const auto own = oldest_timestamp(*piece.plan, piece.values, request.parameters.timestamp);
+        oldest = std::min(oldest, own.value_or(oldest));
+    }
+    if (oldest >= router.last_shadow_since()) [[likely]]
+        return false;
+    return std::ranges::any_of(request.scopes,
+                               [&](auto scope) { return oldest < router.of_scope(scope).shadow_since; });
+}
+
+bool is_postdated(const ClientRequest& request, const Clock& clock) {
+    constexpr std::int64_t kAhead = Micros(Seconds(60)).count();
+    return std::ranges::any_of(request.pieces, [&clock](const Piece& piece) {
+        return !piece.plan->timestamps.empty() &&
+               oldest_timestamp(*piece.plan, piece.values, std::nullopt) > clock.wall_micros() + kAhead;
+    });
+}
+
+}  // namespace penumbra::proxy

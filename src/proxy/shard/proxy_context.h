@@ -1,0 +1,93 @@
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cluster/cluster.h"
+#include "cql/ddl/translate.h"
+#include "journal/journal.h"
+#include "proxy/plan/prepared.h"
+#include "proxy/shard/list_writes.h"
+#include "proxy/shard/partition_order.h"
+#include "proxy/shard/proxy_options.h"
+#include "proxy/shard/whole_shadows.h"
+#include "proxy/stats/answer_times.h"
+#include "proxy/stats/condition_use.h"
+#include "proxy/stats/read_reports.h"
+#include "proxy/stats/refused_texts.h"
+#include "proxy/stats/served.h"
+#include "proxy/stats/usage.h"
+#include "runtime/listener.h"
+#include "runtime/stream.h"
+#include "schema/context.h"
+#include "schema/owed_schema.h"
+#include "schema/schema_changes.h"
+#include "schema/schema_turns.h"
+#include "storage/open_writes.h"
+#include "sync/jobs/write_samples.h"
+#include "sync/locks/live_traffic.h"
+#include "sync/pending/late_writes.h"
+
+namespace penumbra::sync {
+class RangeOrders;
+}
+
+namespace penumbra::proxy {
+
+class LoginVerifiers;
+
+/// What all shards of the proxy share. Outlives them.
+struct ProxyContext {
+    ProxyOptions options;
+    cluster::Cluster* clusters[2] = {};  ///< by Side
+    journal::Journal* journal = nullptr;
+    sync::RangeOrders* range_orders = nullptr;
+    PreparedRegistry* prepared = nullptr;
+    storage::OpenWrites* open_writes = nullptr;  ///< null in a fleet, which has WrittenScopes
+    TlsContextPtr tls;                           ///< of the listener; null: clients speak in clear
+    std::shared_ptr<ClientFiles> client_files;   ///< null: clients may take every descriptor
+    std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
+    std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
+    std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();
+    LoginVerifiers* login_verifiers = nullptr;
+    std::shared_ptr<RefusedTexts> refused_texts = std::make_shared<RefusedTexts>();
+    std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
+    std::shared_ptr<AnswerTimes> answer_times = std::make_shared<AnswerTimes>();
+    std::shared_ptr<Served> served = std::make_shared<Served>();
+    std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
+    std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
+    std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();
+    std::shared_ptr<Usage> usage = std::make_shared<Usage>();
+    std::shared_ptr<sync::WriteSamples> write_samples = std::make_shared<sync::WriteSamples>();
+    std::shared_ptr<sync::Observations> observations = std::make_shared<sync::Observations>();
+    /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
+    std::atomic<bool> allows_stale_reads{false};
+    std::shared_ptr<ReadReports> reads = std::make_shared<ReadReports>();
+    std::shared_ptr<WholeShadows> whole_shadows = std::make_shared<WholeShadows>();
+    /// Closes and opens tables by the pending schema changes. Any shard; empty if nothing follows them.
+    std::function<Task<void>()> on_pending_schema = {};
+    sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
+    /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
+    /// any shard; empty where there is no fleet.
+    std::function<void(std::string)> on_message = {};
+    /// The same for a message with kCallMark.
+    std::function<Task<Status>(std::string)> on_call = {};
+    cql::ddl::Options ddl[2];  ///< by the Side that schema changes are translated for
+
+    cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
+    schema::Context schema_context() const {
+        return {.clusters = {clusters[0], clusters[1]},
+                .ddl = {ddl[0], ddl[1]},
+                .range_orders = range_orders,
+                .schema_changes = schema_changes,
+                .schema_turns = schema_turns,
+                .owed_schema = owed_schema,
+                .request_timeout = options.request_timeout,
+                .schema_timeout = options.schema_timeout,
+                .on_pending_schema = on_pending_schema};
+    }
+};
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,126 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "base/log.h"
+#include "cql/protocol/frame_edit.h"
+#include "proxy/forward/leader_link.h"
+#include "proxy/plan/text_cache.h"
+#include "proxy/shard/deadlines.h"
+#include "proxy/shard/proxy_context.h"
+#include "proxy/shard/scope_gates.h"
+#include "proxy/shard/throttled_log.h"
+#include "proxy/shard/timestamps.h"
+#include "proxy/stats/tenant_traffic.h"
+#include "proxy/stats/traffic.h"
+#include "proxy/stats/write_sampler.h"
+#include "proxy/topology/shown_names.h"
+#include "proxy/topology/virtual_tables.h"
+
+namespace penumbra::proxy {
+
+/// What one shard records about its requests.
+struct ShardStats {
+    Traffic counters = {};
+    AnswerTimes::OfShard& answer_times;
+    Served::OfShard& served;
+    UsageFilter usage_filter = {};
+    WriteSampler write_sampler = {};
+    TenantTraffic tenant_traffic = {};
+    sync::Observations::Seen observed = {};  ///< when this shard last reported each observation
+};
+
+/// What the requests of one shard share: routes, connections to the clusters, caches, gates, deadlines and statistics.
+/// It knows no client and no request. Built, used and destroyed on its shard.
+class ShardServices {
+  public:
+    ShardServices(ProxyContext& context, routing::RouterPtr router);
+    ShardServices(const ShardServices&) = delete;
+
+    ProxyContext& context() const { return context_; }
+    const ProxyOptions& options() const { return context_.options; }
+    /// How long a write waits for background work on its partition.
+    Nanos max_hold() const;
+    /// Whether the journal has reached its limit on disk or in memory.
+    bool journal_is_full() const;
+
+    // Routes and schema.
+    const routing::RouterPtr& router() const { return router_; }
+    void set_router(routing::RouterPtr router) { router_ = std::move(router); }
+    /// The cluster that answers when no table decides.
+    routing::Side default_primary() const { return router_->metadata_side(); }
+    /// Whether the other cluster is the primary of a migration, and so may define tables.
+    bool may_borrow_schema() const;
+    /// Returns when the router has the schema that the nodes have now, or a later one. Loads nothing if nothing is new.
+    Task<Status> see_schema() const;
+
+    // The clusters.
+    cluster::Pool& pool(routing::Side side) const { return *pools_[static_cast<std::size_t>(side)]; }
+    cluster::Session& session(routing::Side side) { return *sessions_[static_cast<std::size_t>(side)]; }
+    ShadowBreaker& breaker(routing::Side shadow) { return breakers_[static_cast<std::size_t>(shadow)]; }
+    /// The newest protocol version that the options and all clusters in use allow.
+    cql::ProtocolVersion newest_version() const;
+    /// The names under which clients know this cluster. Nothing until its own names are known.
+    std::optional<ShownNames> shown_names(routing::Side side) const;
+    VirtualTables& virtual_tables() { return virtual_tables_; }
+
+    // The fleet.
+    /// Nothing without a fleet.
+    const std::optional<FleetPart>& fleet() const { return fleet_; }
+    void set_fleet(FleetPart part);
+    /// Created at the first call.
+    LeaderLink& leader();
+    bool has_leader_link() const { return leader_ != nullptr; }
+    WrittenScopes& written_scopes() { return written_; }
+    /// Whether the leader of a fleet may send a shadowed write to these scopes.
+    bool may_write(std::span<const routing::ScopeId> scopes) { return written_.may_write(scopes, fleet_->announce); }
+
+    // Requests.
+    Statements& statements() { return statements_; }
+    TextCache& texts() { return texts_; }
+    ScopeGate& gate(routing::ScopeId scope) { return gates_.of(scope); }
+    const ScopeGates& gates() const { return gates_; }
+    Deadlines& deadlines() { return deadlines_; }
+    Timestamps& timestamps() { return timestamps_; }
+    /// Distinguishes the timeuuids of this shard from all others.
+    std::uint64_t uuid_node() const { return uuid_node_; }
+    /// These two are scratch space for one call.
+    cql::FrameEdit& edit() { return edit_; }
+    Bytes& scratch() { return scratch_; }
+    MemoryBudget& memory() { return memory_; }
+    Gate& tasks() { return tasks_; }
+
+    // Reporting.
+    Traffic& counters() { return stats_.counters; }
+    ShardStats& stats() { return stats_; }
+    const Log& log() const { return log_; }
+    ThrottledLog& throttled_log() { return throttled_log_; }
+
+  private:
+    ProxyContext& context_;
+    MemoryBudget& memory_;
+    Log log_{"proxy"};
+    ThrottledLog throttled_log_{log_};
+    routing::RouterPtr router_;
+    std::optional<FleetPart> fleet_;
+    WrittenScopes written_;
+    cluster::Pool* pools_[2];
+    std::unique_ptr<cluster::Session> sessions_[2];
+    std::unique_ptr<LeaderLink> leader_;
+    ScopeGates gates_;
+    Statements statements_;
+    TextCache texts_;
+    VirtualTables virtual_tables_;
+    cql::FrameEdit edit_;
+    Bytes scratch_;
+    Deadlines deadlines_;
+    Gate tasks_;
+    ShardStats stats_;
+    Timestamps timestamps_;
+    ShadowBreaker breakers_[2];
+    std::uint64_t uuid_node_ = 0;
+};
+
+}  // namespace penumbra::proxy
