@@ -1,0 +1,87 @@
+#include "proxy/mirror/journal_entries.h"
+
+#include <gtest/gtest.h>
+
+#include "proxy/tests/support/planned_request.h"
+
+namespace penumbra::proxy::testing {
+namespace {
+
+class EntryBuilder : public PlannedRequest {
+  protected:
+    static WriteOutcome ended(LegOutcome primary, LegOutcome shadow) {
+        return {.primary = {Side::source, primary}, .shadow = {Side::target, shadow}};
+    }
+    static std::string batch_of_rows(int rows) {
+        std::string text = "BEGIN BATCH ";
+        for (int id = 0; id < rows; ++id)
+            text += fmt::format("UPDATE app.rows SET v = 'x' WHERE tenant = 'acme' AND id = {}; ", id);
+        return text + "APPLY BATCH";
+    }
+    std::vector<sync::OwedResync> resyncs(const WriteOutcome& outcome) {
+        JournalEntries builder(request, outcome, clock, scratch);
+        std::vector<sync::OwedResync> decoded;
+        for (const auto& entry : builder.resyncs())
+            decoded.push_back(std::get<sync::OwedResync>(sync::decode_owed(builder.payload(entry)).value()));
+        return decoded;
+    }
+};
+
+TEST_F(EntryBuilder, AStatementCarriesTheProxysTimestampAndItsRow) {
+    plan(kAcmeWrite, {.consistency = cql::Consistency::one}).timestamp = 42;
+    const auto outcome = ended(LegOutcome::unknown, LegOutcome::ok);
+    cql::FrameEdit edit;
+    const auto payload = JournalEntries(request, outcome, clock, scratch).statement(PendingForm::for_both, {}, edit);
+    const auto statement = std::get<sync::OwedStatement>(sync::decode_owed(payload).value());
+    EXPECT_TRUE(statement.for_both);
+    EXPECT_EQ(statement.rows.size(), 1U);
+    const auto query = cql::decode_query(cql::view_frame(statement.frame, cql::Direction::request).value()).value();
+    EXPECT_EQ(query.parameters.timestamp, 42);
+    EXPECT_EQ(query.parameters.consistency, cql::Consistency::local_quorum);
+}
+
+TEST_F(EntryBuilder, ALargeBatchResyncsItsPartitionOnce) {
+    const auto outcome = ended(LegOutcome::ok, LegOutcome::refused);
+    plan(batch_of_rows(8));
+    EXPECT_EQ(resyncs(outcome).size(), 8U);
+    plan(batch_of_rows(9));
+    const auto partitions = resyncs(outcome);
+    ASSERT_EQ(partitions.size(), 1U);
+    EXPECT_TRUE(partitions[0].clustering.empty());
+    EXPECT_EQ(ring_ranges(request, scratch).size(), 1U);
+}
+
+TEST_F(EntryBuilder, AResyncOfAnUnknownOutcomeBeginsWithAStrongerRead) {
+    plan(kAcmeCondition);
+    EXPECT_FALSE(resyncs(ended(LegOutcome::ok, LegOutcome::unused)).at(0).first_read);
+    EXPECT_EQ(resyncs(ended(LegOutcome::unknown, LegOutcome::unused)).at(0).first_read, cql::Consistency::serial);
+    plan(kAcmeCount);
+    EXPECT_EQ(resyncs(ended(LegOutcome::unknown, LegOutcome::unused)).at(0).first_read, cql::Consistency::all);
+}
+
+TEST_F(EntryBuilder, AnEffectSaysWhatTheShadowMayHave) {
+    using State = sync::Effect::State;
+    plan(kAcmeAppend).timestamp = 42;
+    const auto state = [this](LegOutcome shadow, EffectRisks risks) {
+        return effect_of(request, ended(LegOutcome::ok, shadow), risks, timestamps).state;
+    };
+    EXPECT_EQ(state(LegOutcome::ok, {}), State::delivered);
+    EXPECT_EQ(state(LegOutcome::refused, {}), State::unsent);
+    EXPECT_EQ(state(LegOutcome::unknown, {}), State::in_doubt);
+    EXPECT_EQ(state(LegOutcome::refused, {.has_unrepeatable_values = true}), State::approximate);
+}
+
+TEST_F(EntryBuilder, OnlyAnIdempotentWriteIsReplayedAsItIs) {
+    const auto lost = ended(LegOutcome::unknown, LegOutcome::unused);
+    EXPECT_EQ(pending_form(plan(kAcmeWrite), {}), PendingForm::statement);
+    EXPECT_TRUE(may_replay_to_both(request, lost.primary));
+    EXPECT_FALSE(may_arrive_late(request, lost, false));
+    EXPECT_TRUE(may_arrive_late(request, lost, true));
+    EXPECT_EQ(pending_form(plan(kAcmeAppend), {}), PendingForm::lists);
+    EXPECT_EQ(pending_form(plan(kAcmeCount), {}), PendingForm::rows);
+    EXPECT_FALSE(may_replay_to_both(request, lost.primary));
+    EXPECT_TRUE(may_arrive_late(request, lost, false));
+}
+
+}  // namespace
+}  // namespace penumbra::proxy::testing

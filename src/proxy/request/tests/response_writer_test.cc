@@ -1,0 +1,60 @@
+#include "proxy/request/response_writer.h"
+
+#include <gtest/gtest.h>
+
+#include "proxy/tests/support/request_parts.h"
+
+namespace penumbra::proxy::testing {
+namespace {
+
+using ClientErrors = PlannedRequest;
+using OneResponse = RequestParts;
+
+TEST_F(ClientErrors, SayWhetherARetryIsSafe) {
+    using cluster::Applied;
+    const Error late(Errc::timeout, "late"), full(Errc::overloaded, "full");
+    EXPECT_EQ(client_error(plan(kAcmeRead), late, Applied::unknown).code, cql::ErrorCode::read_timeout);
+    EXPECT_EQ(client_error(request, full, Applied::unknown).code, cql::ErrorCode::overloaded);
+    EXPECT_EQ(client_error(plan(kAcmeWrite), late, Applied::no).code, cql::ErrorCode::unavailable);
+    EXPECT_EQ(client_error(request, full, Applied::no).code, cql::ErrorCode::overloaded);
+    EXPECT_EQ(client_error(request, full, Applied::unknown).code, cql::ErrorCode::write_timeout);
+}
+
+TEST_F(ClientErrors, NameTheTypeOfTheWrite) {
+    for (const auto& [text, name] :
+         {std::pair(kAcmeWrite, "SIMPLE"), {kAcmeCount, "COUNTER"}, {kAcmeCondition, "CAS"}}) {
+        const auto error = client_error(plan(text), Error(Errc::timeout, "late"), cluster::Applied::unknown);
+        EXPECT_EQ(std::get<cql::WriteTimeout>(error.detail).write_type, name);
+    }
+}
+
+TEST_F(OneResponse, IsTheFirstThatWasGiven) {
+    const auto stream = receive(kAcmeWrite);
+    on([this] {
+        response->keep_void();
+        response->answer_failure(Error(Errc::timeout, "late"), cluster::Applied::unknown);
+        response->answer_kept();
+    });
+    EXPECT_EQ(Client::error(client->wait(stream)), cql::ErrorCode::write_timeout);
+    world.loop.turn();
+    EXPECT_EQ(client->answers[stream].size(), 1U);
+    EXPECT_EQ(shard->counters().errors, 1U);
+    EXPECT_EQ(shard->gate(kAcme).failures(), 1U);
+}
+
+TEST_F(OneResponse, OfASubrequestGoesToItsSplitRequest) {
+    const auto stream = receive(kAcmeWrite);
+    on([this] {
+        request.subrequest = std::make_shared<Subrequest>();
+        primary->adopt({Side::target, LegOutcome::ok});
+        response->keep_void();
+        response->answer_kept();
+    });
+    world.loop.turn();
+    EXPECT_TRUE(request.subrequest->response.is_set());
+    EXPECT_EQ(request.subrequest->primary.side, Side::target);
+    EXPECT_TRUE(client->answers[stream].empty());
+}
+
+}  // namespace
+}  // namespace penumbra::proxy::testing

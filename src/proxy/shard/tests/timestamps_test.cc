@@ -1,0 +1,21 @@
+#include "proxy/shard/timestamps.h"
+
+#include <gtest/gtest.h>
+
+namespace penumbra::proxy::testing {
+namespace {
+
+TEST(ShardTimestamps, IncreaseWhileTheClockStandsOrGoesBack) {
+    ManualClock clock;
+    Timestamps timestamps(clock);
+    const auto first = timestamps.next();
+    EXPECT_EQ(first, clock.wall_micros());
+    EXPECT_EQ(timestamps.next(), first + 1);
+    clock.set_wall(first - 1000);
+    EXPECT_EQ(timestamps.next(), first + 2);
+    timestamps.set_lead(Millis(5));
+    EXPECT_EQ(timestamps.next(), first + 4000);
+}
+
+}  // namespace
+}  // namespace penumbra::proxy::testing
