@@ -1,0 +1,429 @@
+#include "proxy/exchange/exchange.h"
+
+#include <fmt/format.h>
+
+#include "base/assert.h"
+#include "proxy/exchange/exchange_pool.h"
+#include "proxy/exchange/hand_over.h"
+#include "proxy/exchange/read_sampling.h"
+#include "proxy/request/evaluated_frame.h"
+#include "proxy/request/request_reports.h"
+#include "proxy/request/request_rules.h"
+#include "proxy/shard/request_cost.h"
+#include "proxy/split/merged_read.h"
+#include "proxy/split/schema_read.h"
+#include "proxy/split/split_write.h"
+
+namespace penumbra::proxy {
+
+using cluster::Applied;
+
+Exchange::Exchange(ShardServices& shard, ExchangePool& pool)
+    : shard_(shard),
+      pool_(pool),
+      gates_(shard, request_),
+      primary_(shard, request_, Role::primary, *this),
+      response_(shard, request_, primary_, gates_),
+      request_(this),
+      write_(shard, request_, primary_, response_, *this) {
+    const auto common_bytes = reinterpret_cast<const char*>(&request_.query) - reinterpret_cast<const char*>(this);
+    const Footprint footprint{this, static_cast<std::uint16_t>(common_bytes), sizeof(Exchange)};
+    primary_.set_footprint(footprint);
+    write_.shadow().set_footprint(footprint);
+}
+
+// ---- from the client to the clusters
+
+void Exchange::begin(ClientPtr client, const cql::FrameView& frame) {
+    ASSERT(is_free());
+    flags_.is_active = true;
+    client->exchange_began();
+    if (!request_.keyspace.empty() || !client->keyspace().empty()) request_.keyspace = client->keyspace();
+    request_.client = std::move(client);
+    request_.assign(frame);
+    shard_.deadlines().watch_request(request_.deadline, shard_.options().request_timeout);
+    if (frame.header.has(kForwardedFlag) && !accept_forwarded(shard_, request_)) [[unlikely]] {
+        response_.redirect(kNotTheLeader);
+        return finish();
+    }
+    if (check_decoded(request_.decode(shard_.statements()))) start();
+}
+
+void Exchange::begin(ClientPtr client, SubrequestPtr part) {
+    request_.subrequest = std::move(part);
+    begin(std::move(client), cql::view_frame(request_.subrequest->frame, cql::Direction::request).value());
+}
+
+bool Exchange::check_decoded(const std::optional<DecodeFailure>& failure) {
+    if (!failure) [[likely]]
+        return true;
+    response_.refuse(*failure);
+    finish();
+    return false;
+}
+
+void Exchange::start() {
+    if (request_.subrequest) [[unlikely]]
+        return start_subrequest();
+    gates_.resume();
+    flags_.waits_for_schema = false;
+    request_.plan(shard_.router(), shard_.texts());
+    if (hand_over(shard_, request_)) return finish();
+    Phases phases;
+    if (!route(phases)) return;
+    if (shard_.router()->has_cleanups()) [[unlikely]] {
+        if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
+            return refuse(cql::ErrorCode::invalid, why);
+    }
+    if (shard_.fleet() && !serve_here()) [[unlikely]]
+        return;
+    if (request_.is_prepare()) return dispatch();
+    if (request_.traits.needs_screening && !screen()) [[unlikely]]
+        return;
+    if (request_.traits.mirroring == Mirroring::resync && !write_.shadow().take_turn()) [[unlikely]]
+        return;
+    if (!gates_.enter(*this)) return;
+    if ((phases.size() > 1 || request_.parameters.paging_state) && needs_split(request_, phases)) [[unlikely]] {
+        if (!request_.is_write() || evaluate_volatiles()) split();
+        return;
+    }
+    dispatch();
+}
+
+bool Exchange::route(Phases& phases) {
+    request_.scopes.clear();
+    // An unknown table may have been created a moment ago, and may belong to a migration.
+    if (!flags_.has_refreshed_schema && request_.any_plan(&Plan::unknown_table) &&
+        (!request_.is_prepare() || shard_.may_borrow_schema())) [[unlikely]] {
+        flags_.has_refreshed_schema = flags_.waits_for_schema = true;
+        request_.phase = shard_.router()->default_phase();
+        pool_.start_after_refresh(*this);
+        return false;
+    }
+    if (request_.is_prepare()) {
+        phases.push_back(preparing_phase(*request_.pieces.front().plan, shard_));
+    } else {
+        for (const auto& piece : request_.pieces) collect_routes(*piece.plan, piece.values, phases, request_.scopes);
+        if (request_.traits.mirroring == Mirroring::resync) [[unlikely]]
+            report_conditions(request_, *shard_.context().condition_use);
+    }
+    request_.phase = phases.empty()       ? shard_.router()->default_phase()
+                     : phases.size() == 1 ? phases.front()
+                                          : routing::meet(phases);
+    return true;
+}
+
+bool Exchange::serve_here() {
+    const auto [to, why] = route_in_fleet(shard_, request_);
+    request_.flags.needs_lease = to == FleetRoute::To::here_with_lease;
+    if (to == FleetRoute::To::leader) {
+        assign_timestamp();
+        forward();
+        return false;
+    }
+    if (to == FleetRoute::To::next_proxy) {
+        response_.redirect(why);
+        finish();
+        return false;
+    }
+    return true;
+}
+
+void Exchange::forward() {
+    if (!forwarder_)
+        forwarder_ = std::make_unique<Forwarder>(shard_, request_, response_, static_cast<Forwarder::Listener&>(*this));
+    forwarder_->send();
+}
+
+bool Exchange::screen() {
+    if (const auto why = closed_rows_refusal(request_); !why.empty()) {
+        gates_.end_hold();
+        ++shard_.counters().errors;
+        gates_.count_failure();
+        refuse(cql::ErrorCode::overloaded, why);
+        return false;
+    }
+    if (const auto why = unsafe_write_refusal(request_, *shard_.router(), ServerKinds::of(shard_)); !why.empty()) {
+        gates_.end_hold();
+        refuse(cql::ErrorCode::invalid, why);
+        return false;
+    }
+    if (!request_.is_read()) return true;
+    const auto& piece = request_.pieces.front();
+    if (piece.plan->estimated) request_.phase = estimating_phase(piece, shard_.context()).value_or(request_.phase);
+    if (!piece.plan->reads_borrowed_schema || request_.has_cursor()) return true;
+    split();
+    return false;
+}
+
+bool Exchange::evaluate_volatiles() {
+    auto evaluated = EvaluatedFrame::of(request_, shard_.statements(), shard_.timestamps(), shard_.uuid_node());
+    if (!evaluated) return true;
+    if (evaluated->size() > request_.frame.size())
+        pool_.charge(*this, request_cost(evaluated->size()) - request_cost(request_.frame.size()));
+    if (!check_decoded(evaluated->move_into(request_, shard_.statements()))) return false;
+    request_.plan(shard_.router(), shard_.texts());
+    request_.find_token(shard_.scratch());
+    return true;
+}
+
+void Exchange::split() {
+    flags_.is_split = true;
+    shard_.tasks().spawn(run_split(this));
+}
+
+Task<void> Exchange::run_split(Exchange* self) {
+    const auto& whole = self->request_;
+    const auto own_timestamp = whole.parameters.timestamp ? whole.parameters.timestamp : whole.timestamp;
+    SplitRequest request{.shard = self->shard_,
+                         .runner = self->pool_,
+                         .client = whole.client,
+                         .frame = whole.view,
+                         .pieces = whole.pieces,
+                         .parameters = whole.parameters,
+                         .keyspace = whole.keyspace,
+                         .batch_type = whole.batch_type,
+                         .timestamp = own_timestamp.value_or(self->shard_.timestamps().next()),
+                         .by = {whole.deadline.at()}};
+    const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
+    auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
+    auto running = run(&request);
+    const auto response = co_await std::move(running);
+    self->response_.answer_split(response.frame, response.paged_by);
+    for (const auto& finished : request.unfinished) co_await finished;
+    self->finish();
+}
+
+void Exchange::start_subrequest() {
+    const auto& part = *request_.subrequest;
+    request_.keyspace = part.keyspace;
+    request_.phase = part.route.phase;
+    request_.scopes = part.route.scopes;
+    request_.plan(shard_.router(), shard_.texts());
+    if (request_.is_write() && !request_.parameters.timestamp) request_.timestamp = part.timestamp;
+    if (part.by_resync) request_.traits.mirroring = Mirroring::resync;
+    dispatch();
+}
+
+/// A write to one cluster gets a timestamp too. A server orders its own timestamps only per connection and by
+/// milliseconds, and the writes of one client leave on several connections.
+void Exchange::assign_timestamp() {
+    if (request_.is_write() && !request_.parameters.timestamp && !request_.timestamp)
+        request_.timestamp = shard_.timestamps().next();
+}
+
+void Exchange::dispatch() {
+    request_.find_token(shard_.scratch());
+    if (request_.traits.has_json_condition) [[unlikely]] {
+        if (const auto why = lost_condition_refusal(request_, ServerKinds::of(shard_)); !why.empty())
+            return refuse(cql::ErrorCode::invalid, why);
+    }
+    if (const auto why = cdc_refusal(request_, *shard_.router()); !why.empty()) [[unlikely]]
+        return refuse(cql::ErrorCode::invalid, why);
+    const bool is_mirrored = request_.is_write() && routing::is_shadowed(request_.phase);
+    request_.flags.is_mirrored = is_mirrored;
+    if (is_mirrored && request_.traits.mirroring == Mirroring::resync && !request_.subrequest && !evaluate_volatiles())
+        return;
+    assign_timestamp();
+    if (request_.is_prepare() && has_two_primaries(*request_.pieces.front().plan)) write_.shadow().arm_deadline();
+    if (!is_mirrored || write_.begin()) send_legs();
+}
+
+void Exchange::send_legs() {
+    flags_.is_advancing = true;  // a send that fails at once must not end the request before both legs have started
+    const auto primary = routing::primary_of(request_.phase);
+    if (!request_.subrequest || !request_.subrequest->sent) [[likely]] {
+        primary_.send(request_.is_read() ? request_.page_side.value_or(primary) : primary);
+        // The shadow must not get a write that surely did not reach the primary.
+        if (request_.flags.is_mirrored && request_.traits.mirroring == Mirroring::exact && primary_.is_in_flight())
+            write_.shadow().send();
+    } else if (const auto& sent = *request_.subrequest->sent; sent.side == primary) {
+        primary_.adopt(sent);
+        write_.on_primary_adopted();
+    } else {
+        write_.shadow().adopt(sent);
+        primary_.send(primary);
+    }
+    flags_.is_advancing = false;
+    advance();
+}
+
+// ---- from the clusters to the client
+
+void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
+    const auto answer = [&] {
+        frame ? response_.answer(*frame) : response_.answer_failure(*error, primary_.applied());
+    };
+    if (request_.is_prepare()) {
+        write_.shadow().cancel_deadline();
+        if (!frame && retry_prepare()) return;
+        if (!frame && may_prepare_on_leader(shard_, request_)) return forward();
+    } else if (flags_.asked_both) [[unlikely]] {
+        // Drivers poll until a trace is there. So the first cluster's empty result is better than the second's error.
+        const auto empty = response_.take_kept();
+        if (!primary_.is_ok() && !empty.empty()) {
+            response_.answer(cql::view_frame(empty, cql::Direction::response).value());
+        } else {
+            answer();
+        }
+        return advance();
+    } else if (request_.is_read() && retry_trace(frame)) {
+        return;
+    }
+    if (primary_.is_ok()) report_executed(shard_, request_);
+    if (request_.flags.is_mirrored) {
+        if (frame && write_.keeps_response()) pool_.charge(*this, frame->whole.size());
+        write_.on_primary_end(frame, error);
+    } else if (request_.is_prepare() && frame) {
+        response_.answer_prepare(*frame);
+    } else {
+        answer();
+        if (const auto share = pool_.read_share(); share != 0 && !request_.subrequest) [[unlikely]]
+            offer_read(shard_, pool_.shadow_reads(), share, request_, primary_, frame);
+    }
+    advance();
+}
+
+bool Exchange::retry_trace(const cql::FrameView* frame) {
+    if (request_.pieces.size() != 1 || !request_.pieces.front().plan->reads_traces) [[likely]]
+        return false;
+    const auto other = routing::other(primary_.side());
+    if (!request_.deadline.is_armed() || request_.has_cursor() || shard_.router()->is_retired(other)) return false;
+    if (frame && frame->header.opcode == cql::Opcode::result) {
+        const auto rows = cql::decode_rows(*frame);
+        if (!rows || rows.value().row_count() > 0) return false;
+        response_.keep(*frame);
+    }
+    flags_.asked_both = true;
+    primary_.send(other);
+    return true;
+}
+
+/// Either cluster can answer a PREPARE, and the failure detector takes seconds to report a silent one.
+bool Exchange::retry_prepare() {
+    const auto other = routing::other(primary_.side());
+    const bool may_answer =
+        shard_.context().cluster(other).is_connected() || has_two_primaries(*request_.pieces.front().plan);
+    if (!request_.deadline.is_armed() || !may_answer || shard_.router()->is_retired(other) ||
+        std::exchange(flags_.asked_both, true))
+        return false;
+    primary_.cancel();
+    primary_.send(other);
+    return true;
+}
+
+void Exchange::on_shadow_end(const cql::FrameView* frame, const Error* error) {
+    write_.shadow().record_end(frame, error);
+    advance();
+}
+
+void Exchange::on_grace_end() {
+    write_.shadow().end_grace();
+    advance();
+}
+
+void Exchange::advance() {
+    if (flags_.is_advancing || is_free() || primary_.is_in_flight()) return;
+    if (request_.flags.is_mirrored) {
+        // What a step starts may end at once and call this again. The next step sees its result.
+        flags_.is_advancing = true;
+        const bool is_complete = write_.run();
+        flags_.is_advancing = false;
+        if (is_complete) finish();
+    } else if (response_.is_answered() && primary_.outcome() != LegOutcome::unused) {
+        finish();
+    }
+}
+
+// ---- deadlines and other events
+
+void Exchange::on_request_deadline() {
+    if (forwarder_ && forwarder_->is_active()) return forwarder_->give_up("the leader proxy did not respond in time");
+    if (flags_.is_split) {
+        return response_.answer_failure(Error(Errc::timeout, "a request that spans both clusters timed out"),
+                                        Applied::unknown);
+    }
+    if (write_.time_out_intents()) return;
+    if (write_.shadow().is_waiting_for_turn()) {
+        gates_.count_failure();
+        return refuse(
+            cql::ErrorCode::overloaded,
+            "the request timed out waiting for other conditional writes to its partition; it was not executed");
+    }
+    if (write_.shadow().abort_copy()) return;
+    if (gates_.is_waiting() || flags_.waits_for_schema) {
+        gates_.count_failure();
+        gates_.end_hold();
+        gates_.stop_waiting(*this);
+        return refuse(cql::ErrorCode::overloaded,
+                      "the request timed out waiting for a phase or schema change; it was not executed");
+    }
+    if (!primary_.is_in_flight()) return write_.time_out();
+    primary_.abandon();
+    const Error late(Errc::timeout,
+                     fmt::format("the {} cluster did not respond in time", routing::to_string(primary_.side())));
+    on_primary_end(nullptr, &late);
+}
+
+void Exchange::on_shadow_deadline() {
+    if (request_.is_prepare()) {
+        retry_prepare();
+    } else {
+        write_.shadow().on_deadline();
+    }
+}
+
+void Exchange::on_new_leader() {
+    if (forwarder_ && forwarder_->is_active()) forwarder_->on_new_leader();
+}
+
+void Exchange::abandon(routing::Side lost) {
+    auto& shadow = write_.shadow();
+    if (shadow.abort_copy()) return;
+    const Error why(Errc::timeout,
+                    fmt::format("the {} cluster did not respond before the failover", routing::to_string(lost)));
+    if (primary_.is_in_flight() && primary_.side() == lost) {
+        shard_.breaker(lost).trip(Shard::here().now());
+        primary_.abandon();
+        on_primary_end(nullptr, &why);
+    } else if (shadow.leg().is_in_flight() && shadow.leg().side() == lost) {
+        shadow.give_up(why);
+    }
+}
+
+bool Exchange::may_write_to(const sync::Place& place) const {
+    return request_.may_write_to(place, shard_.scratch());
+}
+
+// ---- the end
+
+void Exchange::refuse(cql::ErrorCode code, std::string_view why) {
+    response_.refuse(code, why);
+    finish();
+}
+
+void Exchange::finish() {
+    // A conditional write takes its turn before it is known to be mirrored.
+    const bool has_write = request_.flags.is_mirrored || request_.traits.mirroring != Mirroring::exact;
+    if (has_write) write_.end();
+    primary_.reset();
+    gates_.reset();
+    if (has_write) write_.reset();
+    response_.reset();
+    const auto client = std::move(request_.client);
+    request_.reset();
+    if (account_.is_awaited) [[unlikely]]
+        pool_.on_awaited_end(*this);
+    if (request_.subrequest) [[unlikely]]
+        std::exchange(request_.subrequest, nullptr)->finished.set(Unit{});
+    flags_ = {};
+    pool_.give_back(*this);
+    client->exchange_ended();
+}
+
+void Exchange::free_buffers() {
+    Bytes().swap(request_.frame);
+    response_.take_kept();
+}
+
+}  // namespace penumbra::proxy

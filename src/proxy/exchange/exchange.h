@@ -1,0 +1,118 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "proxy/mirror/mirrored_write.h"
+#include "proxy/request/client_request.h"
+#include "proxy/request/forwarder.h"
+#include "proxy/request/gate_passage.h"
+#include "proxy/request/leg.h"
+#include "proxy/request/response_writer.h"
+
+namespace penumbra::proxy {
+
+class ExchangePool;
+
+/// Takes one client request through its stages. The parts do the work, and report back through their listeners.
+///
+///     decode → plan → route ┬→ hand_over()
+///                           ├→ Forwarder ────────────────────────────────┐
+///                           └→ GatePassage ┬→ split request ─────────────┤
+///                                          ├→ primary Leg ───────────────┼→ ResponseWriter → finish
+///                                          └→ primary Leg, MirroredWrite ┘
+///
+/// A request that waits for the schema, a leader, its turn or a fence is planned and routed again afterwards. Every
+/// request gets exactly one response. A mirrored write may outlive its response.
+///
+/// Exchanges belong to the ExchangePool of their shard, which reuses them with their buffers.
+class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder::Listener {
+  public:
+    /// What the pool has counted for this exchange.
+    struct Account {
+        std::size_t memory = 0;      ///< taken from the shard's budget for the request
+        std::size_t idle_bytes = 0;  ///< of its buffers, when the last request ended
+        bool is_awaited = false;     ///< ExchangePool::hold() waits for the request to end
+    };
+
+    Exchange(ShardServices& shard, ExchangePool& pool);
+    Exchange(const Exchange&) = delete;
+
+    /// Copies a QUERY, EXECUTE, BATCH or PREPARE frame and starts. The request may end within this call.
+    void begin(ClientPtr client, const cql::FrameView& frame);
+    /// The same for a part of a split request. The response goes to `part`.
+    void begin(ClientPtr client, SubrequestPtr part);
+    /// Plans, routes and sends. It is called again after each wait.
+    void start() override;
+
+    void on_request_deadline() override;
+    void on_shadow_deadline() override;
+    /// The fleet has another leader.
+    void on_new_leader();
+    /// Stops waiting for the cluster that a failover has given up. Its late response is dropped.
+    void abandon(routing::Side lost);
+
+    bool is_free() const { return !flags_.is_active; }
+    bool may_write_to(const sync::Place& place) const override;
+    const ClientRequest& request() const { return request_; }
+    const GatePassage& gates() const { return gates_; }
+    Account& account() { return account_; }
+    /// The capacity that it keeps for the next request.
+    std::size_t buffer_bytes() const { return request_.frame.capacity() + response_.kept().capacity(); }
+    void free_buffers();
+
+  private:
+    struct Flags {
+        bool is_active = false;
+        bool is_advancing = false;  ///< a caller further up the stack will see what has changed
+        bool is_split = false;      ///< run_split() owns the request
+        bool waits_for_schema = false;
+        bool has_refreshed_schema = false;
+        bool asked_both = false;  ///< the other cluster was asked for a trace or a PREPARE
+    };
+
+    // The steps that return a bool return false if the request does not go on now. It may have ended.
+    bool check_decoded(const std::optional<DecodeFailure>& failure);
+    bool route(Phases& phases);
+    bool serve_here();
+    bool screen();
+    bool evaluate_volatiles();
+    void start_subrequest();
+    void forward();
+    void split();
+    static Task<void> run_split(Exchange* self);
+    void assign_timestamp();
+    void dispatch();
+    void send_legs() override;
+
+    void on_primary_end(const cql::FrameView* frame, const Error* error) override;
+    void on_shadow_end(const cql::FrameView* frame, const Error* error) override;
+    void on_grace_end() override;
+    void on_memory_shortage() override { write_.shed_shadow(); }
+    /// These two ask the other cluster. They return false if it was asked already, or cannot help.
+    bool retry_trace(const cql::FrameView* frame);
+    bool retry_prepare();
+    /// Runs the merge rule, and ends a request that is complete.
+    void advance() override;
+    /// Ends a request that was sent nowhere.
+    void refuse(cql::ErrorCode code, std::string_view why);
+    void finish() override;
+
+    // With thousands of requests in flight, each line that a request touches is a cache miss. What every request uses
+    // comes first, up to ClientRequest::query.
+    ShardServices& shard_;
+    ExchangePool& pool_;
+    Flags flags_;
+    Account account_;
+    GatePassage gates_;
+    Leg primary_;
+    ResponseWriter response_;
+    ClientRequest request_;
+
+    MirroredWrite write_;
+    std::unique_ptr<Forwarder> forwarder_;  ///< created at its first use
+};
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,136 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "proxy/stats/traffic.h"
+#include "routing/scope.h"
+#include "runtime/async.h"
+#include "storage/open_writes.h"
+#include "sync/locks/place.h"
+
+namespace penumbra::proxy {
+
+/// The requests of one scope on one shard: counts those under way, and holds new ones while a fence is up. A fence is
+/// around all of the scope (a change of phase), or around one place, where only writes to its partitions wait.
+class ScopeGate {
+  public:
+    /// Which of two counters a request was entered in, so that "those under way now" can be waited for while new ones
+    /// come.
+    using Turn = std::uint8_t;
+
+    /// A request that a fence may hold.
+    class Waiter {
+      public:
+        /// The fence was lifted, or its hold has expired.
+        virtual void start() = 0;
+        virtual bool may_write_to(const sync::Place& place) const = 0;
+
+      protected:
+        ~Waiter() = default;
+    };
+
+    ScopeGate() = default;
+    ScopeGate(const ScopeGate&) = delete;
+    ~ScopeGate();
+
+    bool is_held() const { return held_; }
+    bool is_paused() const { return paused_; }
+    bool is_closed() const { return held_ || paused_; }
+    /// Whether this request has to wait here.
+    bool stops(const Waiter& request) const {
+        return is_closed() || (!places_.empty() && writes_to_place(request, false));
+    }
+    /// The same for a request that may pass: whether it writes to a place whose hold has expired.
+    bool has_place_of(const Waiter& request) const { return !places_.empty() && writes_to_place(request, true); }
+
+    /// For a failover. It is independent of the holds, whose owners may be waiting for the lost cluster.
+    void pause() { paused_ = true; }
+    void resume();
+
+    /// A client got a timeout or another error that is not its own fault.
+    void count_failure() { ++failures_; }
+    std::uint64_t failures() const { return failures_; }
+    /// A cluster refused a client's statement as invalid or unauthorized.
+    void count_refusal() { ++outcomes_.refusals; }
+    std::uint64_t refusals() const { return outcomes_.refusals; }
+    void count_answer(Nanos took) {
+        ++outcomes_.answers;
+        if (took > slow_after_) ++outcomes_.slow;
+    }
+    /// See DataPlane::outcomes().
+    void add_outcomes(ScopeOutcomes& sum, Nanos slow_after) {
+        slow_after_ = slow_after;
+        sum.answers += outcomes_.answers;
+        sum.slow += outcomes_.slow;
+        sum.refusals += outcomes_.refusals;
+        sum.failures += failures_;
+    }
+    Turn enter() {
+        ++in_flight_[turn_];
+        return turn_;
+    }
+    void leave(Turn turn) {
+        // With others under way in the same turn there is nobody to tell.
+        if (--in_flight_[turn] == 0) [[unlikely]]
+            last_left(turn);
+    }
+    std::uint64_t in_flight() const { return in_flight_[0] + in_flight_[1]; }
+    /// The writes among them, for the next process after a crash.
+    storage::OpenWrites::Counter& open_writes() { return *open_writes_; }
+    void count_writes_in(storage::OpenWrites::Counter& counter) { open_writes_ = &counter; }
+
+    /// Holds new requests and waits until none is under way. Fails by the deadline, and then holds nothing.
+    Task<Status> hold(Deadline by);
+    /// Lets the waiting ones start, in the order they came.
+    void release();
+    /// Holds new writes to the place. The caller waits for those that are under way.
+    void hold(sync::PlacePtr place) { places_.push_back(std::move(place)); }
+    void release(const sync::PlacePtr& place);
+    /// At `expiry`, the holds of places that requests wait for expire.
+    void wait(Waiter& request, SteadyTime expiry);
+    void forget(Waiter& request) { std::erase(waiting_, &request); }
+    /// For a coroutine: returns when a fence that is up now has been taken down; false: not by the deadline.
+    Task<bool> opened(Deadline by);
+    /// Requests that waited during the last hold.
+    std::uint64_t waited() const { return waited_; }
+
+    /// Waits for every request that was under way at the call; new ones go on.
+    Task<Status> settle(Deadline by);
+
+  private:
+    void last_left(Turn turn);
+    bool writes_to_place(const Waiter& request, bool is_expired) const;
+    void expire_places();
+    void start_waiting();
+    /// settle() for all who asked before this call.
+    Task<Status> settle_once(Deadline by);
+
+    bool held_ = false;
+    bool paused_ = false;
+    Turn turn_ = 0;
+    storage::OpenWrites::Counter private_writes_;  ///< for a process without shared counters
+    std::array<std::uint64_t, 2> in_flight_{};
+    storage::OpenWrites::Counter* open_writes_ = &private_writes_;
+    std::deque<Waiter*> waiting_;
+    std::vector<OneShot<bool>> openings_;  ///< told by release()
+    std::uint64_t waited_ = 0;
+    std::vector<sync::PlacePtr> places_;
+    TimerId expiry_timer_ = 0;
+    std::uint64_t failures_ = 0;
+    ScopeOutcomes outcomes_;
+    Nanos slow_after_{0};
+    bool settling_ = false;
+    std::uint64_t settles_asked_ = 0;
+    std::uint64_t settles_done_ = 0;      ///< of those asked: all up to this one
+    std::vector<OneShot<bool>> settled_;  ///< told when a settle_once() ends
+    std::vector<OneShot<bool>> drained_;  ///< told when nothing is under way
+    std::vector<OneShot<bool>> turned_;   ///< told when the other turn's count reached zero
+};
+
+}  // namespace penumbra::proxy
