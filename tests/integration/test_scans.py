@@ -142,4 +142,4 @@ def test_one_tenant_of_a_large_table_arrives_whole_by_every_read_method(penumbra
         target.execute(f"DELETE FROM {items} WHERE system_domain_id = 't3' AND id = {id_}")
     with pytest.raises(CommandFailed) as refused:
         process.cli("verify", "t3", "-o", "json")
-    assert refused.value.json()["result"]["by_kind"] == {"missing": 80}
+    assert refused.value.json["result"]["by_kind"] == {"missing": 80}

@@ -76,7 +76,8 @@ class RolloutRun {
         if (names_.empty() && new_names_.empty()) return show_plan();
         if (const auto end = set_purposes()) return *end;
         auto request = rollout_request(command_, names_);
-        if (!new_names_.empty()) request["would_create"] = json::array(new_names_.begin(), new_names_.end());
+        if (command_.dry_run && !new_names_.empty())
+            request["would_create"] = json::array(new_names_.begin(), new_names_.end());
         auto created = self_.send_patiently({Method::post, "/v1/rollouts", std::move(request)});
         if (!created) return self_.unreachable(created.error(), Method::post);
         if (text(created.value().document, "error/message") == "there is no POST /v1/rollouts") {
