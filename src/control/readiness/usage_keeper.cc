@@ -70,7 +70,11 @@ Result<std::size_t> UsageKeeper::write_changes(StateStore& store, const Clock& c
         changed.emplace(name, text);
         bytes += text.size();
     }
-    TRY(store.set_usage_notes(changed));
+    if (const auto stored = store.set_usage_notes(changed); !stored) {
+        // After Errc::io the Book would spend the disk's reserve, which a restart or a change of phase needs.
+        const auto& error = stored.error();
+        return fail(error.code == Errc::io ? Error(Errc::unavailable, error.what) : error);
+    }
     stored_ = std::move(notes);
     return bytes;
 }
