@@ -149,7 +149,7 @@ def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
     def is_in_step() -> bool:
         migration = server.cli("migration", "show", "everyone", "-o", "json")
         # Writes count as in step for a second, and this outage may end sooner after them.
-        return source_is("up") and (migration["health"]["sync"], migration["health"]["pending"]) == ("in_step", 0)
+        return source_is("up") and (migration["health"]["sync"], migration["health"]["exposed"]) == ("in_step", 0)
 
     old_cluster.do("pause")
     eventually(lambda: source_is("down"), "the source is seen to be down", within=60)

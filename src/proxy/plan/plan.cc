@@ -299,10 +299,14 @@ void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& pha
 }
 
 std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView& values) {
-    if (const auto tenant = part.tenant ? part.tenant->in(values) : std::nullopt) return Tenants{*tenant};
-    Tenants tenants;
-    if (part.tenant_list && part.tenant_list->append_to(values, tenants)) return tenants;
-    return std::nullopt;
+    // Built in place: GCC 12 reports a false overflow when it inlines the move of this small_vector.
+    std::optional<Tenants> tenants(std::in_place);
+    if (const auto tenant = part.tenant ? part.tenant->in(values) : std::nullopt) {
+        tenants->push_back(*tenant);
+    } else if (!part.tenant_list || !part.tenant_list->append_to(values, *tenants)) {
+        tenants.reset();
+    }
+    return tenants;
 }
 
 std::vector<routing::Route> routes_of(const PlanPart& part, const cql::ValuesView& values) {
