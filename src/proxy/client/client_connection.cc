@@ -257,7 +257,9 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
         return true;
     }
     if (state_ != State::ready) {
-        reply_error(stream, cql::ErrorCode::protocol_error, unexpected(opcode));
+        // After a protocol error a driver would try older versions, and hide the message.
+        const auto code = state_ == State::fleet_only ? cql::ErrorCode::server_error : cql::ErrorCode::protocol_error;
+        reply_error(stream, code, unexpected(opcode));
         return true;
     }
     switch (opcode) {

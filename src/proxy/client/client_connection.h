@@ -132,6 +132,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
         new_,
         authenticating,  ///< AUTHENTICATE or AUTH_CHALLENGE was sent, and an AUTH_RESPONSE is due
         judged,          ///< the primary looks at an AUTH_RESPONSE; nothing but OPTIONS is taken until it has said
+        fleet_only,      ///< a worker takes nothing but its leader's messages
         ready
     };
 

@@ -22,6 +22,8 @@ std::string ClientConnection::unexpected(cql::Opcode opcode) const {
             [[fallthrough]];
         case State::authenticating:
             return fmt::format("Unexpected message {}, expecting SASL_RESPONSE", name);
+        case State::fleet_only:
+            return "this Penumbra process is a worker, which only copies and verifies; connect to a proxy";
         case State::ready:
             break;
     }
@@ -38,11 +40,6 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
     // A second STARTUP is refused, because later frames may already use the options of the first.
     if (state_ != State::new_) {
         reply_error(stream, cql::ErrorCode::protocol_error, unexpected(cql::Opcode::startup));
-        return;
-    }
-    if (shard_.options().refuses_clients) {
-        reply_error(stream, cql::ErrorCode::server_error,
-                    "this Penumbra process is a worker, which only copies and verifies; connect to a proxy");
         return;
     }
     if (!startup.value().option("CQL_VERSION")) {
@@ -72,6 +69,7 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
     login_side_ = routing::primary_of(shard_.router()->default_phase());
     const auto authenticator = shard_.context().cluster(login_side_).authenticator();
     state_ = authenticator ? State::authenticating : State::ready;
+    if (shard_.options().refuses_clients) state_ = State::fleet_only;
     const auto answer = [&](Bytes& out, const cql::ResponseHead& head) {
         if (authenticator) {
             cql::encode_authenticate(out, head, *authenticator);

@@ -34,6 +34,7 @@ TEST(Leases, AWorkerIsNoMemberAndItsLossDelaysNoMove) {
         deployment.launch(deployment.worker());
         const auto workers = [&] { return cli::list(scenario.get("/v1/fleet"), "workers").size(); };
         Scenario::await("the worker is listed", Seconds(10), [&] { return workers() == 1; });
+        Scenario::await("it takes leases", Seconds(10), [&] { return scenario.metric("penumbra_lease_members") == 3; });
         EXPECT_EQ(cli::list(scenario.get("/v1/fleet"), "proxies").size(), 3U);
         deployment.kill(deployment.worker());
         scenario.begin("acme", Phase::target_primary);
