@@ -42,7 +42,7 @@ struct ClusterStatus {
     std::vector<std::string> replacement = {};  ///< host ids of another cluster that answers at its addresses
     std::string local_datacenter = {};
     std::vector<std::string> local_nodes = {};  ///< their CQL addresses
-    std::string rack = {};  ///< of one of them
+    std::string rack = {};                      ///< of one of them
     Nanos round_trip{0};
 };
 

@@ -48,7 +48,7 @@ struct ProxyOptions {
     std::size_t max_in_flight_per_client = 2048;
     std::size_t max_unsent_per_client = 4u << 20;  ///< bytes; past it nothing more is read from that client
     cql::ProtocolVersion newest_version = cql::ProtocolVersion::v5;  ///< clients are offered none above
-    bool refuses_clients = false;  ///< a fleet's worker listens only for its leader
+    bool refuses_clients = false;                                    ///< a fleet's worker listens only for its leader
     LoginPolicy logins;
     Durability durability = Durability::acked;
     OnShadowFailure on_shadow_failure = OnShadowFailure::journal;

@@ -203,9 +203,8 @@ void Round::finish_move(const std::string& name) {
         // A RENAME that one cluster applied after its timeout is the operator's to finish, as `schema copy` says.
         if (world_.application.has_unanswered_rename && last_answer.find("column") != std::string::npos) return;
         // A conditional write would lose against a cell from the future until its time has come.
-        if (!world_.application.with_future_cells.empty() &&
-            last_answer.find("Switch after that time") != std::string::npos)
-            return;
+        const bool has_future_cells = !world_.application.with_future_cells.empty() || !future.empty();
+        if (has_future_cells && last_answer.find("Switch after that time") != std::string::npos) return;
         // A tombstone from the future hides a write on one cluster only, which looks like a fault of its statement.
         if (!future.empty() && last_answer.find("store different rows") != std::string::npos) return;
         if (count == kMostAdvice || repeats > kMostRepeats) {
