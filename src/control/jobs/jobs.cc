@@ -70,7 +70,9 @@ std::optional<Event> event_of(const JobRecord& record) {
     const auto left = std::max(report.differences - std::min(report.differences, report.repaired),
                                report.unknown_fate + report.unread);
     const auto state = !is_done ? VerifyState::failed : left == 0 ? VerifyState::clean : VerifyState::differences;
-    return event::VerifyEnded{state, report.rows, left, record.error, record.repair, report.newer_on_shadow};
+    const bool is_only_unread = report.unread > 0 && report.repaired >= report.differences;
+    auto error = is_only_unread ? why_incomplete(record) : record.error;
+    return event::VerifyEnded{state, report.rows, left, std::move(error), record.repair, report.newer_on_shadow};
 }
 
 }  // namespace

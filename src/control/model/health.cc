@@ -132,6 +132,11 @@ bool Assessment::is_verify_due() const {
                *migration_.copy.finished_at + kOperatorsTurn < facts_.now;
     if (!verify.outdated.empty()) return true;
     if (verify.state == VerifyState::failed) return may_retry(verify);
+    // It could not read some rows. That may last, so repeats take at most a tenth of the time.
+    if (verify.state == VerifyState::differences && !verify.error.empty()) {
+        const auto ended = verify.finished_at.value_or(0);
+        return may_retry(verify) && ended + 9 * (ended - verify.started_at.value_or(ended)) < facts_.now;
+    }
     // An operator's verify may have taken the place of ours, without repairing.
     return verify.state == VerifyState::differences && leader_explains_doubt(migration_) && !sync_.repair_has_run;
 }

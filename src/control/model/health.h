@@ -35,9 +35,9 @@ struct HealthFacts {
     std::uint64_t client_errors = 0;
     std::optional<Job> job = std::nullopt;
     bool awaits_journal = false;
-    bool is_deposed = false;         ///< this proxy may no longer lead its fleet
-    std::string missing_table = {};  ///< one of the migration that the shadow lacks
-    bool awaits_table = false;       ///< the shadow gets one by a pending schema change
+    bool is_deposed = false;            ///< this proxy may no longer lead its fleet
+    std::string missing_table = {};     ///< one of the migration that the shadow lacks
+    bool awaits_table = false;          ///< the shadow gets one by a pending schema change
     std::uint64_t soaking_rollout = 0;  ///< the id of the rollout that watches it, or 0
 };
 
@@ -57,9 +57,9 @@ struct Health {
     std::uint64_t at_risk_listed = 0;
     std::uint64_t client_errors = 0;
 
-    bool is_copied = false;    ///< the shadow has got the rows of every table
-    bool is_verified = false;  ///< see control::is_verified()
-    bool is_in_doubt = false;  ///< the clusters may differ, if only by a write that was not acknowledged
+    bool is_copied = false;         ///< the shadow has got the rows of every table
+    bool is_verified = false;       ///< see control::is_verified()
+    bool is_in_doubt = false;       ///< the clusters may differ, if only by a write that was not acknowledged
     bool has_newer_values = false;  ///< a plain repair would leave the known differences
     NextJob next_job = NextJob::none;
     bool starts_next_job = false;  ///< Penumbra does that by itself now

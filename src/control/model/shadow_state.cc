@@ -83,7 +83,9 @@ class Transition {
         sync_.has_newer_values = job.state == VerifyState::differences && job.newer_on_shadow > 0 &&
                                  (job.repaired || job.newer_on_shadow >= job.differences);
         if (!is_shadowed()) return;
-        if (job.state == VerifyState::differences) {
+        if (job.state == VerifyState::differences && !job.error.empty()) {
+            see_differences("the last verify could not read all rows");
+        } else if (job.state == VerifyState::differences) {
             see_differences(
                 fmt::format("the last verify found {} difference{}", job.differences, job.differences == 1 ? "" : "s"));
         } else if (job.state == VerifyState::clean && verify_.outdated.empty()) {

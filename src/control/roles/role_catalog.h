@@ -27,7 +27,7 @@ struct RoleCatalog {
     bool checks_permissions = true;
     bool is_scylla = false;
     bool has_function_permissions = true;
-    bool has_masks = false;  ///< it knows the permissions UNMASK and SELECT_MASKED
+    bool has_masks = false;                 ///< it knows the permissions UNMASK and SELECT_MASKED
     std::vector<std::string> skipped = {};  ///< what the cluster has for its roles and no copy carries
 };
 

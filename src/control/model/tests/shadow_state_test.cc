@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "control/model/health.h"
+
 namespace penumbra::control {
 namespace {
 
@@ -199,6 +201,20 @@ TEST(ShadowState, AnEarlierReleaseProvesOnlyWhatItVerified) {
     EXPECT_FALSE(copied.sync.proven_at);
     EXPECT_FALSE(copied.sync.is_partial);
     EXPECT_EQ(verified.sync.proven_at, 4);
+}
+
+TEST(ShadowState, AVerifyThatCouldNotReadSomeRowsIsRepeated) {
+    const auto is_repeated = [](std::string error, Micros took, Micros pause) {
+        auto migration = after_letters({"shadow_async", "copy", "copied", "verify"}).migration;
+        apply(migration, event::VerifyEnded{VerifyState::differences, 10, 6, std::move(error), true}, took.count());
+        EXPECT_FALSE(migration.sync.proven_at);
+        return health_of(migration, {.now = (took + pause).count()}).starts_next_job;
+    };
+    EXPECT_FALSE(is_repeated("the target cannot read ks.t", Seconds(1), Seconds(29)));
+    EXPECT_TRUE(is_repeated("the target cannot read ks.t", Seconds(1), Seconds(31)));
+    EXPECT_FALSE(is_repeated("the target cannot read ks.t", Seconds(100), Seconds(800)));
+    EXPECT_TRUE(is_repeated("the target cannot read ks.t", Seconds(100), Seconds(901)));
+    EXPECT_FALSE(is_repeated("", Seconds(1), Seconds(901)));
 }
 
 }  // namespace
