@@ -21,14 +21,17 @@ bool WriteSamples::add(WriteSample sample) {
 }
 
 bool WriteSamples::differs(std::uint64_t shape) const {
-    const std::lock_guard lock(mutex_);
-    return differing_.contains(shape);
+    for (const auto* one = newest_differing_.load(); one != nullptr; one = one->previous) {
+        if (one->shape == shape) return true;
+    }
+    return false;
 }
 
 void WriteSamples::mark_differing(std::uint64_t shape) {
     const std::lock_guard lock(mutex_);
-    differing_.insert(shape);
-    any_differs_ = true;
+    if (differs(shape)) return;
+    differing_.push_back({shape, newest_differing_.load()});
+    newest_differing_ = &differing_.back();
 }
 
 Task<void> WriteSamples::await_compared(Deadline by) {

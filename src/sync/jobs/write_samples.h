@@ -5,7 +5,6 @@
 #include <deque>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -39,9 +38,10 @@ class WriteSamples {
     bool add(WriteSample sample);
     /// False while no WriteAudit runs, as on a follower.
     bool is_open() const { return is_open_.load(std::memory_order_relaxed); }
+    /// Takes no lock, because the request path calls it.
     bool differs(std::uint64_t shape) const;
     /// Lets the request path skip differs().
-    bool any_differs() const { return any_differs_.load(std::memory_order_relaxed); }
+    bool any_differs() const { return newest_differing_.load(std::memory_order_relaxed) != nullptr; }
     void mark_differing(std::uint64_t shape);
     /// Returns when the samples that were added before the call have been compared, or at the deadline.
     Task<void> await_compared(Deadline by);
@@ -57,15 +57,20 @@ class WriteSamples {
     std::uint64_t dropped() const { return dropped_; }
 
   private:
+    struct DifferingShape {
+        std::uint64_t shape;
+        const DifferingShape* previous;
+    };
+
     std::optional<WriteSample> pop();
 
     std::atomic<bool> is_open_{false};
-    std::atomic<bool> any_differs_{false};
+    std::atomic<const DifferingShape*> newest_differing_{nullptr};
     std::atomic<std::uint64_t> added_{0}, finished_{0}, compared_{0}, dropped_{0};
     Notifier changed_;
-    mutable std::mutex mutex_;  // guards the rest
+    std::mutex mutex_;  // guards the rest
     std::deque<WriteSample> waiting_;
-    std::set<std::uint64_t> differing_;
+    std::deque<DifferingShape> differing_;  ///< only grows, so its elements keep their addresses
 };
 
 }  // namespace penumbra::sync
