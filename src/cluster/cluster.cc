@@ -596,10 +596,12 @@ Task<bool> Cluster::schema_agreed(Deadline by) {
 
 Task<Result<Cluster::SchemaVersions>> Cluster::read_schema_versions() {
     // Both of the same node, hence over the control connection: a node's peers are all but itself.
-    auto local_read = co_await read("SELECT schema_version FROM system.local WHERE key='local'");
-    CO_TRY(const auto local, std::move(local_read));
-    auto peers_read = co_await read("SELECT schema_version FROM system.peers");
-    CO_TRY(const auto peers, std::move(peers_read));
+    std::vector<Task<Result<cql::Rows>>> reads;
+    reads.push_back(read("SELECT schema_version FROM system.local WHERE key='local'"));
+    reads.push_back(read("SELECT schema_version FROM system.peers"));
+    auto results = co_await when_all(std::move(reads));
+    CO_TRY(const auto local, std::move(results[0]));
+    CO_TRY(const auto peers, std::move(results[1]));
     SchemaVersions versions;
     for (const auto* rows : {&local, &peers}) {
         for (const auto row : *rows) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "sync/locks/shared_drain.h"
 
 namespace penumbra::sync {
 
@@ -59,9 +60,13 @@ RangeLock::Guard Work::lock_range(const TableShape& shape, const TokenRange& tok
     return pair.range_lock.lock_shared(range_of(shape, tokens));
 }
 
-Task<Status> Work::all_arrived(ShapePtr shape, TokenRange tokens) {
-    auto settled = co_await settle();
-    CO_TRY(std::move(settled));
+Task<Status> Work::all_arrived(ShapePtr shape, TokenRange tokens, SharedDrain* drain) {
+    bool is_drained = false;
+    if (drain != nullptr) is_drained = co_await drain->wait(&stop);
+    if (!is_drained) {
+        auto settled = co_await settle();
+        CO_TRY(std::move(settled));
+    }
     auto range = range_of(*shape, tokens);
     auto arrived = co_await pair.range_lock.wait_for_holders(std::move(range), soon(), &stop);
     co_return arrived;

@@ -10,6 +10,8 @@
 
 namespace penumbra::sync {
 
+class SharedDrain;
+
 /// Everything that one run shares among its coroutines. Lives on the shard of the pair for as long as the run.
 class Work {
   public:
@@ -53,7 +55,8 @@ class Work {
     [[nodiscard]] RangeLock::Guard lock_range(const TableShape& shape, const TokenRange& tokens) const;
     /// Before a comparison whose deletions nobody will repeat: after it, what was read on the primary or sent to either
     /// cluster before the call is on the shadow, or owed.
-    Task<Status> all_arrived(ShapePtr shape, TokenRange tokens);
+    /// With a `drain`, that holds for the clients' requests as of its beginning.
+    Task<Status> all_arrived(ShapePtr shape, TokenRange tokens, SharedDrain* drain);
     /// Runs `body` while writes to these partitions wait; nobody else does. Holds do not nest.
     Task<Status> under_hold(PlacePtr place, std::function<Task<Status>()> body);
 

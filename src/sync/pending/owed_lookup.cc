@@ -50,7 +50,10 @@ ListTimes OwedLookup::list_times(routing::ScopeId scope, const OwedResync& parti
 }
 
 bool OwedLookup::resync(routing::ScopeId scope, const OwedResync& partition) const {
-    const auto is_about_it = [&](const OwedResync& row) { return have_common_rows(row, partition); };
+    const auto is_about_it = [&](const OwedResync& row) {
+        return have_common_rows(row, partition) &&
+               (row.clustering.empty() || partition.clustering.empty() || row.clustering == partition.clustering);
+    };
     return std::ranges::any_of(journal_.owed(stream_, kMostLookedThrough), [&](const auto& entry) {
         if (entry.scope != scope.value()) return false;
         const auto payload = journal_.read(entry.id);

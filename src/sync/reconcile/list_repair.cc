@@ -90,10 +90,9 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
     ListChanger changer(rows->work, shape, key, column, primary);
     std::optional<std::int64_t> may_arrive;
     if (const auto doubt = suspect->doubts.extract(column)) may_arrive = doubt.mapped();
-    if (const auto& late_list_write = rows->work.options.late_list_write) {
-        const OwedResync row{shape->table().keyspace, shape->table().name, key.partition, {}, {}, key.clustering};
+    const OwedResync row{shape->table().keyspace, shape->table().name, key.partition, {}, {}, key.clustering};
+    if (const auto& late_list_write = rows->work.options.late_list_write)
         may_arrive = std::max(may_arrive, late_list_write(row));
-    }
     if (may_arrive) changer.set_doubt(*may_arrive);
     for (int attempt = 1; attempt <= kListAttempts; ++attempt) {
         auto done = co_await changer.change(seen ? &*seen : nullptr);
@@ -128,6 +127,9 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
         seen.reset();
         if (list != nullptr) seen = *list;
         if (changer.doubt()) continue;
+        // The tombstone of a client's pending write hides the list. The resync of that write will bring it.
+        if (const auto& owes_resync = rows->work.options.owes_resync; owes_resync && primary && owes_resync(row))
+            co_return ok();
         auto checked = co_await is_overtaken(rows, shape, &key, primary);
         CO_TRY(const bool is_outdated, std::move(checked));
         if (is_outdated) break;

@@ -161,7 +161,7 @@ Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
     co_return done;
 }
 
-Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop) {
+Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop, SharedDrain* drain) {
     Work work(state_->pair, state_->options, stop);
     if (order.first_read && cql::is_serial(*order.first_read)) {
         // LOCAL_SERIAL has one Paxos in each data centre, and the request does not record which one ran the write.
@@ -177,7 +177,7 @@ Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop) {
     }
     const auto tokens = order.partition_key.empty() ? order.range.value_or(TokenRange{})
                                                     : TokenRange::of(cql::murmur3_token(order.partition_key));
-    auto arrived = co_await work.all_arrived(shape, tokens);
+    auto arrived = co_await work.all_arrived(shape, tokens, drain);
     co_return arrived;
 }
 

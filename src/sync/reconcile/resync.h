@@ -14,6 +14,8 @@
 
 namespace penumbra::sync {
 
+class SharedDrain;
+
 /// Both clusters' schemas, seen at one time.
 struct Schemas {
     cql::SchemaPtr from, to;
@@ -42,7 +44,7 @@ class Resync {
     /// Before run(): makes the primary finish what conditional writes of unknown fate have left there, if the order
     /// says so, and waits until what was sent to the clusters or read on the primary before has arrived. What is
     /// missing on the shadow then is either owed as a statement or run()'s to find.
-    Task<Status> ready(ShapePtr shape, OwedResync order, StopSignal& stop);
+    Task<Status> ready(ShapePtr shape, OwedResync order, StopSignal& stop, SharedDrain* drain = nullptr);
     /// The rows of the scope that the order is about.
     Task<Result<Report>> run(ShapePtr shape, OwedResync order, StopSignal& stop);
 

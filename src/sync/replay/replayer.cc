@@ -156,6 +156,7 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
         if ((job->tags & tag::kEffect) == 0 || is_counter(rows)) continue;
         for (const auto id : job->entries) effects[id] = {job->scope, rows};
     }
+    const auto has_waited = [this](journal::EntryId id) { return tries.contains(id) && tries[id].statements_until; };
     std::size_t read = 0;
     for (const auto& entry : next_entries()) {
         if (options.is_suspended && options.is_suspended(routing::ScopeId(entry.scope))) {
@@ -192,6 +193,12 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
                 continue;
             }
             const auto [at, fresh] = orders.try_emplace({entry.scope, *order}, batch->jobs.size());
+            if (!fresh && !order->partition_key.empty() && has_waited(batch->jobs[at->second].entries.front()) &&
+                !has_waited(entry.id)) {
+                batch->jobs[at->second].postponed.push_back(entry.id);
+                ++batch->waiting;
+                continue;
+            }
             if (!fresh) {
                 batch->jobs[at->second].entries.push_back(entry.id);
                 batch->jobs[at->second].tags |= entry.tags;
@@ -396,6 +403,7 @@ Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> b
     auto& running = self->running[job->scope];
     if (!running) running = std::make_shared<StopSignal>();
     job->stop = running;
+    job->drain = batch->scopes[job->scope].drain;
     if (is_range(job->work)) ++self->range_resyncs[job->scope];
     const auto outcome = co_await self->run(job);
     if (is_range(job->work) && --self->range_resyncs[job->scope] == 0) self->range_resyncs.erase(job->scope);

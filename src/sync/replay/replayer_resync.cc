@@ -114,7 +114,12 @@ bool Replayer::State::awaits_statements(const Job& job, const OwedResync& order)
         if (!known) known = newest;
         until = std::max(until, *known);
     }
-    return await_statements(job, order, until, OwedLookup::Which::any);
+    const bool waits = await_statements(job, order, until, OwedLookup::Which::any);
+    if (!waits && !job.postponed.empty()) {
+        for (const auto id : job.postponed) tries[id].statements_until = newest;
+        await_statements(job, order, newest, OwedLookup::Which::any);
+    }
+    return waits;
 }
 
 Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedResync* order) {
@@ -319,6 +324,11 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         scan.checkpoint = checkpoint;
     }
     Resync one(std::move(pair), std::move(work), std::move(scan));
+    // A range also stands for later writes. A serial read and the quiet time of a counter must precede the drain.
+    const bool shares_drain =
+        !order->partition_key.empty() && !counts && !(order->first_read && cql::is_serial(*order->first_read));
+    auto* const drain = shares_drain ? job->drain.get() : nullptr;
+    if (drain) drain->begin(gate, traffic, job->scope, Deadline::in(Shard::here().clock(), options.request_timeout));
     // What was written may be in a column that was added a moment ago.
     auto seen = co_await schemas_as_of(job->seen_at);
     if (!seen) co_return judge(*job, seen.error());
@@ -332,7 +342,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (!made) settling.ended(counter_row(job->scope, *order));
     if (!made) co_return wait_for_schema(*job, *order, made.error());
     auto shape = std::move(made.value());
-    auto ready = co_await one.ready(shape, *order, *job->stop);
+    auto ready = co_await one.ready(shape, *order, *job->stop, drain);
     if (!ready) co_return judge(*job, ready.error());
     if (job->stop->requested()) co_return Outcome::kept;
     // Counters and lists have no deletions that are not sent.

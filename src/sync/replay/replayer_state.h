@@ -17,6 +17,7 @@
 #include "runtime/async.h"
 #include "runtime/gate.h"
 #include "sync/io/work.h"
+#include "sync/locks/shared_drain.h"
 #include "sync/pending/late_writes.h"
 #include "sync/pending/owed_lookup.h"
 #include "sync/pending/owed_write.h"
@@ -168,6 +169,10 @@ struct Replayer::State {
         SteadyTime seen_at{};  ///< what it is about was written before
         journal::Tags tags = 0;
         std::shared_ptr<StopSignal> stop = nullptr;  ///< set while it runs
+        std::shared_ptr<SharedDrain> drain = nullptr;  ///< that of its batch and scope
+        /// Newer requests for the same rows, while `entries` already wait for statements. They would add their own
+        /// statements to that wait, so a busy row would never be resynced.
+        std::vector<journal::EntryId> postponed = {};
         /// Set when the job ends or detaches. Its lane then takes the next job.
         OneShot<Unit> frees_lane = {};
     };
@@ -179,6 +184,7 @@ struct Replayer::State {
             bool again = false;
             bool taken = false;
             bool has_detached = false;  ///< the outcome is not known yet
+            std::shared_ptr<SharedDrain> drain = std::make_shared<SharedDrain>();
         };
         std::map<routing::ScopeId, OfScope> scopes;
         std::map<routing::ScopeId, EffectQueue> effects;

@@ -74,17 +74,59 @@ TEST_P(Distance, ATenantMovesThereAndBackWhileItWrites) {
         run_command(scenario.world(), {"migration", "create", "acme", "--tenant", "acme"});
         scenario.world().refresh();
         scenario.write("acme");
-        bool is_moving = true;
-        auto writer = std::async(std::launch::async, [&] {
-            while (is_moving) scenario.write("acme");
+        std::jthread writer([&](const std::stop_token& stop) {
+            while (!stop.stop_requested()) scenario.write("acme");
         });
         run_command(scenario.world(), {"run", "acme", "--until", "shadow_sync"});
         run_command(scenario.world(), {"verify", "acme"});
         scenario.change_primary("acme");
         scenario.change_primary("acme");
-        is_moving = false;
-        writer.get();
+        writer.request_stop();
+        writer.join();
         scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST_P(Distance, AThousandAppendsASecondStayInStep) {
+    play([](Scenario& scenario) {
+        constexpr int kClients = 200, kAppends = 15;
+        scenario.begin("acme", Phase::shadow_sync);
+        const auto& carts = scenario.partition("acme", Columns::collections).table();
+        ASSERT_THAT(carts.key_columns, testing::ElementsAre("tenant_id", "bucket"));
+        const auto table = carts.full_name();
+        int acknowledged = 0, finished = 0;
+        const auto append = [&, began = elapsed()](int number) {
+            Client client(scenario.deployment().contact_points());
+            for (int i = number; i < kClients * kAppends; i += kClients) {
+                std::this_thread::sleep_for(began + Millis(i) - elapsed());
+                const auto row = fmt::format("tenant_id = 'acme' AND bucket = {} AND id = 0", 100 + i);
+                if (client.execute({fmt::format("UPDATE {} SET events = events + [1] WHERE {}", table, row)}))
+                    ++acknowledged;
+            }
+            ++finished;
+        };
+        std::vector<std::future<void>> clients(kClients);
+        for (int number = 0; number < kClients; ++number)
+            clients[number] = std::async(std::launch::async, append, number);
+        double longest_lag = 0;
+        for (; finished < kClients; std::this_thread::sleep_for(Millis(20)))
+            longest_lag = std::max(longest_lag, cli::number(scenario.get("/v1/migrations/acme"), "health/rpo_seconds"));
+        EXPECT_EQ(acknowledged, kClients * kAppends);
+        EXPECT_GT(longest_lag, 0);
+        EXPECT_LT(longest_lag, 1);
+    });
+}
+
+TEST_P(Distance, ARowWithSteadyConditionalWritesIsResynced) {
+    play([](Scenario& scenario) {
+        scenario.begin("acme", Phase::shadow_async);
+        Client client(scenario.deployment().contact_points());
+        for (const auto end = elapsed() + Seconds(20); elapsed() < end; std::this_thread::sleep_for(Millis(20))) {
+            ASSERT_TRUE(
+                client.execute({"INSERT INTO shop.orders (tenant_id, id, n) VALUES ('acme', 99, 1) IF NOT EXISTS"}));
+            ASSERT_TRUE(client.execute({"DELETE FROM shop.orders WHERE tenant_id = 'acme' AND id = 99 IF EXISTS"}));
+        }
+        EXPECT_LT(cli::number(scenario.get("/v1/journal"), "oldest_owed_seconds"), 10);
     });
 }
 

@@ -83,7 +83,13 @@ void Scenario::expect_right_or_refused() {
 void Scenario::change_primary(const std::string& tenant) {
     const bool is_switched = migration(tenant).phase == routing::Phase::target_primary;
     const auto words = is_switched ? Words{"reverse", tenant} : Words{"switch", tenant, "--to", "target_primary"};
-    await("the gates open", Seconds(60), [&] { return deployment().run(words, Seconds(40)).succeeded(); });
+    std::string refusal;
+    await("the gates open", Seconds(60), [&] {
+        const auto result = deployment().run(words, Seconds(40));
+        if (std::exchange(refusal, result.errors) != result.errors && !result.succeeded())
+            world_.history.note(one_line(refusal));
+        return result.succeeded();
+    });
     world_.history.note(fmt::format("$ penumbra {}", fmt::join(words, " ")));
 }
 
