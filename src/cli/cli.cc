@@ -38,6 +38,16 @@ Exit run_verb(std::span<const std::string> args, const Surroundings& around, std
         }) << std::flush;
         return Exit::done;
     }
+    if (args.size() > 1 && args[0] == "help") {
+        std::vector<std::string> words(args.begin() + 1, args.end());
+        words.emplace_back("--help");
+        return run_verb(words, around, out, err);
+    }
+    for (const auto& verb : around.other_verbs) {
+        if (args.empty() || args[0] != verb.name) continue;
+        const std::vector<std::string> words(args.begin() + 1, args.end());
+        if (!verb.takes || verb.takes(words)) return static_cast<Exit>(verb.run(words, out, err));
+    }
     auto parsed = parse_command_line(args, verb_table(), around);
     if (const auto* say = std::get_if<Say>(&parsed)) {
         (say->exit == Exit::done ? out : err) << say->text << std::flush;

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "config/codec.h"
+#include "config/flags.h"
 #include "config/settings_file.h"
 
 namespace penumbra::config {
@@ -151,42 +152,10 @@ Status Registry::read_environment() {
 
 Status Registry::load(const std::vector<std::string>& flags) {
     flags_ = flags;
-    std::vector<std::pair<std::string, std::string>> given;
+    TRY(const auto given, parse_flags(*this, flags));
     std::string file;
-    for (std::size_t i = 0; i < flags.size(); ++i) {
-        std::string_view flag = flags[i];
-        if (!flag.starts_with("--") || flag.size() < 3) {
-            return fail(Errc::invalid_argument,
-                        fmt::format("'{}' is not a flag; settings are given as --name value", flag));
-        }
-        flag.remove_prefix(2);
-        const auto equals = flag.find('=');
-        const auto name = flag.substr(0, equals);
-        if (name != "config" && !named_by(name).setting) {
-            const auto meant = nearest(name);
-            return fail(
-                Errc::invalid_argument,
-                fmt::format("unknown flag --{}{}", name,
-                            meant.empty() ? "; --help lists them all" : fmt::format("; did you mean --{}?", meant)));
-        }
-        std::string value;
-        if (equals != std::string_view::npos) {
-            value = flag.substr(equals + 1);
-        } else if (i + 1 < flags.size() && !flags[i + 1].starts_with("--")) {
-            value = flags[++i];
-        } else if (const auto* setting = find(name); setting && setting->kind() == Codec<bool>::kKind) {
-            value = "on";
-        } else {
-            return fail(Errc::invalid_argument, fmt::format("--{} requires a value: --{} {}", name, name,
-                                                            name == "config"         ? "FILE"
-                                                            : named_by(name).in_file ? "PATH"
-                                                                                     : find(name)->kind()));
-        }
-        if (name == "config") {
-            file = value;
-        } else {
-            given.emplace_back(name, value);
-        }
+    for (const auto& [name, value] : given) {
+        if (name == "config") file = value;
     }
     if (!file.empty()) {
         TRY(const auto text, read_text_file(file));
@@ -194,6 +163,7 @@ Status Registry::load(const std::vector<std::string>& flags) {
     }
     TRY(read_environment());
     for (const auto& [name, value] : given) {
+        if (name == "config") continue;
         if (const auto done = set(name, value, "--" + name); !done) return fail(done.error().in("--" + name));
     }
     return check_required();

@@ -19,6 +19,7 @@
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 #include "config/describe.h"
+#include "config/flags.h"
 #include "control/checks/distance.h"
 #include "etcd/options.h"
 
@@ -46,18 +47,9 @@ constexpr std::string_view kServiceFile = "/etc/penumbra/penumbra.yaml";
 struct InitArguments {
     std::filesystem::path output;  ///< absolute
     bool overwrites = false;
-    std::vector<std::string> flags;  ///< of `penumbra serve`
+    std::vector<std::string> flags;             ///< of `penumbra serve`
+    std::map<std::string, std::string> values;  ///< of these flags, by name
 };
-
-/// The value of the last `--name VALUE` or `--name=VALUE`. Empty if there is none.
-std::string flag_value(const std::vector<std::string>& flags, const std::string& name) {
-    std::string value;
-    for (std::size_t i = 0; i < flags.size(); ++i) {
-        if (flags[i] == name && i + 1 < flags.size()) value = flags[i + 1];
-        if (flags[i].starts_with(name + "=")) value = flags[i].substr(name.size() + 1);
-    }
-    return value;
-}
 
 /// The server may run in another working directory.
 std::string absolute_path(const std::string& path) {
@@ -65,26 +57,24 @@ std::string absolute_path(const std::string& path) {
 }
 
 Result<InitArguments> parse_init_arguments(const std::vector<std::string>& args) {
-    InitArguments parsed;
+    Settings settings;
+    config::Setting<std::filesystem::path> output{settings.registry, "output", "The file to write.", "penumbra.yaml"};
+    config::Setting<bool> overwrite{settings.registry, "overwrite", "Replace existing files.", false};
     // The registry requires these two. An empty value leaves the choice to init.
-    parsed.flags = {"--listen=", "--state="};
-    std::string output = "penumbra.yaml";
-    for (std::size_t i = 0; i < args.size(); ++i) {
-        const auto name = args[i].substr(0, args[i].find('='));
-        if (name == "--config") return fail(Errc::invalid_argument, "init reads no --config; use --output FILE");
-        if (args[i] == "--overwrite") {
-            parsed.overwrites = true;
-        } else if (args[i] == "--output") {
-            ++i;
-            output = i < args.size() && !args[i].starts_with("--") ? args[i] : "";
-        } else if (name == "--output") {
-            output = args[i].substr(name.size() + 1);
-        } else {
-            parsed.flags.push_back(args[i]);
-        }
+    std::vector<std::string> all{"--listen=", "--state="};
+    all.insert(all.end(), args.begin(), args.end());
+    TRY(const auto flags, config::parse_flags(settings.registry, all));
+    InitArguments parsed;
+    for (const auto& [name, value] : flags) {
+        if (name == "config") return fail(Errc::invalid_argument, "init reads no --config; use --output FILE");
+        if (name == output.name() || name == overwrite.name()) continue;
+        parsed.flags.push_back(fmt::format("--{}={}", name, value));
+        parsed.values[name] = value;
     }
-    if (output.empty()) return fail(Errc::invalid_argument, "--output requires a value: --output FILE");
-    parsed.output = absolute_path(output);
+    TRY(settings.registry.load(all));
+    if (output().empty()) return fail(Errc::invalid_argument, "--output requires a value: --output FILE");
+    parsed.output = absolute_path(output());
+    parsed.overwrites = overwrite();
     return parsed;
 }
 
@@ -109,7 +99,7 @@ FileTexts compose_files(const Settings& settings, const Proposal& proposal, cons
             if (value.empty()) continue;
             name += "-file";
             const bool has_file = setting->origin() == "--" + name;
-            const auto file = has_file ? absolute_path(flag_value(arguments.flags, "--" + name))
+            const auto file = has_file ? absolute_path(arguments.values.at(name))
                                        : (arguments.output.parent_path() / setting->name()).string();
             if (!has_file) files[file] = value + "\n";
             value = file;

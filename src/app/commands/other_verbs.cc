@@ -1,10 +1,16 @@
 #include "app/commands/other_verbs.h"
 
 #include <algorithm>
+#include <iostream>
 #include <string>
 #include <string_view>
 
+#include "app/commands/config_command.h"
+#include "app/commands/init_command.h"
+#include "app/commands/journal_command.h"
+#include "app/commands/state_command.h"
 #include "app/settings/settings.h"
+#include "kube/command.h"
 
 namespace penumbra::app {
 
@@ -41,9 +47,23 @@ std::vector<DeclaredOption> settings() {
     return options;
 }
 
+using Words = std::vector<std::string>;
+
+int convert_manifests(const Words& words, std::ostream& out, std::ostream& err) {
+    return kube::run_convert(std::vector<std::string_view>(words.begin(), words.end()), std::cin, out, err);
+}
+
+int plan_capacity(const Words& words, std::ostream& out, std::ostream& err) {
+    return kube::run_plan(std::vector<std::string_view>(words.begin(), words.end()), std::cin, out, err);
+}
+
 }  // namespace
 
-std::vector<cli::OtherVerb> other_verbs() {
+std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay) {
+    const auto journal = [replay = std::move(replay)](const Words& words, std::ostream& out, std::ostream& err) {
+        const bool is_replay = !words.empty() && words[0] == "replay" && !wants_help(words);
+        return is_replay ? replay({words.begin() + 1, words.end()}, out, err) : run_journal(words, out, err);
+    };
     const auto flags = settings();
     const std::vector<DeclaredOption> state{{{"--state"}, "DIR", {}, "The state directory of a stopped server"}};
     const DeclaredOption place{{"--state"}, "DIR or etcd://...", {}, "The server's --state"};
@@ -54,22 +74,27 @@ std::vector<cli::OtherVerb> other_verbs() {
     return {
         {"init",
          "read both clusters and write a settings file",
-         {{"init", "", "Read both clusters and write a settings file", "", init_flags}}},
+         {{"init", "", "Read both clusters and write a settings file", "", init_flags}},
+         run_init},
         {"serve",
          "run the proxy and its admin API until SIGTERM",
-         {{"serve", "", "Run the proxy and its admin API until SIGTERM", "", flags}}},
+         {{"serve", "", "Run the proxy and its admin API until SIGTERM", "", flags}},
+         std::move(serve)},
         {"config",
          "validate, show and explain settings",
          {{"config check", "FILE", "Validate names, values, files and addresses", "", flags, kFiles},
           {"config show", "[FILE]", "Print values with their origin", "", flags, kFiles},
           {"config explain", "KEY", "Describe one setting", "", {}},
           {"config example", "", "Print a commented file with every setting", "", {}},
-          {"config reference", "", "Print every setting as Markdown", "", {}}}},
+          {"config reference", "", "Print every setting as Markdown", "", {}}},
+         run_config},
         {"journal",
          "verify, dump and replay the journal of a stopped server",
          {{"journal verify", "", "Verify the checksums of the journal", "", state},
           {"journal dump", "", "Print pending writes, one JSON object per line", "", state},
-          {"journal replay", "", "Replay pending writes without serving applications, then exit", "", flags}}},
+          {"journal replay", "", "Replay pending writes without serving applications, then exit", "", flags}},
+         journal,
+         is_offline},
         {"state",
          "back up, restore, rebuild or move the stored state",
          {{"state move",
@@ -96,13 +121,16 @@ std::vector<cli::OtherVerb> other_verbs() {
            "",
            "Refill an older or empty etcd from the proxies' disks",
            "",
-           {place, data, {{"--force"}, "", {}, "Rebuild although a safety check fails"}}}}},
+           {place, data, {{"--force"}, "", {}, "Rebuild although a safety check fails"}}}},
+         run_state},
         {"convert",
          "convert operator manifests between Cassandra and ScyllaDB",
-         {{"convert", "FILE", "Convert operator manifests between Cassandra and ScyllaDB", "", {}, kFiles}}},
+         {{"convert", "FILE", "Convert operator manifests between Cassandra and ScyllaDB", "", {}, kFiles}},
+         convert_manifests},
         {"plan",
          "estimate nodes, instance types and cost of a move",
-         {{"plan", "[FILE]", "Estimate nodes, instance types and cost of a move", "", {}, kFiles}}},
+         {{"plan", "[FILE]", "Estimate nodes, instance types and cost of a move", "", {}, kFiles}},
+         plan_capacity},
     };
 }
 

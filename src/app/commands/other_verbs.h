@@ -6,7 +6,9 @@
 
 namespace penumbra::app {
 
-/// What main runs itself, with its options: for `penumbra --help`, completion and the man page.
-std::vector<cli::OtherVerb> other_verbs();
+using VerbHandler = decltype(cli::OtherVerb::run);
+
+/// The table of the verbs that need no admin API. The two that start a server come from main.
+std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay);
 
 }  // namespace penumbra::app

@@ -16,6 +16,7 @@
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 #include "config/codec.h"
+#include "config/registry.h"
 
 namespace penumbra::cli {
 
@@ -82,27 +83,12 @@ std::string overview(std::span<const VerbRow> verbs, const Surroundings& around)
     return out;
 }
 
-std::size_t edit_distance(std::string_view a, std::string_view b) {
-    std::vector<std::size_t> row(b.size() + 1);
-    for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
-    for (std::size_t i = 1; i <= a.size(); ++i) {
-        std::size_t diagonal = row[0];
-        row[0] = i;
-        for (std::size_t j = 1; j <= b.size(); ++j) {
-            const auto above = row[j];
-            row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
-            diagonal = above;
-        }
-    }
-    return row[b.size()];
-}
-
 /// " Did you mean `switch`?", or nothing.
 std::string suggestion(std::string_view typed, std::vector<std::string> known) {
     const auto nearest = std::min_element(known.begin(), known.end(), [&](const auto& a, const auto& b) {
-        return edit_distance(typed, a) < edit_distance(typed, b);
+        return config::edit_distance(typed, a) < config::edit_distance(typed, b);
     });
-    if (nearest == known.end() || edit_distance(typed, *nearest) > 2) return "";
+    if (nearest == known.end() || config::edit_distance(typed, *nearest) > 2) return "";
     return fmt::format(" Did you mean `{}`?", *nearest);
 }
 
@@ -127,7 +113,7 @@ class Parser {
 
     std::variant<Command, Say> parse(std::span<const std::string> args) {
         if (args.empty()) return Say{Exit::usage, overview(verbs_, around_)};
-        if (args.front() == "help") return help_for(args.subspan(1));
+        if (args.front() == "help") return Say{Exit::done, overview(verbs_, around_)};
         std::vector<std::string> reversed(args.rbegin(), args.rend());
         try {
             app_.parse(std::move(reversed));
@@ -318,13 +304,6 @@ class Parser {
         if (group == "undo") return "Values that a repair removed";
         if (group == "rejected") return "Writes that a cluster rejected";
         return "Compare and copy schemas, and report schema changes";
-    }
-
-    std::variant<Command, Say> help_for(std::span<const std::string> words) {
-        if (words.empty()) return Say{Exit::done, overview(verbs_, around_)};
-        std::vector<std::string> args(words.begin(), words.end());
-        args.push_back("--help");
-        return parse(args);
     }
 
     void declare_common(CLI::App& app, const std::vector<std::string>& formats = {"table", "json"}) {

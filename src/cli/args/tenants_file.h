@@ -46,7 +46,7 @@ class TenantsFile {
     Result<std::vector<ListedTenant>> listed(std::string_view column) const;
 
     std::string path_;
-    std::vector<Line> lines_;  ///< trimmed, without empty lines and comments
+    std::vector<Line> lines_;      ///< trimmed, without empty lines and comments
     std::vector<Line> all_lines_;  ///< with them, because they may be part of a quoted value
 };
 

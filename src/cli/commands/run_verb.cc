@@ -411,12 +411,12 @@ class RolloutRun {
 
     Session& self_;
     const Command& command_;
-    std::vector<std::string> names_;      ///< of existing migrations
-    std::vector<std::string> new_names_;  ///< that --create has checked
+    std::vector<std::string> names_;       ///< of existing migrations
+    std::vector<std::string> new_names_;   ///< that --create has checked
     std::vector<std::string> repurposed_;  ///< whose purpose differs from --purpose
     std::set<std::string> without_tenants_;
-    json::value plan_;                    ///< the rollout as it was created, with its waves
-    json::value rollout_;                 ///< as it was seen last
+    json::value plan_;     ///< the rollout as it was created, with its waves
+    json::value rollout_;  ///< as it was seen last
 };
 
 }  // namespace

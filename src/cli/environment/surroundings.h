@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <iosfwd>
 #include <string>
 #include <vector>
@@ -32,11 +33,15 @@ struct Terminal {
     static Terminal detect();
 };
 
-/// A verb that main runs itself (serve, convert, plan): here only for `penumbra --help`, completion and the man page.
+/// The row of a verb that needs no admin API, such as serve, convert or plan.
 struct OtherVerb {
     std::string name;
     std::string summary;
     std::vector<DeclaredVerb> parts{};  ///< its own verbs and options; empty: neither
+    /// Gets the words after the name, and returns the exit status.
+    std::function<int(const std::vector<std::string>&, std::ostream& out, std::ostream& err)> run{};
+    /// If set, the row takes only some command lines, and leaves the others to the verbs of the admin API.
+    bool (*takes)(const std::vector<std::string>&) = nullptr;
 };
 
 /// What goes with an admin address that begins with https://.
