@@ -4,6 +4,10 @@
 #include <ranges>
 #include <thread>
 
+#include <fmt/format.h>
+
+#include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
@@ -110,6 +114,51 @@ void lose_all_and_restore(World& world, Dice& dice) {
     confirm_phases(world, before);
 }
 
+bool survives_site_loss(const MigrationView& migration) {
+    return routing::waits_for_shadow(migration.phase) && migration.sync == "in_step" && migration.pending == 0;
+}
+
+/// Writes that are dated outside the shadowing may be exposed, and a rollout would outdate the backup.
+bool can_lose_site(World& world) {
+    return is_settled(world) && !world.deployment.is_in_etcd() && world.disturbances.was_calm_since(elapsed()) &&
+           !world.features.has(Feature::old_timestamps) && !world.features.has(Feature::future_timestamps) &&
+           !world.view.has_running_rollout() && std::ranges::any_of(world.view.migrations, survives_site_loss);
+}
+
+/// A cluster, the proxy and its disk go at once, while the application writes. The operator follows the runbook.
+void lose_site(World& world, Dice& dice) {
+    const auto lost = dice.pick(routing::kSides);
+    const auto survivor = std::string(to_string(other(lost)));
+    back_up(world, dice);
+    std::this_thread::sleep_for(dice.between(Nanos(0), Millis(20) + 4 * world.round_trip));
+    world.history.note(fmt::format("the site of the {} is lost with Penumbra's host", to_string(lost)));
+    world.disturbances.begin({.subject = "penumbra", .end = [] {}, .stalls_proxy = true});
+    world.disturbances.mark_for_good();
+    world.change_links(other(lost), network::reset);  // What is on the link is lost, too.
+    world.deployment.proxies().front().host.lose_disk();
+    world.site(lost).abandon();
+    world.retired = lost;
+    world.only_copies.clear();
+    std::vector<Partition*> promised;
+    for (auto* partition : world.application.tables.partitions()) {
+        if (const auto* const owner = world.owner_of(*partition); owner && survives_site_loss(*owner)) {
+            promised.push_back(partition);
+        } else if (world.authority_of(*partition) == lost) {
+            world.excuse(*partition, "its authority and the journal are lost");
+        }
+    }
+
+    world.command(state_command(world, "restore", {"--from", backup_file()}));
+    world.deployment.start_all();
+    std::this_thread::sleep_for(Seconds(5));
+    world.command({"failover", "--all", "--to", survivor});
+    for (auto* partition : promised) {
+        if (!partition->is_excused && !world.session.read(*partition, dice))
+            world.history.violate(
+                {"no_recovery", fmt::format("the {} does not serve {}", survivor, partition->name())});
+    }
+}
+
 void roll_back_etcd(World& world, Dice& /*dice*/) {
     auto& deployment = world.deployment;
     world.history.note("etcd returns from a snapshot");
@@ -159,6 +208,7 @@ Steps state_steps() {
     return {
         {"state_backup", 30, 12, can_back_up, back_up, {"state backup"}},
         {"state_restore", 100, 10, can_restore, lose_all_and_restore, {"state restore"}},
+        {"site_lost", 15, 10, can_lose_site, lose_site, {"state restore"}},
         {"etcd_snapshot", 30, 6, is_in_etcd, snapshot},
         {"state_rebuild", 100, 6, has_snapshot, roll_back_etcd, {"state rebuild"}},
         {"state_move", 12, 4, is_single, move, {"state move"}},
