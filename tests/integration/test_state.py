@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import subprocess
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -14,10 +15,11 @@ from typing import Any
 
 import pytest
 import support
+from far_link import far_link
 from load import TABLE, Load
 from members import Etcd
 from support import CassandraCluster, CommandFailed, Penumbra, eventually
-from test_phases import bring_to, change, create, phase_of
+from test_phases import assert_equal, bring_to, change, create, phase_of
 
 OLDER = Path(before) if (before := os.environ.get("PENUMBRA_BIN_BEFORE")) else None
 FOLLOWING = (None, OLDER, None) if OLDER else (None,)
@@ -110,7 +112,7 @@ def test_releases_take_turns_on_one_state(proxy: Single, keyspace: str) -> None:
         change(proxy, f"tenant{turn}", "reverse")
 
 
-def test_what_the_last_release_has_not_proven_is_verified_in_the_background(
+def test_what_an_earlier_release_has_not_proven_is_verified_in_the_background(
     proxy: Single, keyspace: str, connect: Callable[..., Any]
 ) -> None:
     tenants = {phase: uuid.uuid4() for phase in ("shadow_async", "shadow_sync", "target_primary", "target_only")}
@@ -145,3 +147,44 @@ def test_each_release_resumes_the_copy_of_the_other(proxy: Single, keyspace: str
         assert (resumed["state"], resumed["pace"]["rows_per_second"]) == ("running", 1)
         eventually(lambda job=job: proxy.http("POST", f"{job}/pace", {"rows_per_second": 0})[0] == 200, "the copy runs")
         eventually(lambda job=job: proxy.http("GET", job)[1]["state"] == "done", "the copy ends")
+
+
+@pytest.mark.parametrize("proxy", ["directory"], indirect=True)
+def test_the_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspace, connect, source, target) -> None:
+    tenant = uuid.uuid4()
+    with far_link(f"{support.NET}.12:9042", target.contact_point, 0) as link:
+        proxy.program, proxy.flags = OLDER, ("--target", link.listen)
+        create(proxy.start(), "acme", tenant, keyspace)
+        bring_to(proxy, "acme", "shadow_sync")
+        session = connect(proxy)
+        link.set(None)
+        with Load(session, keyspace, [tenant]) as load:
+            load.more(200)
+        proxy.stop()
+    proxy.program, proxy.flags = None, ()
+    assert proxy.cli("journal", "dump", *proxy.place).count("\n") > 20
+    assert_equal(proxy.start(), source, target, keyspace, tenant)
+    assert not load.wrong_on(connect(target), tenant)
+
+
+@pytest.mark.parametrize("proxy", ["directory"], indirect=True)
+def test_the_backup_of_an_earlier_release_is_restored(proxy: Single, keyspace, connect, tmp_path: Path) -> None:
+    tenants = {phase: uuid.uuid4() for phase in ("shadow_sync", "target_primary", "target_only")}
+    backup = str(tmp_path / "backup")
+    proxy.program = OLDER
+    with Load(connect(proxy.start()), keyspace, tenants.values()) as load:
+        load.more(200)
+    for phase, tenant in tenants.items():
+        create(proxy, phase, tenant, keyspace)
+        bring_to(proxy, phase, phase)
+    subprocess.run([OLDER or support.binary(), "state", "backup", *proxy.place, "--to", backup], check=True)
+    proxy.stop()
+    shutil.rmtree(proxy.state)
+    proxy.program = None
+    assert "restored 3 migrations" in proxy.cli("state", "restore", *proxy.place, "--from", backup)
+    session = connect(proxy.start())
+    for phase, tenant in tenants.items():
+        path = f"/v1/migrations/{phase}"
+        eventually(lambda path=path: proxy.http("GET", path)[1]["health"]["served"], "a verify confirms the phase", 60)
+        assert phase_of(proxy, phase) == phase
+        assert not load.wrong_on(session, tenant)

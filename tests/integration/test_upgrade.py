@@ -2,7 +2,7 @@
 
 The lead goes from the old program to the new one, back, and to the new one again.
 
-PENUMBRA_BIN_BEFORE   the program that the proxies run at first; `./test --only upgrade` builds that of the last
+PENUMBRA_BIN_BEFORE   the program that the proxies run at first; `./test --only upgrade` builds that of each
                       release. Without it all run the present one, so that the test is of a rolling restart.
 """
 
