@@ -318,7 +318,7 @@ def test_schema_copy_fits_limits_and_enforced_tablets(source, target, keyspace, 
         "compression = {'class': 'LZ4Compressor', 'chunk_length_in_kb': 256}",
         timeout=60,
     )
-    with support.scylla_shim(target, support.SPARE_SHIM_ADDRESS, "--profile", "2026", "--enforce-tablets") as shown:
+    with support.scylla_shim(target, support.SPARE_SHIM_ADDRESS, "--profile", "2026", "--tablets=enforced") as shown:
         process = penumbra(target=shown)
         assert "tablets require NetworkTopologyStrategy" in process.cli("schema", "copy", "--dry-run")
         process.cli("schema", "copy")
@@ -352,3 +352,32 @@ def test_json_with_statics_is_resynced_and_closes_the_gate(source, target, keysp
     process.cli("verify", "acme")
     with pytest.raises(CommandFailed, match="ignores static columns"):
         process.cli("switch", "acme", "--to", "target_primary")
+
+
+@MOVES_WITH_CASSANDRA
+def test_a_list_arrives_in_order_with_the_ttl_of_each_element(cassandra, target, keyspace, scylla, penumbra, connect):
+    shown = scylla(target)
+    old, new, behind = connect(cassandra), connect(shown), connect(target)
+    create_keyspace(old, keyspace)
+    old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, l list<text>, {PRIMARY_KEY})", timeout=60)
+    process = penumbra(source=cassandra, target=shown)
+    process.cli("schema", "copy")
+    # The elements are too large to share a batch.
+    elements, ttls = [letter * 600_000 for letter in "abc"], [9000, 5000, 9000]
+
+    def append_each(session, tenant):
+        using = f"USING TTL ? AND TIMESTAMP {LAST_YEAR}"
+        append = session.prepare(f"UPDATE {keyspace}.a {using} SET l = l + ? WHERE system_domain_id = ? AND k = 1")
+        for element, ttl in zip(elements, ttls, strict=True):
+            session.execute(append, (ttl, [element], tenant))
+
+    def on_target(tenant):
+        values, lives = behind.execute(f"SELECT l, ttl(l) FROM {keyspace}.a WHERE system_domain_id = {tenant}").one()
+        return [(value[0], round(life, -3)) for value, life in zip(values, lives, strict=True)]
+
+    append_each(new, NEIGHBOUR)
+    assert on_target(NEIGHBOUR) == [("a", 9000)]
+    append_each(old, TENANT)
+    process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*")
+    process.cli("run", "acme")
+    assert on_target(TENANT) == [("a", 9000), ("b", 5000), ("c", 9000)]

@@ -1,4 +1,4 @@
-"""The shim is what it says: the requests recorded on a real ScyllaDB 5.2.18, sent to it, get the recorded answers."""
+"""The shim is what it says: the requests recorded on ScyllaDB 5.2.18 and 2026.2.5, sent to it, get the recorded answers."""
 
 from __future__ import annotations
 
@@ -14,35 +14,38 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 import support  # noqa: E402
-from scylla_shim.expected import EXPECTED  # noqa: E402
+from scylla_shim.expected import expected  # noqa: E402
 from scylla_shim.replay import Step, replay  # noqa: E402
 from scylla_shim.server import Manners, Shim  # noqa: E402
 from support import CassandraCluster  # noqa: E402
 
 RECORDINGS = Path(__file__).resolve().parents[1] / "recordings" / "recordings.tar.xz"
-RECORDED_AT = 1_795_344_604.0  # seconds: what was three days ahead then is so in the replay
+# Seconds. What was three days ahead then is so in the replay.
+RECORDED_AT = {"5.2": 1_795_344_604.0, "2026.2": 1_798_300_000.0}
 
 
-def recording(scenario: str) -> list[str]:
+def recording(release: str, scenario: str) -> list[str]:
     with tarfile.open(RECORDINGS) as archive:
-        return archive.extractfile(f"scylla-5.2/{scenario}.jsonl").read().decode().splitlines()
+        return archive.extractfile(f"scylla-{release}/{scenario}.jsonl").read().decode().splitlines()
 
 
-async def _replayed(scenario: str, cluster: CassandraCluster) -> list[Step]:
+async def _replayed(release: str, scenario: str, cluster: CassandraCluster) -> list[Step]:
     host, _, port = cluster.inside.rpartition(":")
-    shim = Shim(Manners((host, int(port)), shard_aware_port=19042, shuffle=False, clock=lambda: RECORDED_AT))
+    shim = Shim(Manners((host, int(port)), shard_aware_port=19042, shuffle=False, clock=lambda: RECORDED_AT[release],
+                        profile=release.replace("2026.2", "2026"), tablets="disabled"))
     listening = await shim.listen("127.0.0.1", 0)
     try:
-        return await replay(recording(scenario), "127.0.0.1", listening)
+        return await replay(recording(release, scenario), "127.0.0.1", listening)
     finally:
         await shim.close()
 
 
 @pytest.mark.parametrize("scenario", ["handshake", "connect", "prepared", "conditional", "errors"])
-def test_it_answers_as_recorded(scenario: str, source: CassandraCluster) -> None:
-    steps = asyncio.run(_replayed(scenario, source))
+@pytest.mark.parametrize("release", RECORDED_AT)
+def test_it_answers_as_recorded(release: str, scenario: str, source: CassandraCluster) -> None:
+    steps = asyncio.run(_replayed(release, scenario, source))
     assert len(steps) > 150
-    rules = [(re.compile(rule), reason) for rule, reason in EXPECTED[scenario]]
+    rules = [(re.compile(rule), reason) for rule, reason in expected(release, scenario)]
     unexpected, used = [], set()
     # Whether a keyspace of an earlier run was there to be dropped says nothing.
     for step in (s for s in steps if s.differs and not s.cql.startswith("DROP KEYSPACE IF EXISTS")):

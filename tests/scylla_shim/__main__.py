@@ -30,7 +30,7 @@ async def _run(arguments: argparse.Namespace) -> None:
                         arguments.empty_pages, not arguments.in_order, arguments.seed,
                         {arguments.backend[0]: host, **dict(arguments.peer)},
                         profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature),
-                        enforces_tablets=arguments.enforce_tablets))
+                        tablets=arguments.tablets))
     await shim.listen(host, port)
     if arguments.shard_aware_port is not None and not arguments.closed_shard_port:
         await shim.listen(host, arguments.shard_aware_port)
@@ -49,7 +49,8 @@ def main() -> None:
     parser.add_argument("--profile", choices=("5.2", "2026"), default="5.2", help="the release of ScyllaDB")
     parser.add_argument("--disable-feature", action="append", default=[], metavar="NAME",
                         help="a feature that the profile 2026 does not announce")
-    parser.add_argument("--enforce-tablets", action="store_true", help="the profile 2026 refuses keyspaces with vnodes")
+    parser.add_argument("--tablets", choices=("enabled", "disabled", "enforced"), default="enabled",
+                        help="tablets_mode_for_new_keyspaces of the profile 2026")
     parser.add_argument("--shards", type=int, default=1)
     parser.add_argument("--shard-aware-port", type=int, help="a port where the source port chooses the shard")
     parser.add_argument("--closed-shard-port", action="store_true",

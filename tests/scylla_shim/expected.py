@@ -15,7 +15,6 @@ EXPECTED: dict[str, list[tuple[str, str]]] = {
     ],
     "prepared": [
         (r" IN \(\?, \?\)| IN \? |\(c, d\) > \(\?, \?\)|\(c, d\) IN", _NAMES),
-        (r"SELECT k, \? FROM t|\(int\) \? AS x", "Cassandra 4.1 takes casts and markers among the selectors"),
         (r"INSERT INTO t JSON", "a JSON marker belongs to no table on ScyllaDB"),
         (r"CREATE ROLE|LIST ROLES|GRANT SELECT", "what is forbidden is refused at PREPARE by Cassandra, at EXECUTE by ScyllaDB"),
         (r"DESCRIBE TABLES", "DESCRIBE has no metadata when prepared on Cassandra"),
@@ -26,7 +25,6 @@ EXPECTED: dict[str, list[tuple[str, str]]] = {
         (r"IF NOT EXISTS; UPDATE .* IF EXISTS", "refused by Cassandra for one row"),
         (r"serial range read", "a serial read of several partitions is refused by ScyllaDB alone"),
         (r"conditional/191|sum\(n\)", "increments after the deletion of a row are lost on ScyllaDB, seen again on Cassandra"),
-        (r"cast\(n AS text\)", "casts have other names"),
     ],
     "errors": [
         (r"FUNCTION fail|SELECT fail", "functions are Java on Cassandra, Lua on ScyllaDB"),
@@ -35,3 +33,21 @@ EXPECTED: dict[str, list[tuple[str, str]]] = {
         (r"RF 3 on one node|RF 3, LWT", "Cassandra counts replicas by replication factor, ScyllaDB those that exist"),
     ],
 }
+
+ONLY_5_2 = {
+    "prepared": [(r"SELECT k, \? FROM t|\(int\) \? AS x", "Cassandra 4.1 takes casts and markers among the selectors")],
+    "conditional": [(r"cast\(n AS text\)", "casts have other names")],
+}
+ONLY_2026: dict[str, list[tuple[str, str]]] = {
+    "handshake": [(r"REGISTER a type of newer servers", "Cassandra has no such event")],
+    "connect": [
+        (r"system\.(tablets|cdc_timestamps)", _TABLES),
+        (r"system_auth\.roles", "the roles stay where Cassandra has them"),
+    ],
+    "prepared": [(r"IF l\[\?\]", "an index in a condition has Cassandra's name")],
+    "conditional": [(r"IF l\[null\]|conditional/110", "Cassandra refuses a null as an index, and as the list of IN")],
+}
+
+
+def expected(release: str, scenario: str) -> list[tuple[str, str]]:
+    return EXPECTED[scenario] + (ONLY_2026 if release == "2026.2" else ONLY_5_2).get(scenario, [])

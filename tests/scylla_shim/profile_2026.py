@@ -1,5 +1,4 @@
-"""What ScyllaDB 2026.2 does differently from 5.2. Nothing here was recorded: each rule names its file in ScyllaDB's
-branch-2026.2.
+"""What ScyllaDB 2026.2 does differently from 5.2. A rule names its recording, or its file in ScyllaDB's branch-2026.2.
 
 The options that Cassandra lacks are kept in the table's comment there, so that they change the schema version.
 """
@@ -15,6 +14,7 @@ from dataclasses import dataclass, field
 
 from . import ddl, wire
 from .backend import Backend, Catalog
+from .columns import TABLES
 from .cql import Statement, Token, quoted
 from .wire import CONFIG_ERROR, INVALID, SERVER_ERROR, Column, Options, Refused, Rows, type_code
 
@@ -59,8 +59,12 @@ _STAND_INS = {
     "system.clients": "system_views.clients",
 }
 _MARK = " scylla:"
-# db/schema_tables.cc: what 5.2 lacks
-COLUMNS = {"system_schema.keyspaces": {"replication_v2": "map<text,text>"}}
+# connect/012, connect/049: the tables whose columns differ from those of 5.2
+COLUMNS = {
+    "system.local": {name: kind for name, kind in TABLES["system.local"].items() if name != "thrift_version"},
+    "system_schema.keyspaces": {"keyspace_name": "text", "durable_writes": "boolean"}
+    | dict.fromkeys(("next_replication", "replication", "replication_v2"), "map<text,text>"),
+}
 _RACK_LIST = re.compile(r"'([^']+)' : \[([^]]*)]")
 
 
@@ -147,8 +151,8 @@ async def _create_log(backend: Backend, keyspace: str, table: str) -> None:
 class Profile2026:
     """One for each node."""
 
-    def __init__(self, catalog: Catalog, disabled: frozenset[str], enforces_tablets: bool = False) -> None:
-        self._enforces_tablets = enforces_tablets
+    def __init__(self, catalog: Catalog, disabled: frozenset[str], tablets_mode: str = "enabled") -> None:
+        self._tablets_mode = tablets_mode
         self.features = FEATURES - disabled
         self._catalog = catalog
         self._tablets: set[str] = set()
@@ -230,9 +234,10 @@ class Profile2026:
         """cql3/statements/ks_prop_defs.cc: as_ks_metadata gives every strategy tablets by default."""
         _, name, _ = _object_name(statement.tokens, None)
         head, options = ddl.split_options(statement)
-        has_tablets = (ddl.text_map(options.pop("tablets", [])) or {}).get("enabled") != "false"
+        chosen = (ddl.text_map(options.pop("tablets", [])) or {}).get("enabled")
+        has_tablets = chosen == "true" if chosen else self._tablets_mode != "disabled"
         replication = " ".join(token.text for token in options["replication"])
-        if self._enforces_tablets and not has_tablets:
+        if self._tablets_mode == "enforced" and not has_tablets:
             raise Refused(CONFIG_ERROR, "Cannot disable tablets for keyspace since tablets are enforced")
         if has_tablets and "SimpleStrategy" in replication:
             raise Refused(CONFIG_ERROR, "SimpleStrategy doesn't support tablet replication")
@@ -270,7 +275,7 @@ class Profile2026:
             return fixed(f"SELECT id FROM {_STAND_INS[name]} LIMIT 1", {"version": "text"}, [[VERSION.encode()]])
         if name == "system.config":
             # Penumbra asks for the value of tablets_mode_for_new_keyspaces, or for all names with their values.
-            mode = b'"enforced"' if self._enforces_tablets else b'"enabled"'
+            mode = json.dumps(self._tablets_mode).encode()
             row = {"name": b"tablets_mode_for_new_keyspaces", "value": mode}
             wanted = [selector[0].name for selector in statement.selectors if selector[0].name in row] or list(row)
             return fixed("SELECT key FROM system.local", dict.fromkeys(wanted, "text"), [[row[one] for one in wanted]])

@@ -1,7 +1,7 @@
 """Sends a recording's requests to a server and says where its answers are not those of the recording.
 
 Answers are compared decoded: kind, columns with types, rows, ids, error codes. Not compared are the words of errors, what
-a clock or a node makes (uuids, write times, addresses, the rows of system tables) and the length of paging states.
+a clock or a node makes (uuids, write times, addresses, shards, the rows of system tables) and the length of paging states.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def decode(frame: bytes, codec: str) -> Any:
         keys = []
         for _ in range(read.u16()):
             keys.append((read.string(), [read.string() for _ in range(read.u16())]))
-        return (*head, sorted(keys))
+        return (*head, sorted((key, "#" if key in ("SCYLLA_SHARD", "SCYLLA_NR_SHARDS") else said) for key, said in keys))
     if answer.kind == wire.ROWS:
         return (*head, _rows(Rows.read(message)))
     if answer.kind == wire.PREPARED:

@@ -68,6 +68,16 @@ def _state_from(state: bytes) -> tuple[int, bytes]:
     return body.u8(), body.short_bytes()
 
 
+def _timestamp_of(statement: Statement, values: list[bytes | int | None], options: Options) -> int | None:
+    timestamp = options.timestamp
+    for term in statement.timestamps:
+        if not term.markers:
+            timestamp = int(term.text) if term.text.lstrip("-").isdigit() else timestamp
+        elif term.markers[0] < len(values) and isinstance(given := values[term.markers[0]], bytes):
+            timestamp = int.from_bytes(given, "big", signed=True)
+    return timestamp
+
+
 def _edit_document(inserted: json_statics.JsonInsert, options: Options) -> None:
     if inserted.is_bound and options.values and isinstance(given := options.values[0], bytes):
         options.values = [inserted.document(given.decode()).encode(), *options.values[1:]]
@@ -166,7 +176,7 @@ class Session:
 
     async def _refuse_mutation(self, one: Mutation, keyspace: str | None) -> None:
         where = one.keyspace or keyspace
-        if one.nested_condition is not None:
+        if one.nested_condition is not None and not self._shim.profile:
             raise Refused(SYNTAX_ERROR, f"line 1:{one.nested_condition} no viable alternative at input '.'")
         if where in ("system", "system_schema"):
             raise Refused(wire.UNAUTHORIZED, f"{where} keyspace is not user-modifiable.")
@@ -216,11 +226,7 @@ class Session:
                                 options: Options) -> None:
         if self._shim.profile is None or not statement.mutations:
             return
-        timestamp = options.timestamp
-        for term in statement.timestamps:
-            given = values[term.markers[0]] if term.markers else None
-            timestamp = int.from_bytes(given, "big", signed=True) if isinstance(given, bytes) else \
-                timestamp if term.markers else int(term.text)
+        timestamp = _timestamp_of(statement, values, options)
         for one in statement.mutations:
             await self._shim.profile.check_timestamp(self._backend, one.keyspace or keyspace or "", one.table, timestamp)
 
@@ -420,12 +426,12 @@ class Session:
         slots, names = _slots(statement, binds)
         keys = got.keys
         if len(names) < len(binds):
-            keys = [] if statement.verb == "select" else [slots[k] for k in keys]
+            keys = [] if statement.verb == "select" and not self._shim.profile else [slots[k] for k in keys]
             binds = [binds[slots.index(i)] for i in range(len(names))]
         elif statement.timeout_marker is not None:
             keys = [k + (k >= statement.timeout_marker) for k in keys]
         got.keys = keys
-        got.binds = [_named(c) for c in binds]
+        got.binds = [_named(c, self._shim.profile is not None) for c in binds]
         got.result = shown.columns if shown is not None else plan.columns if plan is not None else got.result
         got.id = hashlib.md5(((keyspace or "") + text).encode()).digest()
         made = Prepared(got.id, statement, keyspace, id_behind, got, slots, plan, shown, [c.name for c in got.binds], shards)
@@ -467,6 +473,9 @@ class Session:
         if one.json:
             _edit_document(one.json, options)
         await self._refuse_timestamp(one.statement, one.keyspace, [values[s] for s in one.slots], options)
+        if self._shim.profile:
+            timestamp = _timestamp_of(one.statement, [values[s] for s in one.slots], options)
+            options.values = self._shim.list_cells.without_repeats(one.statement, one.answer.binds, options.values, timestamp)
         shown = one.system
         if isinstance(shown, ElementSelect):
             shown = replace(shown, keys=options.values[:len(shown.parts)])
@@ -578,9 +587,11 @@ def _beyond_grammar(selector: list[Token], count: int) -> bool:
                for token in selector)
 
 
-def _named(column: Column) -> Column:
-    """Markers that 5.2 calls otherwise."""
+def _named(column: Column, is_2026: bool) -> Column:
+    """Markers that ScyllaDB calls otherwise."""
     name = {"[per_partition_limit]": "[limit]", "[json]": ""}.get(column.name, column.name)
+    if is_2026 and name.startswith("in("):  # connect/184
+        name = "IN" + name[2:]
     return column if name == column.name else Column(column.keyspace, column.table, name, column.type)
 
 

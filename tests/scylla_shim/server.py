@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from . import wire
 from .backend import Backend, BackendGone, Catalog, start
+from .list_cells import ListCells
 from .profile_2026 import Profile2026
 from .requests import Prepared, Session
 from .wire import (EVENT, OPTIONS, PROTOCOL_ERROR, READY, STARTUP, SUPPORTED, In, Refused)
@@ -37,7 +38,7 @@ class Manners:
     clock: Callable[[], float] = time.time                   # seconds
     profile: str = "5.2"
     disabled_features: frozenset[str] = frozenset()          # of the profile 2026
-    enforces_tablets: bool = False                           # the same
+    tablets: str = "enabled"                                 # the same
 
 
 class Shim:
@@ -46,13 +47,14 @@ class Shim:
     def __init__(self, manners: Manners) -> None:
         self.manners = manners
         self.catalog = Catalog()
-        self.profile = (Profile2026(self.catalog, manners.disabled_features, manners.enforces_tablets)
+        self.profile = (Profile2026(self.catalog, manners.disabled_features, manners.tablets)
                         if manners.profile == "2026" else None)
         self.prepared: OrderedDict[bytes, Prepared] = OrderedDict()
         self.partitions: dict[tuple[object, ...], asyncio.Lock] = {}
         self.random = random.Random(manners.seed)
         self.pages = 0
         self.shards: set[tuple[str, int, bytes]] = set()  # of counters, that are there
+        self.list_cells = ListCells()
         self._servers: list[asyncio.Server] = []
         self._clients: set[Client] = set()
         self._accepted = 0
@@ -96,6 +98,8 @@ class Shim:
             "SCYLLA_SHARDING_ALGORITHM": ["biased-token-round-robin"], "SCYLLA_SHARDING_IGNORE_MSB": ["12"]}
         if self.manners.shard_aware_port is not None:
             said["SCYLLA_SHARD_AWARE_PORT"] = [str(self.manners.shard_aware_port)]
+        if self.profile:  # handshake/001
+            said |= {name: [""] for name in ("CLIENT_OPTIONS", "SCYLLA_USE_METADATA_ID", "TABLETS_ROUTING_V1")}
         return wire.string_multimap(said)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, port: int) -> None:

@@ -124,7 +124,7 @@ def plan(statement: Statement, keyspace: str | None, known_behind: set[str],
     table = TABLES.get(name)
     if table is None or keyspace not in ("system", "system_schema"):
         return None
-    table = table | later_columns.get(name, {})
+    table = later_columns.get(name, table)
     chosen: list[tuple[str, str]] = []
     for token in (token for selector in statement.selectors for token in selector):
         if token.name in known_behind and token.name not in table:
