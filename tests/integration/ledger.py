@@ -110,7 +110,7 @@ MAX_IN_VALUES = 100  # ScyllaDB refuses a longer list.
 
 
 def create_schema(session: Session, keyspace: str, replicas: int = 1) -> None:
-    replication = {"class": "SimpleStrategy", "replication_factor": replicas}
+    replication = {"class": "NetworkTopologyStrategy", "replication_factor": replicas}
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication}", timeout=120)
     for table, values in (("items", "v int, l list<int>"), ("counts", "v counter")):
         columns = f"tenant text, id int, c int, {values}, PRIMARY KEY ((tenant, id), c)"

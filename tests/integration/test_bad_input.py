@@ -384,7 +384,7 @@ def test_a_target_that_is_not_there(penumbra, connect, source, keyspace) -> None
     process = penumbra("--start-timeout", "1s", target=type(source)("none", "5.0", NOWHERE), start=False)
     process.start(within=10)
     direct = connect(source)
-    direct.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}")
+    direct.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}")
     direct.execute(f"CREATE TABLE {keyspace}.t (system_domain_id uuid PRIMARY KEY, v int)", timeout=60)
     session = connect(process)
     tenant = uuid.uuid4()

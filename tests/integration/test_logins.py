@@ -42,7 +42,7 @@ def guarded() -> Iterator[tuple[CassandraCluster, CassandraCluster]]:
         for cluster, writer in zip(clusters, ("writer", "scribe"), strict=True):
             session = support.connect(cluster.contact_point, auth_provider=SUPERUSER)
             for statement in (
-                f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+                f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
                 f"CREATE TABLE {KEYSPACE}.t (k int PRIMARY KEY, v text)",
                 "CREATE ROLE reader WITH PASSWORD = 'r' AND LOGIN = true",
                 f"CREATE ROLE {writer} WITH PASSWORD = 'w' AND LOGIN = true",
@@ -185,7 +185,7 @@ def test_roles_follow_their_tenants(penumbra, guarded, logins, connect) -> None:
     source, target = (connect(cluster, auth_provider=SUPERUSER) for cluster in guarded)
     tenants.create_tables(
         (source, target),
-        "CREATE KEYSPACE moving WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+        "CREATE KEYSPACE moving WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}",
         "CREATE TABLE moving.t (tenant text PRIMARY KEY, v int)")
     for statement in ("CREATE ROLE readers", "GRANT SELECT ON KEYSPACE moving TO readers",
                       "CREATE ROLE \"App\" WITH PASSWORD = 'first-secret' AND LOGIN = true", 'GRANT readers TO "App"',
@@ -273,7 +273,7 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         def may_create_keyspaces() -> bool:  # the server has cached the refusal
             with contextlib.suppress(Unauthorized):
                 own.execute(f"CREATE KEYSPACE IF NOT EXISTS {KEYSPACE} WITH replication = "
-                            "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+                            "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}")
                 return True
             return False
         support.eventually(may_create_keyspaces, "the CREATE grant is in effect", interval=0.5)

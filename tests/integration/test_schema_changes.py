@@ -12,7 +12,7 @@ from support import CommandFailed, Penumbra
 
 pytestmark = pytest.mark.cassandra_only("the words are those of Cassandra 4.1 and 5.0")
 
-REPLICATION = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+REPLICATION = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
 COMPARED = ("comment", "default_time_to_live", "gc_grace_seconds", "bloom_filter_fp_chance", "caching", "compression",
             "max_index_interval", "speculative_retry")
 

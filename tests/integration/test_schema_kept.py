@@ -79,7 +79,7 @@ def moved(penumbra: Callable[..., Penumbra], connect: Callable[..., Session], ta
     process = penumbra(target=dataclasses.replace(target, contact_point=line.contact_point))
     client = connect(process)
     client.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                   f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}", timeout=60)
+                   f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)
     client.set_keyspace(keyspace)
     for table in ("col", "tab", "tru"):
         client.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, v text, note text)", timeout=60)

@@ -89,7 +89,7 @@ def test_the_schema_agrees_through_all_of_them(penumbra, connect, source, keyspa
                 for row in session.execute(f"SELECT schema_version FROM system.{table}")}
 
     one, two = sessions
-    replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+    replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
     one.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication}", timeout=60)
     for i, (maker, user) in enumerate(((one, two), (two, one), (one, two))):
         before = maker.execute("SELECT schema_version FROM system.local").one()

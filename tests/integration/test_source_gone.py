@@ -8,7 +8,7 @@ import support
 from support import CassandraCluster, Penumbra, eventually
 
 GONE = CassandraCluster("gone", "4.1", f"{support.SPARE_ADDRESS}:9042")
-REPLICATION = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+REPLICATION = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
 
 
 @pytest.fixture

@@ -117,7 +117,7 @@ def test_the_schema_version_follows(penumbra, connect, keyspace, target) -> None
     session = connect(penumbra("--phase", "target_only"))
     asked = "SELECT schema_version FROM system.local"
     before = session.execute(asked).one()
-    session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+    session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
                     timeout=60)
     assert session.execute(asked).one() == connect(target).execute(asked).one() != before
 

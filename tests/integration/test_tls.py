@@ -127,7 +127,7 @@ def test_all_three_legs(front: Penumbra, clusters: tuple[CassandraCluster, Cassa
     session = dial(front.contact_point, trusting(authority.ca, app(authority)))
     keyspace = "t_" + uuid.uuid4().hex[:12]
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                    "{'class': 'SimpleStrategy', 'replication_factor': 1}", timeout=60)
+                    "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}", timeout=60)
     try:
         session.execute(f"CREATE TABLE {keyspace}.t (k int PRIMARY KEY, v text)", timeout=60)
         session.execute(f"INSERT INTO {keyspace}.t (k, v) VALUES (1, 'simple')")

@@ -213,7 +213,7 @@ def schema(keyspaces: Iterable[str], replication_factor: int) -> list[str]:
     statements = []
     for keyspace in keyspaces:
         statements.append(f"CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = "
-                          f"{{'class': 'SimpleStrategy', 'replication_factor': {replication_factor}}}")
+                          f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': {replication_factor}}}")
         if keyspace == "shop":
             statements.append("CREATE TYPE IF NOT EXISTS shop.address (street text, city text, zip int)")
         statements += [table.ddl() for table in (*TABLES, VISITS) if table.keyspace == keyspace]

@@ -90,7 +90,7 @@ class SchemaMaker:
 
     def statements(self, tables: int) -> list[str]:
         rng = self._rng
-        made = [f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}"]
+        made = [f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}"]
         for number in range(rng.randrange(1, 3)):
             made.append(self._make_udt(number))
         modes = ["timed", "free", "timed", "free", "counter", "volatile"]
@@ -205,8 +205,8 @@ class SchemaMaker:
             f"CREATE TYPE {KEYSPACE}.{name}t (a int)", f"DROP TYPE {KEYSPACE}.{name}t", f"DROP TYPE IF EXISTS {KEYSPACE}.{name}t",
             f"CREATE INDEX IF NOT EXISTS extra_index ON {where} ({rng.choice(table.values).cql})",
             f"DROP INDEX IF EXISTS {KEYSPACE}.extra_index", f"DROP INDEX {KEYSPACE}.extra_index",
-            f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
-            f"CREATE KEYSPACE IF NOT EXISTS {KEYSPACE} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+            f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
+            f"CREATE KEYSPACE IF NOT EXISTS {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
             f"ALTER KEYSPACE {KEYSPACE} WITH durable_writes = true",
             f"CREATE TABLE {KEYSPACE}.bad (k int, v int)", f"CREATE TABLE {KEYSPACE}.bad (k int PRIMARY KEY, v nothing)",
             f"ALTER TABLE {where} ADD {rng.choice(table.columns).cql} int", f"ALTER TABLE {where} DROP nothing",

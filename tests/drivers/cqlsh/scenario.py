@@ -55,7 +55,7 @@ def ask(what: str) -> None:
 
 
 def schema() -> None:
-    step("schema.create", f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}; USE {KS};"
+    step("schema.create", f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}; USE {KS};"
          "CREATE TYPE address (street text, zip int); CREATE TABLE people (team text, id int, name text, home frozen<address>, "
          "tags set<text>, PRIMARY KEY (team, id)) WITH CLUSTERING ORDER BY (id DESC) AND comment = 'who';"
          "ALTER TABLE people ADD age int; CREATE INDEX people_name ON people (name);"

@@ -193,7 +193,7 @@ func (s *scenario) shape(name string) (any, error) {
 
 func (s *scenario) schema() {
 	step("schema.keyspace", func() (any, error) {
-		return s.query("CREATE KEYSPACE " + s.config.Keyspace + " WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+		return s.query("CREATE KEYSPACE " + s.config.Keyspace + " WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}")
 	})
 	s.session.Close()
 	step("schema.use", func() (any, error) {
@@ -389,7 +389,7 @@ func (s *scenario) errors() {
 		{"syntax", "SELECT * FORM people"}, {"unknown_table", "SELECT * FROM nowhere"}, {"unknown_keyspace", "SELECT * FROM nowhere.people"},
 		{"unknown_column", "SELECT wrong FROM people"}, {"wrong_type", "INSERT INTO people (team, id) VALUES ('a', 'b')"},
 		{"missing_key", "INSERT INTO people (team) VALUES ('a')"}, {"filtering", "SELECT * FROM people WHERE age = 3"},
-		{"keyspace_exists", "CREATE KEYSPACE " + s.config.Keyspace + " WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"},
+		{"keyspace_exists", "CREATE KEYSPACE " + s.config.Keyspace + " WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"},
 		{"table_exists", "CREATE TABLE people (id int PRIMARY KEY)"}, {"drop_missing", "DROP TABLE nowhere"},
 		{"bad_option", "ALTER TABLE people WITH nonsense = 1"}, {"unknown_function", "SELECT nofunction(id) FROM people"},
 	} {

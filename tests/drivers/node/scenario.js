@@ -94,7 +94,7 @@ async function shape(name) {
 
 const groups = {
   async schema() {
-    await step('schema.keyspace', () => run(`CREATE KEYSPACE ${KS} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}`));
+    await step('schema.keyspace', () => run(`CREATE KEYSPACE ${KS} WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}`));
     await step('schema.use', async () => { await run(`USE ${KS}`); return client.keyspace; });
     await step('schema.type', async () => {
       await run('CREATE TYPE address (street text, zip int)');
@@ -224,7 +224,7 @@ const groups = {
       syntax: 'SELEC * FROM people', unknown_table: 'SELECT * FROM nowhere', unknown_keyspace: 'SELECT * FROM nowhere.people',
       unknown_column: 'SELECT wrong FROM people', wrong_type: "INSERT INTO people (team, id) VALUES ('a', 'b')",
       missing_key: "INSERT INTO people (team) VALUES ('a')", filtering: 'SELECT * FROM people WHERE age = 3',
-      keyspace_exists: `CREATE KEYSPACE ${KS} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}`,
+      keyspace_exists: `CREATE KEYSPACE ${KS} WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}`,
       table_exists: 'CREATE TABLE people (id int PRIMARY KEY)', drop_missing: 'DROP TABLE nowhere',
       bad_option: 'ALTER TABLE people WITH nonsense = 1', unknown_function: 'SELECT nofunction(id) FROM people', use_missing: 'USE nowhere',
     })) await step(`errors.${name}`, () => run(query));

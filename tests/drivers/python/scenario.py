@@ -123,7 +123,7 @@ def shape(session: Session, name: str) -> dict:
 def schema(session: Session) -> None:
     execute = session.execute
     step("schema.keyspace", lambda: rows_of(execute(
-        f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}")))
+        f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}")))
     step("schema.use", lambda: [session.set_keyspace(KS), session.keyspace][1])
     step("schema.type", lambda: [execute("CREATE TYPE address (street text, zip int)"),
                                  session.cluster.metadata.keyspaces[KS].user_types["address"].field_types][1])
@@ -261,7 +261,7 @@ def errors(session: Session) -> None:
             ("wrong_type", "INSERT INTO people (team, id) VALUES ('a', 'b')"),
             ("missing_key", "INSERT INTO people (team) VALUES ('a')"),
             ("filtering", "SELECT * FROM people WHERE age = 3"),
-            ("keyspace_exists", f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}"),
+            ("keyspace_exists", f"CREATE KEYSPACE {KS} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}"),
             ("table_exists", "CREATE TABLE people (id int PRIMARY KEY)"),
             ("drop_missing", "DROP TABLE nowhere"),
             ("bad_option", "ALTER TABLE people WITH nonsense = 1"),

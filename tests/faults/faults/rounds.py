@@ -662,7 +662,7 @@ def _row(table: str, key: str) -> tuple[str, int | None, int | None]:
 
 def make_tables(stage: Stage, keyspace: str) -> None:
     for side in SIDES:
-        stage.execute(side, f"CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}")
+        stage.execute(side, f"CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}")
         for name, definition in TABLES.items():
             stage.execute(side, f"CREATE TABLE IF NOT EXISTS {keyspace}.{name} {definition}")
 

@@ -138,7 +138,7 @@ impl Scenario {
     async fn schema(&self) -> Result<(), Box<dyn Error>> {
         let keyspace = &self.keyspace;
         step("schema.keyspace", self.query(&format!(
-            "CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}")).await);
+            "CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}")).await);
         self.session.use_keyspace(keyspace, false).await?;
         step("schema.use", self.query("SELECT key FROM system.local").await);
         step("schema.type", self.query("CREATE TYPE address (street text, zip int)").await);
@@ -299,7 +299,7 @@ impl Scenario {
     }
 
     async fn errors(&self) -> Result<(), Box<dyn Error>> {
-        let exists = format!("CREATE KEYSPACE {} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}", self.keyspace);
+        let exists = format!("CREATE KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", self.keyspace);
         for (name, text) in [
             ("syntax", "SELEC * FROM people"), ("unknown_table", "SELECT * FROM nowhere"), ("unknown_keyspace", "SELECT * FROM nowhere.people"),
             ("unknown_column", "SELECT wrong FROM people"), ("wrong_type", "INSERT INTO people (team, id) VALUES ('a', 'b')"),

@@ -183,7 +183,7 @@ public class Scenario {
 
     void schema() throws Exception {
         step("schema.keyspace", () -> run("CREATE KEYSPACE " + keyspace
-                + " WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"));
+                + " WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"));
         step("schema.use", () -> { run("USE " + keyspace); return session.getLoggedKeyspace(); });
         step("schema.type", () -> {
             run("CREATE TYPE address (street text, zip int)");
@@ -352,7 +352,7 @@ public class Scenario {
         queries.put("wrong_type", "INSERT INTO people (team, id) VALUES ('a', 'b')");
         queries.put("missing_key", "INSERT INTO people (team) VALUES ('a')");
         queries.put("filtering", "SELECT * FROM people WHERE age = 3");
-        queries.put("keyspace_exists", "CREATE KEYSPACE " + keyspace + " WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+        queries.put("keyspace_exists", "CREATE KEYSPACE " + keyspace + " WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}");
         queries.put("table_exists", "CREATE TABLE people (id int PRIMARY KEY)");
         queries.put("drop_missing", "DROP TABLE nowhere");
         queries.put("bad_option", "ALTER TABLE people WITH nonsense = 1");
