@@ -116,7 +116,10 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to) const
             migration, verdict,         counts ? health.pending : 0, counts ? health.at_risk : 0, std::move(detail),
             false,     health.is_served};
     };
-    if (routing::primary_of(migration.phase) == to)
+    // No verify can confirm a phase from a backup without the other cluster, so the operator's choice does.
+    const bool needs_confirmation = migration.sync.is_unconfirmed && health.sync == SyncState::unknown &&
+                                    health_.state_of(routing::other(to)) != ClusterState::up;
+    if (routing::primary_of(migration.phase) == to && !needs_confirmation)
         return item(already, fmt::format("the {} is already its primary", survivor));
     if (health.sync == SyncState::none || health.sync == SyncState::not_copied)
         return item(not_copied, fmt::format("the {} does not have all its rows, so it stays on the {}", survivor,
@@ -150,6 +153,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     if (order.dry_run || moving.empty()) co_return report;
 
     auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by));
+    if (moved) moved = co_await confirm(moving, order.to, failover_audit(order.reason, order.by));
     CO_TRY(std::move(moved));
     ++by_operator_;
     co_await wait_until_served(moving);
@@ -168,6 +172,23 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     }
     report.took = Shard::here().clock().now() - began;
     co_return report;
+}
+
+Task<Status> Failover::confirm(Scopes scopes, Side primary, AuditEntry audit) {
+    const Event confirmed = event::PhaseConfirmed{};
+    for (const auto id : scopes) {
+        const auto* migration = book_.find(id);
+        if (!migration || !migration->sync.is_unconfirmed || routing::primary_of(migration->phase) != primary) continue;
+        audit.migration = migration->name;
+        audit.from = audit.to = migration->phase;
+        auto auditing = book_.on_store([audit](StateStore& store) { return store.begin_audit(audit); });
+        auto audited = co_await std::move(auditing);
+        CO_TRY(std::move(audited));
+        auto stored = co_await book_.apply(id, confirmed);
+        CO_TRY(std::move(stored));
+        co_await routes_.publish();
+    }
+    co_return ok();
 }
 
 Task<Status> Failover::force(ScopeId scope, Side to) {

@@ -84,6 +84,8 @@ class Failover {
     /// `audit` is the template of each migration's entry.
     Task<Status> move(Scopes scopes, routing::Side to, std::optional<AuditEntry> audit);
     Task<Status> decide(FailoverRecord* record);
+    /// Serves those migrations whose phase from a backup has this primary already.
+    Task<Status> confirm(Scopes scopes, routing::Side primary, AuditEntry audit);
     /// Changes the migrations in memory, and returns those that have changed.
     Scopes apply(const FailoverRecord& record);
     Task<Status> store(Scopes scopes, std::optional<AuditEntry> audit);

@@ -43,6 +43,7 @@ void lose_site_and_recover(Scenario& scenario, Side lost) {
     auto& proxy = deployment.proxies().front();
     const std::string backup = Host::current().directory() / "state.backup";
     scenario.begin("acme", lost == Side::source ? Phase::shadow_sync : Phase::target_primary);
+    scenario.begin("birch", lost == Side::source ? Phase::target_primary : Phase::shadow_sync);
     run_command(world, {"state", "backup", "--state", Deployment::directory_of(proxy), "--to", backup});
     scenario.write("acme");
 
@@ -59,6 +60,7 @@ void lose_site_and_recover(Scenario& scenario, Side lost) {
         Dice dice(1);
         EXPECT_TRUE(world.session.read(*partition, dice)) << partition->name();
     }
+    EXPECT_TRUE(scenario.migration("birch").is_served);
 }
 
 TEST_P(Distance, TheSiteOfTheSourceIsLostWithItsProxy) {

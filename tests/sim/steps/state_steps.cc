@@ -152,6 +152,8 @@ void lose_site(World& world, Dice& dice) {
     world.deployment.start_all();
     std::this_thread::sleep_for(Seconds(5));
     world.command({"failover", "--all", "--to", survivor});
+    // The first request may still use a connection to the lost host.
+    if (!promised.empty()) world.session.read(*promised.front(), dice);
     for (auto* partition : promised) {
         if (!partition->is_excused && !world.session.read(*partition, dice))
             world.history.violate(
