@@ -77,7 +77,10 @@ void Exchange::start() {
     }
     if (shard_.fleet() && !serve_here()) [[unlikely]]
         return;
-    if (request_.is_prepare()) return dispatch();
+    if (request_.is_prepare()) [[unlikely]] {
+        const auto why = divided_batch_refusal(*request_.pieces.front().plan, shard_);
+        return why.empty() ? dispatch() : refuse(cql::ErrorCode::invalid, why);
+    }
     if (request_.traits.needs_screening && !screen()) [[unlikely]]
         return;
     if (request_.traits.mirroring == Mirroring::resync && !write_.shadow().take_turn()) [[unlikely]]

@@ -131,6 +131,22 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
                : phase;
 }
 
+std::string divided_batch_refusal(const Plan& plan, const ShardServices& shard) {
+    if (plan.parts.size() < 2 || plan.unknown_table) return {};
+    std::vector<std::string> lacks;
+    for (const auto side : routing::kSides) {
+        const auto schema = shard.context().cluster(side).schema();
+        const auto missing = std::ranges::find_if(
+            plan.parts, [&](const PlanPart& part) { return schema && !schema->table(part.keyspace, part.table); });
+        if (missing == plan.parts.end()) return {};
+        lacks.push_back(fmt::format("the {} lacks {}.{}", routing::to_string(side), missing->keyspace, missing->table));
+    }
+    return fmt::format(
+        "neither cluster can prepare this batch, because {} and {}; prepare its statements one by one, or run "
+        "`penumbra schema copy`",
+        lacks[0], lacks[1]);
+}
+
 std::optional<routing::Phase> estimating_phase(const Piece& piece, const ProxyContext& context) {
     const auto side = estimating_side(*piece.plan, piece.values);
     if (!side) return std::nullopt;

@@ -44,6 +44,8 @@ bool needs_split(const ClientRequest& request, const Phases& phases);
 bool has_two_primaries(const Plan& plan);
 /// The phase whose primary answers a PREPARE. That is the cluster that will execute it, unless values decide.
 routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard);
+/// Why neither cluster can prepare a batch although each of its tables exists. Empty otherwise.
+std::string divided_batch_refusal(const Plan& plan, const ShardServices& shard);
 /// The phase for a read of size estimates. Nothing if the usual route applies.
 std::optional<routing::Phase> estimating_phase(const Piece& piece, const ProxyContext& context);
 /// The consistency level that replaces the client's on that cluster, if any.

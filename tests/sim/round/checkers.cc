@@ -112,6 +112,14 @@ void Checkers::check_answers() {
             const auto& catalog = world_.site(world_.authority_of(*partition)).cluster().catalog();
             return kind == "needless_error" && world_.has_lost_disk && !catalog.table(table.keyspace, table.name);
         };
+        const auto lacks_a_table = [this, &named = partitions](routing::Side side) {
+            return std::ranges::any_of(named, [&](const Partition* one) {
+                return !world_.site(side).cluster().catalog().table(one->table().keyspace, one->table().name);
+            });
+        };
+        if (violation.text.find("neither cluster can prepare") != std::string::npos &&
+            std::ranges::all_of(routing::kSides, lacks_a_table))
+            continue;
         if (std::ranges::none_of(partitions, &Partition::is_excused) && std::ranges::none_of(partitions, is_explained))
             world_.history.violate(std::move(violation));
     }
