@@ -115,3 +115,14 @@ def test_an_interrupted_rehearsal_leaves_nothing(penumbra, connect, source, targ
     else:
         assert run.returncode == 1 and json.loads(out)["why"] == "interrupted", out
     assert phases(process) == {} and leftovers(connect, source, target) == []
+
+
+def test_a_tenant_without_rows_stops_only_a_rollout_that_has_no_other(shop, keyspace) -> None:
+    process = shop
+    for name, tenant in (("empty", uuid.uuid4()), ("full", TENANTS[0])):
+        process.cli("migration", "create", name, "--tenant", str(tenant), "--table", f"{keyspace}.*")
+    process.cli("run", "empty", "--until", "shadow_sync")
+    with pytest.raises(CommandFailed, match="the tenants of empty match no row"):
+        process.cli("run", "empty")
+    process.cli("run", "empty", "full", "--wave", "1")
+    assert process.cli("migration", "show", "empty", "-o", "json")["phase"] == "target_primary"

@@ -521,7 +521,7 @@ class Parser {
                 add_purpose(app);
                 app.add_flag("--preloaded", command_.preloaded,
                              "The target was loaded another way: verify and repair in place of the copy");
-                app.add_flag("--allow-empty", command_.allow_empty, "Also move tenants that match no row");
+                app.add_flag("--allow-empty", command_.allow_empty, "Succeed even if no tenant matches a row");
                 app.add_option("--wave", command_.wave, "Migrations per wave (default: 5)")
                     ->option_text("N")
                     ->check(whole_number)

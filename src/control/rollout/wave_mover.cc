@@ -40,9 +40,16 @@ std::string job_obstacle(const JobRecord& job) {
     return fmt::format("{} left {} differences", what, job.report.differences - job.report.repaired);
 }
 
+bool may_have_rows(const Migration& migration) {
+    const bool is_unread = migration.phase == routing::Phase::source_only || migration.sync.is_partial;
+    return is_unread || migration.copy.rows > 0 || migration.verify.rows > 0 || migration.scope.all_tenants() ||
+           migration.sync.failed_over_at;
+}
+
 std::string no_rows_text(const std::string& migration) {
     return fmt::format(
-        "the tenants of {0} match no row. If they are misspelt, run `penumbra cancel {0}` and edit the migration. If "
+        "the tenants of {0} match no row, and the rollout has moved none. If they are misspelt, run `penumbra cancel "
+        "{0}` and edit the migration. If "
         "they have no rows yet, add --allow-empty",
         migration);
 }
@@ -52,8 +59,17 @@ std::string no_rows_text(const std::string& migration) {
 Task<bool> WaveMover::matches_no_row(Migration migration) {
     auto& source = coordinator_.surroundings().source;
     const auto schema = source.schema();
-    const bool has_rows = migration.copy.rows > 0 || migration.verify.rows > 0;
-    if (has_rows || migration.scope.all_tenants() || migration.sync.failed_over_at || !schema) co_return false;
+    if (may_have_rows(migration) || !schema) co_return false;
+    std::size_t selected = rollout_.plan.there_before;
+    for (const auto& wave : rollout_.plan.waves) {
+        for (const auto& name : wave.names) {
+            if (const auto other = coordinator_.find(name); other && may_have_rows(other.value())) co_return false;
+            ++selected;
+        }
+    }
+    // Scripts shadow a new tenant before its first write. That is a step of its move, and not the end.
+    if (selected == 1 && migration.purpose == Purpose::move && rollout_.spec.goal != routing::Phase::target_primary)
+        co_return false;
     const auto& options = coordinator_.options();
     const auto by = Deadline::in(Shard::here().clock(), options.look_timeout);
     const auto tables = sync::tables_in_scope(*schema, migration.scope, options.tenant_column);

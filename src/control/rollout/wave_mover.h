@@ -33,7 +33,7 @@ class WaveMover {
     /// False if the phase has not changed.
     Task<bool> change(WaveMember* member, ChangeOrder order);
     Task<void> go_back(WaveMember* member);
-    /// Whether the jobs found no row of the migration's tenants, although its tables are not seen to be empty. A
+    /// Whether the jobs found no row of the rollout's tenants, although the migration's tables have rows. A
     /// misspelt tenant passes every gate, because both clusters agree that it has no rows.
     Task<bool> matches_no_row(Migration migration);
 

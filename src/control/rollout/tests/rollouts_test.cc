@@ -263,8 +263,8 @@ Task<void> finds_no_rows(Rig& rig) {
     rig.world.source.rows["shop.orders"].emplace_back("A-id");
     for (int attempt = 0; attempt < 2; ++attempt) {
         co_await rig.run();
-        EXPECT_THAT(rig.last().summary(), HasSubstr("stopped in wave 1 of 2: the tenants of a match no row"));
-        EXPECT_THAT(rig.phases(), ElementsAre(kSync, kSync, kSource));
+        EXPECT_THAT(rig.last().summary(), HasSubstr("the tenants of c match no row"));
+        EXPECT_THAT(rig.phases(), ElementsAre(kTarget, kTarget, kSync));
     }
     rig.request.spec.allows_empty = true;
     co_await rig.run();
