@@ -32,19 +32,19 @@ void WireReader::agree(ProtocolVersion version, Compression compression) {
 
 FrameScan WireReader::next(BytesView data, std::size_t& dealt) {
     dealt = 0;
-    if (!segments_ && compression_ == Compression::none && to_skip_ == 0) {
-        auto scan = next_frame(data, expected_, max_body_);
-        if (scan.verdict == FrameVerdict::complete) {
-            dealt = scan.total;
-            admitted_ = false;
-            return scan;
-        }
-        if (scan.verdict == FrameVerdict::incomplete) {
-            if (!admit(scan, scan.total, data.size() >= kHeaderSize)) return pass_over(scan, data, dealt);
-            return scan;
-        }
+    const bool is_plain = !segments_ && compression_ == Compression::none && to_skip_ == 0;
+    // Every path returns this one, so it is built in place.
+    auto scan = is_plain ? next_frame(data, expected_, max_body_) : next_of_any(data, dealt);
+    if (!is_plain) return scan;
+    if (scan.verdict == FrameVerdict::complete) {
+        dealt = scan.total;
+        admitted_ = false;
+    } else if (scan.verdict != FrameVerdict::incomplete) {
+        scan = next_of_any(data, dealt);
+    } else if (!admit(scan, scan.total, data.size() >= kHeaderSize)) {
+        scan = pass_over(scan, data, dealt);
     }
-    return next_of_any(data, dealt);
+    return scan;
 }
 
 bool WireReader::admit(FrameScan& scan, std::size_t total, bool header_here) {

@@ -45,7 +45,7 @@ Exchange* ExchangePool::take(std::size_t frame_bytes, Stream::Refusal refusal) {
 /// requests ahead, and the buffer of the next one, whose address the previous call has loaded.
 void ExchangePool::prefetch_next() const {
     constexpr std::size_t kLine = 64;
-    constexpr std::size_t kCommonLines = 15;  // what every request uses of an Exchange
+    constexpr std::size_t kCommonLines = 17;  // what every request uses of an Exchange
     const auto left = free_.size();
     if (left > 1) {
         const auto* at = reinterpret_cast<const char*>(free_[left - 2]);

@@ -58,8 +58,8 @@ void MirroredWrite::on_primary_adopted() {
 
 bool MirroredWrite::run() {
     if (INJECT("proxy.ack_before_append") && primary_.is_ok() && !response_.is_answered()) response_.answer_kept();
-    auto step = next_step(merge_state());
-    while (carry_out(step)) step = next_step(merge_state());
+    auto step = ask_merge_rule();
+    while (carry_out(step)) step = ask_merge_rule();
     if (step != MergeStep::finish) return false;
     if (is_on_both() && !shadow_.compares_lists()) {
         if (request_.traits.mirroring != Mirroring::resync) sample_write(shard_, request_, primary_.side());
@@ -70,7 +70,7 @@ bool MirroredWrite::run() {
     return true;
 }
 
-MergeState MirroredWrite::merge_state() const {
+MergeStep MirroredWrite::ask_merge_rule() const {
     MergeState state;
     state.primary = primary_.outcome();
     state.owing = pending_.state();
@@ -81,7 +81,7 @@ MergeState MirroredWrite::merge_state() const {
     state.is_logged = request_.is_committed();
     state.is_refused_for_good = is_refused_for_good();
     shadow_.describe(state);
-    return state;
+    return next_step(state);
 }
 
 WriteOutcome MirroredWrite::outcome() const {

@@ -53,7 +53,7 @@ class MirroredWrite final : PendingEntries::Listener {
     void on_append_end() override;
 
     bool is_on_both() const { return primary_.is_ok() && shadow_.leg().is_ok(); }
-    MergeState merge_state() const;
+    MergeStep ask_merge_rule() const;
     WriteOutcome outcome() const;
     bool is_refused_for_good() const;
     /// Returns false if no step follows now.
