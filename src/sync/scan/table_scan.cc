@@ -92,12 +92,21 @@ TokenRange TableScan::next_range(double share) {
 
 // ---- keys
 
+bool TableScan::is_choosing() const {
+    return chooser_.is_probing() || (running_ > 0 && finished_partitions_ == 0);
+}
+
+/// Probes run beside few requests. Later requests queue behind each other, which must not count against their method.
+Nanos TableScan::own_time(Nanos took) const {
+    return is_choosing() ? took : took / std::max<Nanos::rep>(static_cast<Nanos::rep>(running_ + key_reads_), 1);
+}
+
 bool TableScan::needs_keys() const {
     if (unplanned_.empty()) return false;
     if (partial_token()) return true;
     if (!is_sized()) return key_reads_ == 0;
     // A probe may soon make further keys useless.
-    return !reads_ranges() && planned_.empty() && (key_reads_ == 0 || !chooser_.is_probing());
+    return !reads_ranges() && planned_.empty() && (key_reads_ == 0 || !is_choosing());
 }
 
 std::optional<TokenRange> TableScan::next_key_range(std::int32_t limit) {
@@ -143,7 +152,7 @@ void TableScan::add_keys(const std::vector<TokenRange>& claimed, const KeyPage& 
         listed_share_ += ring_share(page.range);
         listed_keys_ += static_cast<double>(page.keys.size());
         own_keys_ += static_cast<double>(own.size());
-        chooser_.record_listing(ring_share(page.range), took);
+        chooser_.record_listing(ring_share(page.range), own_time(took));
         key_limit_ = std::min(key_limit_ * 8, kMaxKeyLimit);
     }
     for (const auto& part : within(page.range, claimed)) {
@@ -265,9 +274,9 @@ void TableScan::finish(const Split& split, Nanos read_time) {
     if (split.is_probe) {
         chooser_.record_probe(split.method, ring_share(split.range), read_time);
     } else if (split.method != ReadMethod::keys) {
-        chooser_.record(split.method, ring_share(split.range), read_time);
+        chooser_.record(split.method, ring_share(split.range), own_time(read_time));
     } else if (own_keys_ > 0) {
-        chooser_.record(split.method, split.estimated_partitions / per_ring(own_keys_), read_time);
+        chooser_.record(split.method, split.estimated_partitions / per_ring(own_keys_), own_time(read_time));
     }
     running_partitions_ = --running_ == 0 ? 0 : running_partitions_ - split.estimated_partitions;
     finished_partitions_ += split.estimated_partitions;
