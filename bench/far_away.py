@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from far_link import FarLink, far_link
@@ -24,7 +24,7 @@ from support import Penumbra, eventually
 GOALS: dict[str, float] = {"site_loss_lost": 0}
 LEAST: dict[str, float] = {"replay_per_s": 5000, "hard_writes_per_s": 1000, "copy_ratio": 0.8}
 LIVE_RATE = 300
-HARD_RATES = (250, 500, 750, 1000, 1500, 2000)
+HARD_RATES = (250, 500, 1000, 1250, 1500, 2000)
 HARD_SECONDS = 5
 LINK_SETTLES = 4  # Seconds, until the proxy has measured a new round trip.
 
@@ -38,12 +38,16 @@ class Trial:
     link: FarLink
     round_trip: float
     numbers: Iterator[int]
+    shadowed: list[str] = field(default_factory=list)
 
-    def tenant(self, phase: str | None) -> str:
+    def shadow_tenants(self) -> None:
+        """Their copies are quick while the table is empty."""
+        self.shadowed = [self.tenant() for _ in range(3 + 2 * len(HARD_RATES))]
+        self.proxy.cli("run", *self.shadowed, "--until", "shadow_sync", "--wave", "50", "--allow-empty")
+
+    def tenant(self) -> str:
         name = f"t{next(self.numbers)}"
         self.proxy.cli("migration", "create", name, "--tenant", name, "--table", f"{self.stand.keyspace}.*")
-        if phase:
-            self.proxy.cli("run", name, "--until", phase)
         return name
 
     def insert(self, tenant: str, ending: str = "") -> str:
@@ -54,12 +58,12 @@ class Trial:
 
     @contextlib.contextmanager
     def live_load(self) -> Iterator[None]:
-        writer = PacedWriter(self.proxy.contact_point, self.insert(self.tenant("shadow_sync")), rate=LIVE_RATE)
+        writer = PacedWriter(self.proxy.contact_point, self.insert(self.shadowed.pop()), rate=LIVE_RATE)
         yield
         writer.stop()
 
     def replay_per_s(self, backlog: int) -> int:
-        text = self.insert(self.tenant("shadow_sync"))
+        text = self.insert(self.shadowed.pop())
         with self.live_load():
             self.link.set(None)
             PacedWriter(self.proxy.contact_point, text, count=backlog).join()
@@ -73,7 +77,7 @@ class Trial:
         """The highest rate that is acknowledged without an error while the migration stays in step."""
         best = 0
         for rate in HARD_RATES:
-            tenant = self.tenant("shadow_sync")
+            tenant = self.shadowed.pop()
             row = f"tenant = '{tenant}' AND id = ? AND c = 0"
             append = f"UPDATE {self.stand.keyspace}.items SET l = l + [1] WHERE {row}"
             text = append if kind == "append" else self.insert(tenant, " IF NOT EXISTS")
@@ -91,7 +95,7 @@ class Trial:
         return best
 
     def copied_rows_per_s(self, rows: int) -> int:
-        tenant = self.tenant(None)
+        tenant = self.tenant()
         PacedWriter(self.stand.clusters["source"].contact_point, self.insert(tenant), count=rows).join()
         self.proxy.cli("switch", tenant, "--to", "shadow_async")
         with self.live_load():
@@ -106,18 +110,19 @@ def measure_at(options: argparse.Namespace, round_trip: float) -> Figures:
         stand.session.cluster.shutdown()
         stand.proxy.kill9()
         source, target = (cluster.contact_point for cluster in stand.clusters.values())
+        lost = lose_site(Path(home, "b"), (source, target), stand.keyspace, options.network, round_trip)
         with far_link(f"{options.network}.12:9042", target, round_trip) as link:
             flags = ("--tenant-column", "tenant")
             proxy = Penumbra(Path(home, "a"), source, link.listen, flags, f"{options.network}.9")
             try:
                 trial = Trial(stand, proxy.start(), link, round_trip, itertools.count())
                 time.sleep(LINK_SETTLES)
+                trial.shadow_tenants()
                 figures = {"copy_rows_per_s": trial.copied_rows_per_s(options.rows)}
                 figures["replay_per_s"] = trial.replay_per_s(options.backlog)
                 hard = {f"{kind}_per_s": trial.hard_writes_per_s(kind) for kind in ("append", "conditional")}
             finally:
                 proxy.kill9()
-        lost = lose_site(Path(home, "b"), (source, target), stand.keyspace, options.network, round_trip)
     return figures | hard | {
         "hard_writes_per_s": min(hard.values()),
         "site_loss_acknowledged": lost.acknowledged,

@@ -58,7 +58,10 @@ std::size_t Pacer::window(Urgency urgency) {
     const auto load = [urgency](const Cluster& of) { return of.window.load(static_cast<std::size_t>(urgency)); };
     const auto least_load = static_cast<double>(std::min(load(clusters_[0]), load(clusters_[1])));
     const auto stretch = std::max(clusters_[0].window.stretch(), clusters_[1].window.stretch());
-    return std::min(static_cast<std::size_t>(least_load * stretch), kMaxWindow);
+    // Requests cross a long link in bursts and queue behind each other, while the cluster idles in between. So the
+    // share on the link is up to twice as large, the less the clusters object to the load.
+    const auto gain = 1 + least_load / Window::kMaxLoad;
+    return std::min(static_cast<std::size_t>(least_load * (1 + gain * (stretch - 1))), kMaxWindow);
 }
 
 Nanos Pacer::round_trip() const {
