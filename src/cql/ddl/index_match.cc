@@ -72,6 +72,8 @@ std::vector<std::string> index_mismatches(const Table& table, const Table& twin)
         const auto here = matchings_on(table, index.target);
         const auto there = matchings_on(twin, index.target);
         if (here.empty() || there.empty() || here == there) continue;
+        // Without options, SAI answers every search of a secondary index with the same rows. The reverse is not true.
+        if (here == std::set<std::string>{"secondary"} && there == std::set<std::string>{"sai"}) continue;
         found.push_back(fmt::format(
             "the index {} on {} is {}, but {} on the other cluster, so a search may fail or find other rows",
             index.name, index.target, fmt::join(here, " and "), fmt::join(there, " and ")));

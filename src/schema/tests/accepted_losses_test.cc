@@ -36,6 +36,8 @@ TEST(IndexLosses, AnotherClassAnalyzerOrSimilarityRequiresAcceptance) {
                                   HasSubstr("add shop.users=index"))));
     EXPECT_THAT(problems(sasi, index_using("sai"), {"shop.*=index"}), IsEmpty());
     EXPECT_THAT(problems(index_using("sai"), index_using("")), SizeIs(1));
+    EXPECT_THAT(problems(index_using(""), index_using("sai")), IsEmpty());
+    EXPECT_THAT(problems(index_using(""), index_using("sai", {{"case_sensitive", "false"}})), SizeIs(1));
     EXPECT_THAT(problems(index_using("sai"), index_using("sai", {{"normalize", "true"}})), SizeIs(1));
     EXPECT_THAT(problems(index_using("sai", {{"similarity_function", "euclidean"}}, "face"),
                          index_using("vector_index", {}, "face")),
