@@ -126,3 +126,13 @@ def test_a_tenant_without_rows_stops_only_a_rollout_that_has_no_other(shop, keys
         process.cli("run", "empty")
     process.cli("run", "empty", "full", "--wave", "1")
     assert process.cli("migration", "show", "empty", "-o", "json")["phase"] == "target_primary"
+
+
+def test_a_command_over_many_migrations_prints_a_summary(shop) -> None:
+    tenants = [str(uuid.UUID(int=0xACE0 + number)) for number in range(14)]
+    assert "\n14 migrations to shadow_sync" in shop.cli("run", *tenants, "--create", "--purpose", "standby")
+    assert shop.cli("verify", "--all") == "14 of 14 migrations done.\n"
+    assert shop.cli("verify", "--all", "--verbose").count("no difference") == 14
+    with pytest.raises(CommandFailed, match="The same applies to 13 more") as refused:
+        shop.cli("complete", "--all")
+    assert str(refused.value).count("only target_primary can be completed") == 1

@@ -23,9 +23,10 @@ Task<Result<http::Response>> Api::check() {
         std::ranges::find(findings, control::Verdict::problem, &control::Finding::verdict) == findings.end();
     const auto advice = std::ranges::count(findings, control::Verdict::advice, &control::Finding::verdict);
     const bool has_moved = coordinator_.options().default_phase == routing::Phase::target_only ||
+                           coordinator_.book().has_moved_everything() ||
                            coordinator_.cluster_records()[static_cast<std::size_t>(routing::Side::source)].is_retired;
     const auto* summary = !can_begin   ? "Fix the problems first"
-                          : has_moved  ? "No problem was found. The source is no longer used"
+                          : has_moved  ? "No problem was found. The source serves no tenant any more"
                           : advice > 0 ? "A migration can begin, but read the advice first"
                                        : "A migration can begin";
     co_return http::json_response(

@@ -251,8 +251,7 @@ class Parser {
                 ->option_text("FILE");
         }
         app.add_flag("--all", command_.all, takes_entries(row.verb) ? "All entries" : "All migrations");
-        if (changes_phase(row.verb) || row.verb == Verb::run || row.verb == Verb::failover)
-            app.add_flag("--verbose", command_.verbose, "With several migrations, print the details of each");
+        app.add_flag("--verbose", command_.verbose, "With several migrations, print the details of each");
     }
 
     static std::vector<DeclaredOption> options_of(const CLI::App& app) {

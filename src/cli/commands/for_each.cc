@@ -1,10 +1,13 @@
 #include "cli/commands/for_each.h"
 
 #include <algorithm>
+#include <array>
 #include <istream>
 #include <ostream>
+#include <set>
 #include <sstream>
 
+#include <boost/algorithm/string/erase.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -32,6 +35,12 @@ bool only_reads(const VerbRow& row) {
     return row.topic == Topic::inspect || is_export(row.verb) || std::string_view(row.words).ends_with(" list");
 }
 
+/// Whether the output of a success holds nothing that the operator has to read.
+bool has_plain_success(const Command& command) {
+    constexpr std::array kPlain{Verb::copy, Verb::verify, Verb::cleanup, Verb::migration_edit, Verb::migration_delete};
+    return !command.dry_run && !command.repair && std::ranges::count(kPlain, command.verb) > 0;
+}
+
 class ForEach {
   public:
     ForEach(Session& session, const VerbRow& row) : session_(session), row_(row) { unattended_.input = nullptr; }
@@ -52,6 +61,10 @@ class ForEach {
 
   private:
     bool is_json() const { return command_.format == Format::json; }
+    bool is_summary() const {
+        constexpr std::size_t kAlwaysShown = 12;
+        return names_.size() > kAlwaysShown && !command_.verbose && !is_json();
+    }
 
     std::optional<Exit> select() {
         const auto listed = session_.ask({Method::get, "/v1/migrations"});
@@ -89,7 +102,7 @@ class ForEach {
                 looking.dry_run = true;
                 looking.format = Format::table;
                 // A refusal is shown here, and counts when the command itself is refused.
-                if (const auto exit = run(std::move(looking), err); exit == Exit::unreachable) return exit;
+                if (const auto exit = run(std::move(looking), err, err); exit == Exit::unreachable) return exit;
             }
             err << fmt::format("{}. Type the number of these migrations ({}) to continue: ",
                                deletes ? "This cannot be undone" : "There is no way back from target_only", number)
@@ -115,15 +128,21 @@ class ForEach {
         return one;
     }
 
-    Exit run(Command one, std::ostream& out) const {
-        Session own(std::move(one), session_.client().address(), unattended_, out, session_.err());
+    Exit run(Command one, std::ostream& out, std::ostream& err) const {
+        Session own(std::move(one), session_.client().address(), unattended_, out, err);
         return row_.run(own);
     }
 
     Exit run_and_print(const std::string& name) {
         std::ostringstream output;
-        const auto exit = run(command_for(name), output);
-        if (output.view().empty()) return exit;
+        std::ostringstream errors;
+        // A job prints its progress while it runs.
+        const bool groups_errors = is_summary() && changes_phase(command_.verb);
+        const auto exit = run(command_for(name), output, groups_errors ? errors : session_.err());
+        const bool is_new = said_.insert(boost::erase_all_copy(errors.str(), name)).second;
+        if (is_new) session_.err() << errors.view();
+        if (!is_new && !errors.view().empty()) ++repeats_;
+        if (output.view().empty() || (exit == Exit::done && is_summary() && has_plain_success(command_))) return exit;
         has_output_ = true;
         if (is_json()) {
             auto document = boost::json::parse(output.str());
@@ -155,6 +174,8 @@ class ForEach {
         } else if (!has_output_ && left_.empty() && !is_export(command_.verb)) {
             session_.out() << fmt::format("There is nothing to list for {}.\n", counted(names_.size(), "migration"));
         }
+        if (repeats_ > 0)
+            session_.err() << fmt::format("The same applies to {} more; --verbose prints each.\n", grouped(repeats_));
         if (!left_.empty()) session_.err() << fmt::format("Not done: {}\n", fmt::join(left_, ", "));
     }
 
@@ -165,6 +186,8 @@ class ForEach {
     std::vector<std::string> names_;  ///< without those that are skipped
     std::size_t skipped_ = 0;
     std::vector<std::string> left_;
+    std::set<std::string> said_;  ///< errors, without the name of their migration
+    std::size_t repeats_ = 0;
     boost::json::array documents_;
     bool has_output_ = false;
 };

@@ -209,7 +209,7 @@ class RolloutRun {
                 const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
                 if (const auto* end = std::get_if<Exit>(&reply)) return *end;
                 if (dry_run) self_.err() << render_unmatched(std::get<Reply>(reply).document);
-                (dry_run ? new_names_ : names_).push_back(name);
+                if (dry_run == command_.dry_run) (dry_run ? new_names_ : names_).push_back(name);
             }
         }
         self_.tell(fmt::format("{} {}\n", counted(tenants.size(), "migration"),
