@@ -332,7 +332,8 @@ def shop(source: CassandraCluster, target: CassandraCluster, connect: Callable[.
     """The keyspace `shop` on both clusters. Returns a session of the source."""
     sessions = [connect(source), connect(target)]
     for session in sessions:
-        session.execute("CREATE KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}")
+        session.execute("CREATE KEYSPACE shop WITH replication = "
+                        "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}")
         for table in SHOP_TABLES:
             session.execute(f"CREATE TABLE shop.{table} (tenant text, id int, v text, PRIMARY KEY ((tenant, id)))")
     yield sessions[0]

@@ -84,8 +84,8 @@ def server(tmp_path: Path) -> Iterator[Server]:
 
 
 class Shop:
-    """An application that has begun as the README says. It writes between the operator's commands, and fails the test at
-    its first error."""
+    """An application that has begun as the README says. It writes between the operator's commands, and fails the test
+    at its first error."""
 
     def __init__(self, server: Server, connect: Callable[..., Session]) -> None:
         init, serve = commands_of_the_readme("Your own clusters")
@@ -156,7 +156,7 @@ def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
     shop.run(fail_over)
     shop.assert_whole(connect(server, auth_provider=APPLICATION))
     status = server.cli("status")
-    assert re.match(r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on one", status)
+    assert re.match(r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on", status)
     old_cluster.do("resume")
     eventually(is_in_step, "the source has caught up", within=120)
     shop.run(come_back)

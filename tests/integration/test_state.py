@@ -150,7 +150,7 @@ def test_each_release_resumes_the_copy_of_the_other(proxy: Single, keyspace: str
 
 
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
-def test_the_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspace, connect, source, target) -> None:
+def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspace, connect, source, target) -> None:
     tenant = uuid.uuid4()
     with far_link(f"{support.NET}.12:9042", target.contact_point, 0) as link:
         proxy.program, proxy.flags = OLDER, ("--target", link.listen)

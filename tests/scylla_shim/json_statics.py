@@ -1,7 +1,7 @@
 """ScyllaDB neither sets nor clears a static column in INSERT JSON.
 
-cql3/statements/update_statement.cc: execute_operations_for_key loops over the regular columns. Cassandra gets a document
-without the static columns, and DEFAULT UNSET. The statements of a batch are left as they are.
+cql3/statements/update_statement.cc: execute_operations_for_key loops over the regular columns. Cassandra gets a
+document without the static columns, and DEFAULT UNSET. The statements of a batch are left as they are.
 """
 
 from __future__ import annotations

@@ -44,6 +44,12 @@ constexpr const char* kInitHelp =
 /// The packaged service reads its settings here.
 constexpr std::string_view kServiceFile = "/etc/penumbra/penumbra.yaml";
 
+struct InitFlags {
+    Settings settings;
+    config::Setting<std::filesystem::path> output{settings.registry, "output", "The file to write.", "penumbra.yaml"};
+    config::Setting<bool> overwrite{settings.registry, "overwrite", "Replace existing files.", false};
+};
+
 struct InitArguments {
     std::filesystem::path output;  ///< absolute
     bool overwrites = false;
@@ -57,9 +63,8 @@ std::string absolute_path(const std::string& path) {
 }
 
 Result<InitArguments> parse_init_arguments(const std::vector<std::string>& args) {
-    Settings settings;
-    config::Setting<std::filesystem::path> output{settings.registry, "output", "The file to write.", "penumbra.yaml"};
-    config::Setting<bool> overwrite{settings.registry, "overwrite", "Replace existing files.", false};
+    InitFlags all_flags;
+    auto& [settings, output, overwrite] = all_flags;
     // The registry requires these two. An empty value leaves the choice to init.
     std::vector<std::string> all{"--listen=", "--state="};
     all.insert(all.end(), args.begin(), args.end());

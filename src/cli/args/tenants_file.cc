@@ -208,7 +208,7 @@ Result<std::vector<ListedTenant>> TenantsFile::from_discovery() const {
         // TABLES and ROWS stand between the tenant, which may have two spaces itself, and SIZE.
         const auto size = cells.size() < 4 ? cells.end() : std::find_if(cells.begin() + 3, cells.end(), is_size);
         if (size == cells.end()) return fail(error_at(line.number, "the row does not fit the header"));
-        tenants.push_back({std::string(cells.front().data(), size[-3].data() + size[-3].size()), line.number});
+        tenants.push_back({std::string(cells.front().begin(), size[-3].end()), line.number});
     }
     return tenants;
 }

@@ -8,10 +8,12 @@ namespace penumbra::config {
 namespace {
 
 std::string parsed(const std::vector<std::string>& args) {
-    Registry registry;
-    const Setting<std::string> text{registry, "a.text", "", ""};
-    const Setting<bool> force{registry, "force", "", false};
-    const auto flags = parse_flags(registry, args);
+    const struct {
+        Registry registry;
+        Setting<std::string> text{registry, "a.text", "", ""};
+        Setting<bool> force{registry, "force", "", false};
+    } settings;
+    const auto flags = parse_flags(settings.registry, args);
     if (!flags) return flags.error().what;
     std::string all;
     for (const auto& flag : flags.value()) all += flag.name + "<" + flag.value + ">";

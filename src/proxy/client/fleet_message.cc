@@ -14,8 +14,11 @@ Task<void> answer_fleet_message(ShardServices* shard, ClientPtr client, std::int
     std::string result;
     if (mark == kCallMark) {
         auto done = co_await context.on_call(std::move(body));
-        if (done) result = std::move(done).value();
-        if (!done) error = to_string(done.error()).substr(0, kLongestError);
+        if (done) {
+            result = std::move(done).value();
+        } else {
+            error = to_string(done.error()).substr(0, kLongestError);
+        }
     } else if (mark) {
         context.on_message(std::move(body));
     }
