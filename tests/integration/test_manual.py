@@ -156,7 +156,8 @@ def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
     shop.run(fail_over)
     shop.assert_whole(connect(server, auth_provider=APPLICATION))
     status = server.cli("status")
-    assert re.match(r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on", status)
+    headline = r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on one"
+    assert re.match(headline, status)
     old_cluster.do("resume")
     eventually(is_in_step, "the source has caught up", within=120)
     shop.run(come_back)
