@@ -88,6 +88,7 @@ class Trial:
                 states.add(ask(self.proxy, f"migrations/{tenant}")["health"]["sync"])
             self.proxy.settled(300)
             if writer.errors or states != {"in_step"}:
+                print(f"{kind} at {rate} a second: {writer.errors} errors, {' and '.join(sorted(states))}", flush=True)
                 break
             best = max(best, min(rate, round(writer.acknowledged / (writer.seconds - self.round_trip))))
             if best < 0.9 * rate:

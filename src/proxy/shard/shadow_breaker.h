@@ -30,6 +30,11 @@ class ShadowBreaker {
     /// Whether this write is sent. Whoever is told so reports how it ended.
     bool allows(SteadyTime now) {
         if (state_ == State::closed) return true;
+        // An idle shard has sent no probe, and the cluster may have been healthy for hours. One failure reopens it.
+        if (state_ == State::open && now >= open_until_ + kIdle) {
+            state_ = State::closed;
+            return true;
+        }
         if (state_ == State::open && now >= open_until_) state_ = State::half_open;
         if (state_ == State::open || probing_) return false;
         probing_ = true;
@@ -60,6 +65,8 @@ class ShadowBreaker {
     State state() const { return state_; }
 
   private:
+    static constexpr Nanos kIdle = Seconds(2);
+
     Options options_;
     State state_ = State::closed;
     bool probing_ = false;

@@ -46,6 +46,16 @@ TEST(ShadowBreaker, OpensAfterFailuresInARowAndProbesOneByOne) {
     EXPECT_TRUE(breaker.allows(now + 600ms));
 }
 
+TEST(ShadowBreaker, AnOldFailureKeepsNoWriteFromTheShadow) {
+    ShadowBreaker breaker;
+    const SteadyTime now{1h};
+    breaker.trip(now - 1min);
+    EXPECT_TRUE(breaker.allows(now));
+    EXPECT_TRUE(breaker.allows(now));
+    breaker.failed(now);
+    EXPECT_FALSE(breaker.allows(now));
+}
+
 void with_breaker(World&, ProxyContext& context) {
     context.options.breaker = {.failures = 4, .first_pause = 50ms, .longest_pause = 50ms};
 }
