@@ -85,10 +85,10 @@ class TableScan {
     };
 
     TableScan() = default;
-    /// Keys for the whole ring, by the listed part.
     /// Whether probes run, or may follow the first split.
     bool is_choosing() const;
     Nanos own_time(Nanos took) const;
+    /// Keys for the whole ring, by the listed part.
     double per_ring(double listed_keys) const { return is_sized() ? listed_keys / listed_share_ : 0; }
     bool has_large_share() const;
     ReadMethod method() const { return has_large_share() ? ReadMethod::full : chooser_.best(); }

@@ -37,7 +37,7 @@ void Pacer::update(SteadyTime now) {
     constexpr Nanos kInterval = Millis(250);
     constexpr Nanos kIdle = Seconds(30);
     if (now - updated_at_ < kInterval) return;
-    const bool was_idle = now - updated_at_ > kIdle;
+    const bool was_idle = updated_at_ == SteadyTime{} || now - updated_at_ > kIdle;
     // No answer is no news: the requests in flight may be the slow ones.
     if (!was_idle && clusters_[0].requests + clusters_[1].requests == 0) return;
     updated_at_ = now;
@@ -46,7 +46,7 @@ void Pacer::update(SteadyTime now) {
         const auto measured = measure(side);
         auto& window = cluster(side).window;
         if (was_idle) {
-            window = {};
+            window = Window(measured.round_trip);
         } else {
             window.update(measured, limits);
         }

@@ -13,6 +13,7 @@ namespace {
 constexpr std::uint64_t kFewestRequests = 50;
 /// The time at the cluster is a difference of two noisy figures, so it counts as at least this.
 constexpr Nanos kLeastServiceTime = Millis(2);
+constexpr Nanos kAssumedServiceTime = Millis(5);
 constexpr int kUpdatesPerStep = 3;
 constexpr int kUpdatesAlone = 4;
 constexpr int kUpdatesUntilRetry = 240;
@@ -22,6 +23,8 @@ long long ceil_millis(Nanos duration) {
 }
 
 }  // namespace
+
+Window::Window(Nanos round_trip) : stretch_(1 + std::chrono::duration<double>(round_trip) / kAssumedServiceTime) {}
 
 void Window::update(const Measurement& measured, const Limits& limits) {
     const bool has_work = measured.background_requests > 0;

@@ -35,6 +35,10 @@ class Window {
         Nanos background_mean{0};
     };
 
+    Window() = default;
+    /// Fills a long link before the first background request has ended.
+    explicit Window(Nanos round_trip);
+
     /// Call it at even intervals while there is background work.
     void update(const Measurement& measured, const Limits& limits);
     /// The cluster took no request. When it returns it has its own clients to serve, so the work starts slowly.
