@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_stale_cell_expires_before_the_verify_ends": (
+        401707,
+        "ttls cursors",
+        "create_first:603819 run:17085 state_backup:925177 wait:6492 proxy_killed:546392 state_restore:370622 "
+        "run:337547 cancel:801220 run:176554",
+    ),
     "a_follower_forwards_until_its_routes_follow": (
         401,
         "fleet from_5_0 automatic_failover uuid_tenants counters conditions batches cursors reads_over_tenants "

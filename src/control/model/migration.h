@@ -102,6 +102,7 @@ struct SyncRecord {
     bool repair_has_run = false;  ///< the last verify was one with repair
     /// The last verify left only values that are newer on the shadow, or such values outlasted its repair.
     bool has_newer_values = false;
+    std::optional<WallMicros> switched_at = std::nullopt;  ///< when the shadow last became the primary
 
     bool operator==(const SyncRecord&) const = default;
 };

@@ -162,7 +162,9 @@ class Transition {
     void enter(Phase to) {
         const auto from = std::exchange(migration_.phase, to);
         migration_.last_switch = LastSwitch{from, to, Nanos(0), 0, now_};
-        if (routing::primary_of(from) == routing::primary_of(to) || sync_.proven_at) return;
+        if (routing::primary_of(from) == routing::primary_of(to)) return;
+        if (!INJECT("control.forget_switch")) sync_.switched_at = now_;
+        if (sync_.proven_at) return;
         // The former primary has every row. The new one may not.
         sync_.is_partial = sync_.is_rebuilt = false;
         sync_.has_only_copy = true;
@@ -178,7 +180,8 @@ class Transition {
                  .failed_over_at = sync_.failed_over_at,
                  .cleaned_at = cleaned_at,
                  .has_only_copy = sync_.has_only_copy,
-                 .is_unconfirmed = sync_.is_unconfirmed};
+                 .is_unconfirmed = sync_.is_unconfirmed,
+                 .switched_at = sync_.switched_at};
     }
 
     void end_shadowing() {
@@ -186,7 +189,8 @@ class Transition {
         // The source's own rows are the differences of a forced `complete`.
         sync_ = {.cleaned_at = is_complete ? sync_.cleaned_at : 0,
                  .has_only_copy = sync_.has_only_copy || (is_complete && !sync_.differences.empty()),
-                 .is_unconfirmed = sync_.is_unconfirmed};
+                 .is_unconfirmed = sync_.is_unconfirmed,
+                 .switched_at = sync_.switched_at};
         if (is_complete) return;
         migration_.shadow_since.reset();
         copy_ = {};
@@ -226,7 +230,8 @@ class Transition {
         sync_ = {.failed_over_at = sync_.failed_over_at,
                  .is_promoting = sync_.is_promoting,
                  .cleaned_at = sync_.cleaned_at,
-                 .proven_at = sync_.proven_at.value_or(now_)};
+                 .proven_at = sync_.proven_at.value_or(now_),
+                 .switched_at = sync_.switched_at};
         copy_.outdated.clear();
     }
 

@@ -153,6 +153,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.scan = std::move(scan);
                 ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
                 const auto& sync = order.migration.sync;
+                verify.work.switched_at = sync.switched_at;
                 if (!forward) {
                     verify.work.source_known_until = source_known_until(order.migration);
                 } else if (!sync.has_only_copy) {

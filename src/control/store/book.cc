@@ -16,6 +16,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.unknown_timestamp = unknown_timestamp(migration);
     scope.primary = routing::primary_of(migration.phase);
     scope.source_known_until = source_known_until(migration);
+    scope.switched_at = migration.sync.switched_at;
 }
 
 }  // namespace

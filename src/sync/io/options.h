@@ -76,6 +76,7 @@ struct WorkOptions {
     /// Microseconds: until then the source was the primary, and knows of each row whether it has a marker that old. Set
     /// where rows of the target are to end with the source's (RowMarkers).
     std::optional<std::int64_t> source_known_until = std::nullopt;
+    std::optional<std::int64_t> switched_at = std::nullopt;  ///< of a verify: see DiffLimits
     /// Of a resync: WriteTimes::key_only_expires of a row. May be empty.
     std::function<std::int64_t(const TableShape&, const RowKey&)> key_only_expires;
     ListTimes list_times;  ///< of elements whose times the primary does not show

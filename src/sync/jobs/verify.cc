@@ -56,6 +56,10 @@ Task<Status> leave_all(const LeaveRow* leave, std::vector<RowKey> keys) {
 Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
     Reconciler reconciler(run->work, VerifyOptions().expiry_tolerance, Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
+    // The leader must also see rows with ignored cells, because it waits for their expiry.
+    examiner.is_suspect = [run, is_suspect = examiner.is_suspect](auto... row) {
+        return is_suspect(row...) || std::exchange(run->work.report.ignored_until, 0) > run->work.wall_seconds();
+    };
     examiner.examine = [&leave](std::vector<RowKey> keys) { return leave_all(&leave, std::move(keys)); };
     auto compared = co_await compare_split(run, &examiner);
     co_return compared;
@@ -99,6 +103,9 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     Scan scan(work, options_.scan, Reads::both, handler, &meter_);
     auto scanned = co_await scan.run(std::move(shapes));
     CO_TRY(std::move(scanned));
+    // A switch may follow at once, and must not show a cell that the verify has ignored.
+    const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());
+    if (left > Micros(0)) co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);
     co_return std::move(work.report);
 }
 

@@ -188,6 +188,7 @@ Task<Status> WatchPass::examine_scope(SplitRun* run, routing::ScopeId id, std::v
     options_.ask_journal(id, routing::other(primary), options);
     if (is_verify) {
         options.note = &note;  // like a verify job, it gives rows that are about to expire the time to do so
+        options.switched_at = scopes_.at(id).switched_at;
     } else {
         options.source_known_until = scopes_.at(id).source_known_until;
     }

@@ -130,9 +130,9 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     // released. It ignores only cells that have expired.
     const bool is_verify = fix != Fix::repair || work.options.newer_since;
     constexpr std::int64_t kClockLeadSeconds = 10;
-    return compare_rows(
-        shape, primary, shadow,
-        {is_verify ? now : now - tolerance.count(), tolerance.count(), (now + kClockLeadSeconds) * 1'000'000});
+    return compare_rows(shape, primary, shadow,
+                        {is_verify ? now : now - tolerance.count(), tolerance.count(),
+                         (now + kClockLeadSeconds) * 1'000'000, work.options.switched_at, &work.report.ignored_until});
 }
 
 std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {

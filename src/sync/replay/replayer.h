@@ -36,6 +36,7 @@ struct ReplayScope {
     /// False for the default scope while its rows are on one cluster.
     bool is_shadowed = true;
     std::string name = {};  ///< of the migration, for the log
+    std::optional<std::int64_t> switched_at = std::nullopt;  ///< when the primary last changed
 };
 
 struct ReplayOptions {

@@ -50,6 +50,7 @@ void Report::add(Report other) {
     markers_ended += other.markers_ended;
     markers_left += other.markers_left;
     future_cells += other.future_cells;
+    ignored_until = std::max(ignored_until, other.ignored_until);
     retries += other.retries;
     foreign_bytes += other.foreign_bytes;
     filters_refused += other.filters_refused;

@@ -72,6 +72,7 @@ struct Report {
     std::uint64_t markers_ended = 0;  ///< rows of the target that were their key alone, and had ended on the source
     std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
     std::uint64_t future_cells = 0;   ///< of the primary: see note_future_cells()
+    std::int64_t ignored_until = 0;   ///< see DiffLimits
     std::uint64_t retries = 0;
     std::uint64_t foreign_bytes = 0;  ///< of rows that were read and belong to other tenants
     std::uint64_t filters_refused = 0;                          ///< see RowStream::Filter

@@ -11,7 +11,9 @@ namespace penumbra::sync {
 namespace {
 
 bool ends_soon(std::int64_t expires, DiffLimits limits) {
-    return expires != 0 && expires - limits.now_seconds <= limits.tolerance_seconds;
+    if (expires == 0 || expires - limits.now_seconds > limits.tolerance_seconds) return false;
+    if (limits.ignored_until) *limits.ignored_until = std::max(*limits.ignored_until, expires);
+    return true;
 }
 
 /// An expiry that was inferred is missing from the next read, so it must not hide a difference.
@@ -62,7 +64,7 @@ std::optional<DifferenceKind> compare_cells(const TableShape& shape, const CellI
     if (p.value != s.value && !cql::equal_values(value_type(shape, p), BytesView(p.value), BytesView(s.value)))
         return DifferenceKind::value;
     if (!p.written || !s.written) return std::nullopt;
-    const bool may_be_later = limits.later_until && *s.written > *p.written && *s.written <= *limits.later_until;
+    const bool may_be_later = s.written > p.written ? s.written <= limits.later_until : p.written <= limits.switched_at;
     if (*p.written != *s.written && !may_be_later) return DifferenceKind::write_time;
     if (!same_expiry(p.expires, s.expires, limits)) return DifferenceKind::expiry;
     return std::nullopt;
@@ -84,12 +86,14 @@ void compare_wholes(const TableShape& shape, const RowImage& primary, const RowI
             return std::ranges::any_of(whole.times,
                                        [&](const auto& times) { return ends_soon(times.expires, limits); });
         };
+        const bool is_equal =
+            p && s && cql::equal_values(*shape.column(column).type, BytesView(p->value), BytesView(s->value));
         // A list with an element that is about to end may be read with it on one side and without it on the other.
-        if ((p != nullptr && all_end(*p)) || (s != nullptr && all_end(*s))) continue;
+        if (!is_equal && ((p != nullptr && all_end(*p)) || (s != nullptr && all_end(*s)))) continue;
         if (p == nullptr || s == nullptr) {
             difference.kind = s == nullptr ? DifferenceKind::absent : DifferenceKind::unexpected;
             out.push_back(difference);
-        } else if (!cql::equal_values(*shape.column(column).type, BytesView(p->value), BytesView(s->value))) {
+        } else if (!is_equal) {
             out.push_back(difference);
         } else if (!p->times.empty() && p->times.size() == s->times.size() &&
                    !std::ranges::equal(p->times, s->times, [&](const auto& a, const auto& b) {

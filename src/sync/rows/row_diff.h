@@ -31,6 +31,10 @@ struct DiffLimits {
     /// Microseconds. A repair cannot lower a time on the shadow, so an equal cell that is later there is no difference
     /// up to this time. Beyond it, the cell would win over the clients' next writes.
     std::optional<std::int64_t> later_until = std::nullopt;
+    /// Microseconds. The primary was the shadow until then, so the same holds for its cells up to this time.
+    std::optional<std::int64_t> switched_at = std::nullopt;
+    /// Is raised to the expiry of each cell that only one cluster has, and that ends too soon to count. May be null.
+    std::int64_t* ignored_until = nullptr;
 };
 
 /// What differs. An image is null where the cluster has no such row; one without cells is a row that is its key alone.

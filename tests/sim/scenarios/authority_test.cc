@@ -200,6 +200,24 @@ TEST(Authority, AConditionalDeleteTakesTheRowMarkerOfTheShadow) {
     });
 }
 
+TEST(Authority, ABallotBelowTheProxysClockIsNoDifferenceAfterASwitch) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        scenario.deployment().proxies().front().host.set_clock_offset(Millis(50));
+        Client client(scenario.deployment().contact_points());
+        int id = 100;
+        for (const auto* verb : {"run", "reverse"}) {
+            const auto insert = [&] {
+                return fmt::format("INSERT INTO shop.orders (tenant_id, id, n) VALUES ('acme', {}, 1)", ++id);
+            };
+            ASSERT_TRUE(client.execute({"BEGIN BATCH " + insert() + " IF NOT EXISTS; " + insert() + " APPLY BATCH"}));
+            succeed(world, {verb, "acme"});
+            succeed(world, {"verify", "acme"});
+        }
+    });
+}
+
 TEST(Authority, UndoRestoresNoRowThatTheFormerPrimaryHasDeleted) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();

@@ -99,6 +99,12 @@ TEST(RowDiff, AConflictIsWhatThePrimarysCellCannotWin) {
     EXPECT_FALSE(conflict(cell(1, 10, 9'000), cell(1, 10, 8'000), Kind::expiry)) << "so does the later end";
 }
 
+TEST(RowDiff, AFormerShadowMayKeepItsLaterTimestamps) {
+    const RowImage shadow{{cell(1, 10)}, {}}, before{{cell(1, 15)}, {}}, after{{cell(1, 16)}, {}};
+    EXPECT_THAT(compare_rows(*wide_shape(), &before, &shadow, {.switched_at = 15}), IsEmpty());
+    EXPECT_EQ(compare_rows(*wide_shape(), &after, &shadow, {.switched_at = 15}).size(), 1U);
+}
+
 TEST(RowDiff, ListsAreOneValue) {
     const Bytes one{0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 1}, other{0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 2};
     EXPECT_THAT(kinds({{}, {{l, one, {}}}}, {{}, {{l, other, {}}}}), ElementsAre(Kind::value));
