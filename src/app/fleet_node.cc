@@ -179,16 +179,32 @@ admin::AdminOptions::Fleet FleetNode::admin_view() {
 
 // ---- routes
 
+control::Schemas FleetNode::schemas() const {
+    const auto& clusters = with_->context;
+    return {clusters.cluster(routing::Side::source).schema(), clusters.cluster(routing::Side::target).schema()};
+}
+
+Task<Status> FleetNode::read_migrations() {
+    auto tables = control::user_tables(schemas());
+    auto read = co_await store_.refresh();
+    CO_TRY(std::move(read));
+    migrations_ = state().migrations;
+    for (const auto& [name, record] : state().tables) tables.insert(name);
+    earlier_tables_ = std::move(tables);
+    if (state().default_phase) {
+        auto columns = routing::TenantColumns::parse(state().tenant_column);
+        CO_TRY(tenant_columns_, std::move(columns));
+    }
+    co_return ok();
+}
+
+std::vector<routing::ClosedTable> FleetNode::undecided_tables() const {
+    return control::undecided_tables(earlier_tables_, schemas(), migrations_);
+}
+
 Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
     Status read = ok();
-    if (!workflow_routes_ && (!followed_ || !record->has_same_scopes_as(*followed_))) {
-        read = co_await store_.refresh();
-        if (read) migrations_ = state().migrations;
-        if (read && state().default_phase) {
-            auto columns = routing::TenantColumns::parse(state().tenant_column);
-            CO_TRY(tenant_columns_, std::move(columns));
-        }
-    }
+    if (!workflow_routes_ && (!followed_ || !record->has_same_scopes_as(*followed_))) read = co_await read_migrations();
     if (workflow_routes_)
         co_return record->term == workflow_term_ ? Status(ok()) : fail(Errc::cancelled, "the workflow is stopping");
     CO_TRY(read);
@@ -196,9 +212,6 @@ Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
     // No request of the new term is served before this returns.
     const bool is_new_term = std::exchange(routed_term_, record->term) != record->term;
     if (is_new_term) unreviewed_until_ = backlog_->next_id();
-    for (auto& migration : migrations_) {
-        if (record->scopes.contains(migration.id)) migration.phase = record->scope(migration.id).phase;
-    }
     co_await publish();
     if (!is_new_term || !membership_->member().is_leader()) co_return ok();
     // The former leader was applying pending writes to a new primary. Clients wait until its journal is here.
@@ -218,12 +231,10 @@ routing::Closures FleetNode::closures() const {
     std::vector<const control::Migration*> stored;
     stored.reserve(state().migrations.size());
     for (const auto& migration : state().migrations) stored.push_back(&migration);
-    const auto& clusters = with_->context;
-    const control::Schemas schemas{clusters.cluster(routing::Side::source).schema(),
-                                   clusters.cluster(routing::Side::target).schema()};
     const auto columns = tenant_columns_.value_or(with_->tenant_columns());
-    return control::closures_of(state().service, control::disputed_tables(state().tables, schemas, columns, stored),
-                                stored);
+    auto closed = control::disputed_tables(state().tables, schemas(), columns, stored);
+    std::ranges::move(undecided_tables(), std::back_inserter(closed));
+    return control::closures_of(state().service, std::move(closed), stored);
 }
 
 Task<void> FleetNode::publish() {
@@ -234,13 +245,20 @@ Task<void> FleetNode::publish() {
     }
     control::RouterBuilder::Input input{routing::Epoch(0), with_->default_phase(),
                                         tenant_columns_.value_or(with_->tenant_columns())};
-    for (const auto& migration : migrations_) {
+    for (auto& migration : migrations_) {
+        if (followed_ && followed_->scopes.contains(migration.id))
+            migration.phase = followed_->scope(migration.id).phase;
         input.epoch = std::max(input.epoch, migration.epoch);
         input.migrations.push_back(&migration);
     }
     std::ranges::sort(input.migrations, {}, &control::Migration::id);
+    if (const auto both = schemas(); both[0] && both[1]) {
+        const auto existing = control::user_tables(both);
+        std::erase_if(earlier_tables_, [&](const auto& name) { return !existing.contains(name); });
+    }
     input.closures = closures();
     closures_version_ = state().version;
+    has_undecided_tables_ = !undecided_tables().empty();
     input.availability = [this](const auto& phases) { return with_->roles.choose(phases); };
     input.schema = [this](routing::Side side) { return with_->context.cluster(side).schema(); };
     auto router = routers_.build(input);
@@ -278,6 +296,11 @@ Task<void> FleetNode::watch_leader() {
         if (!workflow_routes_ && std::exchange(closures_version_, state().version) != state().version &&
             closures() != with_->proxy.router()->closures())
             co_await publish();
+        if (has_undecided_tables_ && !workflow_routes_ && membership_->store_is_ok()) {
+            // StoreLink reports a failure, and the leader serves these tables meanwhile.
+            const auto read = co_await read_migrations();
+            if (read) co_await publish();
+        }
         co_await membership_->changed().wait(fleet::kBeat);
     }
 }
@@ -375,7 +398,10 @@ Task<void> FleetNode::stop_commands() {
     const bool was_running = workflow_->is_running();
     co_await workflow_->stop_commands();
     const auto& coordinator = workflow_->coordinator();
-    if (was_running) migrations_ = coordinator.list();
+    if (was_running) {
+        migrations_ = coordinator.list();
+        earlier_tables_ = control::user_tables(schemas());
+    }
     if (was_running) tenant_columns_ = coordinator.options().tenant_column;
     for (const auto& [id, scope] : coordinator.replay_scopes()) {
         if (coordinator.is_failing_over(id)) paused_.push_back(id);

@@ -44,6 +44,9 @@ class FleetNode {
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
     Task<Result<std::string>> answer(fleet::MemberId from, Bytes call);
     Task<Status> receive(fleet::MemberId from, Bytes part);
+    Task<Status> read_migrations();
+    control::Schemas schemas() const;
+    std::vector<routing::ClosedTable> undecided_tables() const;
     routing::Closures closures() const;
     fleet::Scopes pending() const;
     std::vector<routing::Side> clusters_down() const;
@@ -84,6 +87,8 @@ class FleetNode {
     std::vector<control::Migration> migrations_;        ///< with the phases of `followed_`
     std::optional<journal::EntryId> unreviewed_until_;  ///< the entries before it are of earlier terms
     fleet::Term routed_term_{0};
+    std::set<control::TableName> earlier_tables_;  ///< they existed before `migrations_` was read
+    bool has_undecided_tables_ = false;
 
     std::unique_ptr<Workflow> workflow_;
     std::unique_ptr<member::JournalReceiver> receiver_;

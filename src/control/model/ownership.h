@@ -64,6 +64,12 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
 /// Whether another tenant key of this table would move rows into or out of a migration that has begun.
 bool pins_tenant_key(const cql::Table& table, const std::vector<const Migration*>& migrations);
 
+/// A follower hears of a migration only when it begins. One of whole tables takes later tables from named tenants even
+/// before that. These are the tables whose routes may depend on such a migration, among those that are not `earlier`
+/// than the read of `migrations`.
+std::vector<routing::ClosedTable> undecided_tables(const std::set<TableName>& earlier, const Schemas& schemas,
+                                                   const std::vector<Migration>& migrations);
+
 /// `disputed` comes from disputed_tables().
 routing::Closures closures_of(const ServiceRecord& service, std::vector<routing::ClosedTable> disputed,
                               const std::vector<const Migration*>& migrations);

@@ -71,7 +71,8 @@ bool RouterBuilder::is_prefix_of(std::span<const Migration* const> migrations) {
     for (std::size_t at = 0; at < mapped_.size(); ++at) {
         auto& mapped = mapped_[at];
         const auto& migration = *migrations[at];
-        if (mapped.id != migration.id) return false;
+        // Other migrations change what this one leaves out, and its epoch stays.
+        if (mapped.id != migration.id || mapped.scope.except != migration.scope.except) return false;
         if (std::exchange(mapped.epoch, migration.epoch) != migration.epoch && mapped.scope != migration.scope)
             return false;
     }

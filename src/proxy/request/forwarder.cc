@@ -6,6 +6,7 @@
 
 #include "cql/protocol/response_peeks.h"
 #include "fleet/rules.h"
+#include "proxy/request/request_rules.h"
 
 namespace penumbra::proxy {
 
@@ -19,7 +20,10 @@ FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request) {
     const auto standing = part.standing->load();
     const auto now = lease_clock();
     if (!standing.is_awake(now)) return {To::next_proxy, "this proxy was paused for several seconds"};
-    if (fleet::holds(fleet::Rule::scope_stands_still, !part.is_for_leader(request.phase, request.scopes))) {
+    // The leader may know more about a table that a follower has closed.
+    const bool is_closed = request.traits.needs_screening && !part.leads && !closed_rows_refusal(request).empty();
+    if (!is_closed &&
+        fleet::holds(fleet::Rule::scope_stands_still, !part.is_for_leader(request.phase, request.scopes))) {
         // No phase follows target_only, so a proxy that is cut off still has the right route.
         if (request.phase == routing::Phase::target_only || standing.is_member(now)) return {To::here};
         return {To::next_proxy, "this proxy is cut off from its fleet"};

@@ -73,6 +73,29 @@ TEST(Authority, ALaterTableHasOneOwner) {
     });
 }
 
+TEST(Authority, EveryProxyGivesALaterTableTheSameOwner) {
+    for (const bool is_deleted : {false, true}) {
+        Scenario::play({"shared_tables", "fleet"}, [is_deleted](Scenario& scenario) {
+            auto& world = scenario.world();
+            const auto& leader = scenario.leader();
+            const Words create{"migration", "create", "shared", "--table", "ref.*"};
+            if (is_deleted) succeed(world, create);
+            complete(scenario, "acme");
+            std::this_thread::sleep_for(Seconds(2));
+            succeed(world, is_deleted ? Words{"migration", "delete", "shared"} : create);
+            scenario.avoid(leader);
+            fill_new_table(world, "ref");
+            std::this_thread::sleep_for(Seconds(2));
+            const auto forwarded = scenario.metric("penumbra_forwarded_total");
+            const auto* owner = is_deleted ? "acme" : "shared";
+            scenario.expect_nothing_lost(owner);
+            EXPECT_EQ(scenario.metric("penumbra_forwarded_total"), forwarded);
+            scenario.use(leader);
+            scenario.expect_nothing_lost(owner);
+        });
+    }
+}
+
 TEST(Authority, ACleanupWaitsWhileTheAuthorityIsDown) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
