@@ -235,7 +235,8 @@ class Penumbra:
             if self._process.poll() is not None:
                 raise AssertionError(f"{' '.join(command)}\nended with {self._process.returncode}:\n{self.log_tail()}")
             try:
-                return self.http("GET", "/livez")[0] == 200  # also where it wants a token
+                status = self.http("GET", "/livez")[0]  # also where it wants a token
+                return status == 200 or (status == 404 and self.program is not None)  # the first release lacks it
             except OSError:
                 return False
         try:
