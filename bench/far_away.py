@@ -1,4 +1,4 @@
-"""Measures replay, steady appends and conditional writes, a copy and the loss of a site, with the target behind a link.
+"""Measures replay, steady appends and conditional writes, a copy and the loss of a site, with a cluster behind a link.
 
 Each figure is taken without delay and then with it, in the same run. bench/README.md explains them.
 """
@@ -18,7 +18,7 @@ from pathlib import Path
 from far_link import FarLink, far_link
 from paced_writer import PacedWriter
 from pair_stand import Figures, Stand, ask, new_parser, new_stand, positive, run, show
-from site_loss import lose_site
+from site_loss import PHASE_WITH_SHADOW, lose_site
 from support import Penumbra, eventually
 
 GOALS: dict[str, float] = {"site_loss_lost": 0}
@@ -31,7 +31,7 @@ LINK_SETTLES = 4  # Seconds, until the proxy has measured a new round trip.
 
 @dataclass
 class Trial:
-    """A proxy that reaches the target through the link. Each of its tenants has a new name."""
+    """A proxy that reaches one cluster through the link. Each of its tenants has a new name."""
 
     stand: Stand
     proxy: Penumbra
@@ -40,10 +40,10 @@ class Trial:
     numbers: Iterator[int]
     shadowed: list[str] = field(default_factory=list)
 
-    def shadow_tenants(self) -> None:
+    def shadow_tenants(self, phase: str) -> None:
         """Their copies are quick while the table is empty."""
         self.shadowed = [self.tenant() for _ in range(3 + 2 * len(HARD_RATES))]
-        self.proxy.cli("run", *self.shadowed, "--until", "shadow_sync", "--wave", "50", "--allow-empty")
+        self.proxy.cli("run", *self.shadowed, "--until", phase, "--wave", "50", "--allow-empty")
 
     def tenant(self) -> str:
         name = f"t{next(self.numbers)}"
@@ -111,14 +111,15 @@ def measure_at(options: argparse.Namespace, round_trip: float) -> Figures:
         stand.session.cluster.shutdown()
         stand.proxy.kill9()
         source, target = (cluster.contact_point for cluster in stand.clusters.values())
-        lost = lose_site(Path(home, "b"), (source, target), stand.keyspace, options.network, round_trip)
-        with far_link(f"{options.network}.12:9042", target, round_trip) as link:
+        lost = lose_site(Path(home, "b"), (source, target), stand.keyspace, options.network, round_trip, options.far)
+        with far_link(f"{options.network}.12:9042", stand.clusters[options.far].contact_point, round_trip) as link:
+            source, target = (source, link.listen) if options.far == "target" else (link.listen, target)
             flags = ("--tenant-column", "tenant")
-            proxy = Penumbra(Path(home, "a"), source, link.listen, flags, f"{options.network}.9")
+            proxy = Penumbra(Path(home, "a"), source, target, flags, f"{options.network}.9")
             try:
                 trial = Trial(stand, proxy.start(), link, round_trip, itertools.count())
                 time.sleep(LINK_SETTLES)
-                trial.shadow_tenants()
+                trial.shadow_tenants(PHASE_WITH_SHADOW[options.far])
                 figures = {"copy_rows_per_s": trial.copied_rows_per_s(options.rows)}
                 figures["replay_per_s"] = trial.replay_per_s(options.backlog)
                 hard = {f"{kind}_per_s": trial.hard_writes_per_s(kind) for kind in ("append", "conditional")}
@@ -144,6 +145,7 @@ def measure(options: argparse.Namespace) -> Figures:
 def main() -> None:
     parser = new_parser("bench/distance", __doc__)
     parser.add_argument("--round-trip", type=positive, default=80, metavar="MS", help="default: 80")
+    parser.add_argument("--far", choices=PHASE_WITH_SHADOW, default="target", help="default: target")
     parser.add_argument("--backlog", type=positive, default=100_000, metavar="N", help="to replay; default: 100000")
     parser.add_argument("--rows", type=positive, default=200_000, metavar="N", help="to copy; default: 200000")
     sys.exit(run(parser.parse_args(), measure, GOALS, LEAST))

@@ -1,4 +1,4 @@
-"""The loss of the source's site with its proxy, and the recovery that docs/distance.md describes."""
+"""The loss of the primary's site with its proxy, and the recovery that docs/distance.md describes."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from far_link import far_link
 from ledger import FULL_ROUNDS, SCRIPTS, Ledger, Loss, writing
 from support import Penumbra, eventually
 
+PHASE_WITH_SHADOW = {"target": "shadow_sync", "source": "target_primary"}
+
 
 @dataclass
 class SiteLoss:
@@ -23,12 +25,16 @@ class SiteLoss:
     names: list[tuple[str, str]]  # The cluster name and data centre that the application saw, before and after.
 
 
-def lose_site(home: Path, clusters: tuple[str, str], keyspace: str, network: str, round_trip: float) -> SiteLoss:
+def lose_site(
+    home: Path, clusters: tuple[str, str], keyspace: str, network: str, round_trip: float, survivor: str = "target"
+) -> SiteLoss:
     """`keyspace` has the ledger's tables on both clusters. The proxy and the links listen on .9, .61 and .62."""
     with contextlib.ExitStack() as stack:
-        near = stack.enter_context(far_link(f"{network}.61:9042", clusters[0], 0))
-        far = stack.enter_context(far_link(f"{network}.62:9042", clusters[1], round_trip))
-        proxy = Penumbra(home, near.listen, far.listen, ("--tenant-column", "tenant"), f"{network}.9")
+        source = stack.enter_context(far_link(f"{network}.61:9042", clusters[0], 0))
+        target = stack.enter_context(far_link(f"{network}.62:9042", clusters[1], 0))
+        lost, near, far = ("source", source, target) if survivor == "target" else ("target", target, source)
+        far.set(round_trip)
+        proxy = Penumbra(home, source.listen, target.listen, ("--tenant-column", "tenant"), f"{network}.9")
         stack.callback(proxy.kill9)
         names = []
 
@@ -43,7 +49,7 @@ def lose_site(home: Path, clusters: tuple[str, str], keyspace: str, network: str
         ledgers = [Ledger(keyspace, f"site-{number}-{time.monotonic_ns()}") for number in range(8)]
         tenants = [word for ledger in ledgers for word in ("--tenant", ledger.tenant)]
         proxy.cli("migration", "create", "standby", *tenants, "--table", f"{keyspace}.*")
-        proxy.cli("run", "standby", "--until", "shadow_sync")
+        proxy.cli("run", "standby", "--until", PHASE_WITH_SHADOW[survivor], "--allow-empty")
         backup = home / "state.backup"
         proxy.cli("state", "backup", "--state", str(proxy.state), "--to", str(backup))
         # A write whose connection ends with the proxy stays in doubt.
@@ -61,8 +67,8 @@ def lose_site(home: Path, clusters: tuple[str, str], keyspace: str, network: str
         far.set(0)
         proxy.cli("state", "restore", "--state", str(proxy.state), "--from", str(backup))
         proxy.start(60)
-        eventually(lambda: proxy.status()["clusters"]["source"]["state"] == "down", "the source is down")
-        proxy.cli("failover", "--all", "--to", "target", "--reason", "the site is lost")
+        eventually(lambda: proxy.status()["clusters"][lost]["state"] == "down", "the primary is down")
+        proxy.cli("failover", "--all", "--to", survivor, "--reason", "the site is lost")
         session = connect()
         losses = [loss for ledger in ledgers for loss in ledger.losses(session)]
         return SiteLoss(sum(len(ledger.acknowledged_at) for ledger in ledgers), losses, names)
