@@ -5,6 +5,25 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_follower_maps_a_later_table_again": (
+        411524,
+        "fleet replicas collections shared_tables views ttls reads_over_tenants concurrent_clients",
+        "create_first:313401 cluster_killed:452604 replica_fault:813569 etcd_flaky:456661 writes_fail:134990 "
+        "wait:713913 create:453268 run:880286 complete:536373 create:86231 proxy_frozen:747098 create:594360 "
+        "create_table:201588 run:736859",
+    ),
+    "the_cluster_with_the_column_prepares": (
+        500555,
+        "fleet concurrent_clients",
+        "create_first:548628 rollout:996228 worker:203356 cluster_power_loss:527751 add_or_drop_column:649697 "
+        "proxy_disk_lost:326832 undo_restore:471379 wait:299392 create:442695 follow_advice:715241 run:461880",
+    ),
+    "a_sample_is_not_blamed_for_a_rejected_write": (
+        500008,
+        "statics",
+        "create_first:447144 create:170656 run:184938 writes_refused:668122 run:141818 run:211561 "
+        "failover_drill:771745",
+    ),
     "a_stale_cell_expires_before_the_verify_ends": (
         401707,
         "ttls cursors",

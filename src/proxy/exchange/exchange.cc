@@ -259,7 +259,8 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
     };
     if (request_.is_prepare()) {
         write_.shadow().cancel_deadline();
-        if (!frame && retry_prepare()) return;
+        const auto& plan = *request_.pieces.front().plan;
+        if ((!frame || (!primary_.is_ok() && lacks_columns(primary_.side(), plan, shard_))) && retry_prepare()) return;
         if (!frame && may_prepare_on_leader(shard_, request_)) return forward();
     } else if (flags_.asked_both) [[unlikely]] {
         // Drivers poll until a trace is there. So the first cluster's empty result is better than the second's error.

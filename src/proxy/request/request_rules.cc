@@ -131,6 +131,18 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
                : phase;
 }
 
+bool lacks_columns(routing::Side side, const Plan& plan, const ShardServices& shard) {
+    const auto& other = shard.context().cluster(routing::other(side));
+    const auto here = shard.context().cluster(side).schema(), there = other.schema();
+    if (!here || !there || !other.is_connected()) return false;
+    return std::ranges::any_of(plan.parts, [&](const PlanPart& part) {
+        const auto* own = here->table(part.keyspace, part.table);
+        const auto* twin = there->table(part.keyspace, part.table);
+        return own && twin && plan.router->has_rows_on(routing::other(side), part.keyspace, part.table) &&
+               std::ranges::any_of(twin->columns, [own](const auto& column) { return !own->column(column.name); });
+    });
+}
+
 std::string divided_batch_refusal(const Plan& plan, const ShardServices& shard) {
     if (plan.parts.size() < 2 || plan.unknown_table) return {};
     std::vector<std::string> lacks;

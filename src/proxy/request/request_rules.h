@@ -44,6 +44,8 @@ bool needs_split(const ClientRequest& request, const Phases& phases);
 bool has_two_primaries(const Plan& plan);
 /// The phase whose primary answers a PREPARE. That is the cluster that will execute it, unless values decide.
 routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard);
+/// Whether the other cluster is up, serves rows of a table of the plan, and has a column there that `side` lacks.
+bool lacks_columns(routing::Side side, const Plan& plan, const ShardServices& shard);
 /// Why neither cluster can prepare a batch although each of its tables exists. Empty otherwise.
 std::string divided_batch_refusal(const Plan& plan, const ShardServices& shard);
 /// The phase for a read of size estimates. Nothing if the usual route applies.
