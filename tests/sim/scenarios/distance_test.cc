@@ -46,6 +46,10 @@ void lose_site_and_recover(Scenario& scenario, Side lost) {
     scenario.begin("birch", lost == Side::source ? Phase::target_primary : Phase::shadow_sync);
     run_command(world, {"state", "backup", "--state", Deployment::directory_of(proxy), "--to", backup});
     scenario.write("acme");
+    // No resync has the time to bring this one.
+    const auto carts = scenario.partition("acme", Columns::collections).table().full_name();
+    const std::string insert = "INSERT INTO " + carts + " (tenant_id, bucket, id, tags) VALUES ('acme', 100, 0, {1})";
+    EXPECT_TRUE(Client(deployment.contact_points()).execute({insert + " IF NOT EXISTS"}));
 
     scenario.set_links(other(lost), network::reset);  // what is on the link is lost, too
     deployment.kill(proxy);
@@ -61,6 +65,9 @@ void lose_site_and_recover(Scenario& scenario, Side lost) {
         EXPECT_TRUE(world.session.read(*partition, dice)) << partition->name();
     }
     EXPECT_TRUE(scenario.migration("birch").is_served);
+    const auto again = Client(deployment.contact_points()).execute({insert + " IF NOT EXISTS"});
+    ASSERT_TRUE(again);
+    EXPECT_FALSE(again.value().applied());
 }
 
 TEST_P(Distance, TheSiteOfTheSourceIsLostWithItsProxy) {
