@@ -1,5 +1,6 @@
 #include "proxy/mirror/conditional_write.h"
 
+#include "proxy/request/request_rules.h"
 #include "proxy/shard/shard_services.h"
 #include "sync/io/requester.h"
 
@@ -18,6 +19,12 @@ bool ConditionalWrite::take_turn(Job granted) {
     });
     if (has_turn) state_ = State::has_turn;
     return has_turn;
+}
+
+void ConditionalWrite::date_before_paxos(routing::Side primary) {
+    // Cassandra's ballots begin at the whole millisecond. ScyllaDB's have microseconds.
+    const std::int64_t resolution = ServerKinds::of(shard_).is_scylla(primary) ? 1 : 1000;
+    before_paxos_ = shard_.timestamps().next() / resolution * resolution;
 }
 
 void ConditionalWrite::pass_turn() {

@@ -24,9 +24,8 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     /// Lets the next write go, and fixes effect_timestamp(). `ballot` is the timestamp on the primary.
     void end_turn(std::optional<std::int64_t> ballot = std::nullopt);
     /// Call it when the write is sent to the primary. Without a ballot, an effect that goes to the shadow at once gets
-    /// this timestamp. It is above those of acknowledged writes, and below those of writes that follow. The ballot can
-    /// be slightly lower, because Cassandra counts whole milliseconds on its own clock.
-    void date_before_paxos(std::int64_t timestamp) { before_paxos_ = timestamp; }
+    /// the lowest ballot that the primary can choose now. Its resync then raises the cells to the real ballot.
+    void date_before_paxos(routing::Side primary);
     /// The same for a write that has changed nothing.
     void pass_turn();
     /// The primary is slow, and must not block the partition. The order of this write is unknown from now on.

@@ -49,7 +49,7 @@ void ShadowWrite::begin() {
     if (state_.compares_lists || mirroring == Mirroring::resync) register_list_write();
     if (!conditional_) return;
     arm_deadline();  // bounds its turn
-    if (may_send_effect()) conditional_->date_before_paxos(shard_.timestamps().next());
+    if (may_send_effect()) conditional_->date_before_paxos(routing::primary_of(request_.phase));
 }
 
 bool ShadowWrite::overwrites_lists_only() const {

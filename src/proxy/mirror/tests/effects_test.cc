@@ -86,6 +86,12 @@ TEST_F(EffectsTest, AShadowThatIsWaitedForHasTheEffectBeforeTheResponse) {
     EXPECT_FALSE(effects().back().writes.at(0).frame.empty()) << "the journal has it for a failover";
 }
 
+TEST_F(EffectsTest, ADirectEffectIsNotLaterThanABallotOfTheSameMillisecond) {
+    world.set_phase(Phase::shadow_sync);
+    ASSERT_TRUE(Client::is_result(client->run(kDelete)));
+    EXPECT_EQ(world.target->applied.at(0).timestamp.value() % 1000, 0);
+}
+
 TEST_F(EffectsTest, AppendsThatAreInFlightTogetherAreAtRisk) {
     world.set_phase(Phase::shadow_sync);
     const auto at_risk_after = [this](const std::string& one, const std::string& other) {
