@@ -65,8 +65,9 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     }
     event::PhaseChanged change{move.to};
     if (move.begins_shadowing()) {
-        change.shadow_was_empty = co_await is_target_untouched(scope);
         change.cleaned_at = cleanups_.last_of(*book_.find(scope), clock.wall_micros());
+        // Only a verify shows that the tombstones of a cleanup hide no copied row.
+        if (change.cleaned_at == 0) change.shadow_was_empty = co_await is_target_untouched(scope);
         // What was under way when the migration was made runs under the default scope, which the fence below does not
         // wait for; without this wait such a write could come after the copy had read its row.
         const auto by = Deadline::in(clock, options_.settle_timeout);

@@ -158,26 +158,32 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
 
 void TableShape::note_cleanups(const routing::Scope& scope, const routing::TenantKey& key) {
     for (const auto& cleaned : scope.cleaned) {
-        if (!cleaned.covers_table(table_.keyspace, table_.name) || (!cleaned.all_tenants() && !key.column)) continue;
-        if (cleaned.all_tenants() || !key.is_in_partition_key()) {
+        if (!cleaned.covers_table(table_.keyspace, table_.name)) continue;
+        if (cleaned.all_tenants() || (key.column && !key.is_in_partition_key())) {
             table_cleaned_at_ = std::max(table_cleaned_at_.value_or(0), cleaned.cleaned_at);
             continue;
         }
-        cleaned_column_ = static_cast<std::size_t>(key.column->position);
-        for (const auto& text : cleaned.tenants) {
-            const auto value = cql::from_text(*key.column->type, text);
-            if (!value) continue;  // no row has this tenant
-            auto& at = tenants_cleaned_at_[value.value()];
-            at = std::max(at, cleaned.cleaned_at);
+        for (std::size_t position = 0; position < partition_key_.size(); ++position) {
+            // A table without a tenant column may have had one before a RENAME, at any position.
+            const auto& column = partition_key_[position];
+            if (key.column && key.column->name != column.name) continue;
+            for (const auto& text : cleaned.tenants) {
+                const auto value = cql::from_text(*column.type, text);
+                if (!value) continue;  // no row has this tenant
+                auto& at = tenants_cleaned_at_[position][value.value()];
+                at = std::max(at, cleaned.cleaned_at);
+            }
         }
     }
 }
 
 std::optional<std::int64_t> TableShape::cleaned_at(std::span<const BytesView> partition) const {
-    if (tenants_cleaned_at_.empty()) return table_cleaned_at_;
-    const auto own = tenants_cleaned_at_.find(copy_of(routing::tenant_prefix(partition[cleaned_column_], separator_)));
-    if (own == tenants_cleaned_at_.end()) return table_cleaned_at_;
-    return std::max(table_cleaned_at_.value_or(0), own->second);
+    auto last = table_cleaned_at_;
+    for (const auto& [position, tenants] : tenants_cleaned_at_) {
+        const auto own = tenants.find(copy_of(routing::tenant_prefix(partition[position], separator_)));
+        if (own != tenants.end()) last = std::max(last.value_or(0), own->second);
+    }
+    return last;
 }
 
 Result<Bytes> TableShape::partition_of_tenant(std::string_view tenant) const {

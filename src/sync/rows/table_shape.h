@@ -153,8 +153,8 @@ class TableShape {
     std::string tenant_name_;
     std::string separator_;  ///< see routing::TenantKey
     std::optional<std::int64_t> table_cleaned_at_;
-    std::map<Bytes, std::int64_t> tenants_cleaned_at_;
-    std::size_t cleaned_column_ = 0;  ///< the position of the tenant in the partition key
+    /// By the position of the tenant in the partition key, and its value.
+    std::map<std::size_t, std::map<Bytes, std::int64_t>> tenants_cleaned_at_;
     std::set<Bytes> tenants_;
     bool excludes_tenants_ = false;  ///< the scope has all tenants but those
     bool tenants_are_partitions_ = false;
