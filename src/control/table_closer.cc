@@ -31,6 +31,14 @@ bool TableCloser::see_pending_changes() {
     return true;
 }
 
+bool TableCloser::awaits_changes(routing::Side side, bool has_failed_over) const {
+    // A leader announces the default scope while it has a pending schema change.
+    if (!surroundings_.others || !surroundings_.others->awaits_journal(routing::kDefaultScope)) return false;
+    // A journal is abandoned only while both clusters are up. The operator may have given up the other one.
+    const auto other = routing::other(side);
+    return surroundings_.cluster(other).is_up() || (!has_failed_over && !book_.cluster(other).is_retired);
+}
+
 Task<bool> TableCloser::see_builds(routing::Side side, std::vector<routing::ScopeId> arriving, Nanos timeout) {
     const auto at = static_cast<std::size_t>(side);
     const auto turn = co_await looks_[at].take(SIZE_MAX);
@@ -44,9 +52,17 @@ Task<bool> TableCloser::see_builds(routing::Side side, std::vector<routing::Scop
             return book_.find(id) && book_.find(id)->scope.moves(base, options_.tenant_column);
         });
     };
-    auto asking = builds_[at]->unbuilt(adjuster_.whole_schema(side), matters, unbuilt_[at],
-                                       Deadline::in(Shard::here().clock(), timeout));
-    unbuilt_[at] = co_await std::move(asking);
+    const auto schema = adjuster_.whole_schema(side);
+    auto asking = builds_[at]->unbuilt(schema, matters, unbuilt_[at], Deadline::in(Shard::here().clock(), timeout));
+    auto closed = co_await std::move(asking);
+    if (schema && awaits_changes(side, !arriving.empty())) {
+        for (const auto& stored : unbuilt_[at]) {
+            const auto* table = schema->table(stored.keyspace, stored.table);
+            const bool is_build = !stored.indexed_column.empty() || (table && table->is_view);
+            if (!is_build && std::ranges::count(closed, stored) == 0) closed.push_back(stored);
+        }
+    }
+    unbuilt_[at] = std::move(closed);
     co_return see_pending_changes();
 }
 

@@ -17,7 +17,7 @@ class TableCloser {
     TableCloser(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book,
                 const SchemaAdjuster& adjuster);
 
-    /// Takes the views from the stored record.
+    /// Takes what is closed from the stored record. It stays closed until see_builds() opens it.
     void load();
     /// These two return whether the record has changed.
     bool see_pending_changes();
@@ -25,6 +25,9 @@ class TableCloser {
     Task<bool> see_builds(routing::Side side, std::vector<routing::ScopeId> arriving, Nanos timeout);
 
   private:
+    /// Whether the missing journal of a former leader may still bring schema changes for the cluster.
+    bool awaits_changes(routing::Side side, bool has_failed_over) const;
+
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;

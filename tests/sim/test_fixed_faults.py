@@ -5,6 +5,20 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_table_stays_closed_while_its_change_is_in_a_missing_journal": (
+        700435,
+        "fleet replicas",
+        "create_first:354638 worker:950356 run:554781 proxy_frozen:585816 worker:720346 etcd_flaky:419106 "
+        "cancel:331822 create_table:550278 replica_fault:833979 proxy_killed:492272 undo_restore:764130 "
+        "link_outage:195447 replace_column:896386 replica_fault:55678 proxy_killed:635869 undo_drop:27134 "
+        "undo_restore:617121",
+    ),
+    "cleanup_before_a_rename_hides_no_copy": (
+        601398,
+        "small_quota shared_tables views",
+        "create_first:735470 run:276928 load_table:841610 cluster_killed:195332 large_values:740664 create:234826 "
+        "cancel:34214 cleanup:494929 rename_key:874023 create:314429",
+    ),
     "a_follower_maps_a_later_table_again": (
         411524,
         "fleet replicas collections shared_tables views ttls reads_over_tenants concurrent_clients",
