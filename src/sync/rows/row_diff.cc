@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "cql/types/elements.h"
 #include "cql/types/value.h"
 #include "sync/rows/expiry.h"
 
@@ -70,6 +71,49 @@ std::optional<DifferenceKind> compare_cells(const TableShape& shape, const CellI
     return std::nullopt;
 }
 
+struct ListElement {
+    BytesView value;
+    std::optional<std::int64_t> expires;  ///< where the cluster shows it
+};
+
+Result<std::vector<ListElement>> list_elements(const cql::DataType& type, const WholeImage* list) {
+    std::vector<ListElement> out;
+    if (list == nullptr) return out;
+    cql::Elements elements(type, list->value);
+    for (cql::Element element;;) {
+        TRY(const bool more, elements.next(element));
+        if (!more) return out;
+        out.push_back({element.value.bytes(), std::nullopt});
+        if (element.index < list->times.size()) out.back().expires = list->times[element.index].expires;
+    }
+}
+
+/// An element that is about to expire may be read on one cluster only. All other elements have to be equal.
+bool differ_by_expiring_elements(const cql::DataType& type, const WholeImage* primary, const WholeImage* shadow,
+                                 DiffLimits limits) {
+    if (type.kind != cql::TypeKind::list) return false;
+    const auto ours = list_elements(type, primary), theirs = list_elements(type, shadow);
+    if (!ours || !theirs) return false;  // a list that cannot be decoded is a difference
+    const auto is_same = [&](const ListElement& a, const ListElement& b) {
+        return cql::equal_values(*type.elements[0], a.value, b.value) &&
+               (!a.expires || !b.expires || same_expiry(*a.expires, *b.expires, limits));
+    };
+    const auto skip_expiring = [&](std::span<const ListElement>& rest) {
+        if (rest.empty() || !ends_soon(rest.front().expires.value_or(0), limits)) return false;
+        rest = rest.subspan(1);
+        return true;
+    };
+    for (std::span<const ListElement> p(ours.value()), s(theirs.value()); !p.empty() || !s.empty();) {
+        if (!p.empty() && !s.empty() && is_same(p.front(), s.front())) {
+            p = p.subspan(1);
+            s = s.subspan(1);
+        } else if (!skip_expiring(p) && !skip_expiring(s)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void compare_wholes(const TableShape& shape, const RowImage& primary, const RowImage& shadow, DiffLimits limits,
                     std::vector<CellDifference>& out) {
     if (primary.wholes.empty() && shadow.wholes.empty()) return;
@@ -82,14 +126,9 @@ void compare_wholes(const TableShape& shape, const RowImage& primary, const RowI
         const auto* s = of(shadow, column);
         if (p == nullptr && s == nullptr) continue;
         CellDifference difference{DifferenceKind::value, nullptr, nullptr, p, s};
-        const auto all_end = [&](const WholeImage& whole) {
-            return std::ranges::any_of(whole.times,
-                                       [&](const auto& times) { return ends_soon(times.expires, limits); });
-        };
         const bool is_equal =
             p && s && cql::equal_values(*shape.column(column).type, BytesView(p->value), BytesView(s->value));
-        // A list with an element that is about to end may be read with it on one side and without it on the other.
-        if (!is_equal && ((p != nullptr && all_end(*p)) || (s != nullptr && all_end(*s)))) continue;
+        if (!is_equal && differ_by_expiring_elements(*shape.column(column).type, p, s, limits)) continue;
         if (p == nullptr || s == nullptr) {
             difference.kind = s == nullptr ? DifferenceKind::absent : DifferenceKind::unexpected;
             out.push_back(difference);

@@ -114,6 +114,23 @@ TEST(RowDiff, ListsAreOneValue) {
     EXPECT_THAT(kinds({{}, {{l, one, {{10, 5'000}}}}}, {{}, {{l, one, {{10, 0}}}}}), ElementsAre(Kind::expiry));
 }
 
+TEST(RowDiff, AnExpiringElementHidesNoOtherDifferenceOfItsList) {
+    const auto list = [](std::initializer_list<std::pair<std::uint8_t, std::int64_t>> elements) {
+        WholeImage whole{l, {0, 0, 0, static_cast<std::uint8_t>(elements.size())}, {}};
+        for (const auto& [value, expires] : elements) {
+            whole.value.insert(whole.value.end(), {0, 0, 0, 4, 0, 0, 0, value});
+            whole.times.push_back({10, expires});
+        }
+        return RowImage{{}, {whole}};
+    };
+    const auto soon = kLimits.now_seconds + 1;
+    EXPECT_THAT(kinds(list({{1, soon}, {2, 0}}), list({{2, 0}})), IsEmpty());
+    EXPECT_THAT(kinds(list({{1, 0}}), list({{1, soon}, {1, 0}})), IsEmpty());
+    EXPECT_THAT(kinds(list({{1, soon}}), {}), IsEmpty());
+    EXPECT_THAT(kinds(list({{1, soon}, {2, 0}}), list({{1, soon}, {3, 0}})), ElementsAre(Kind::value));
+    EXPECT_THAT(kinds(list({{1, soon}, {2, 0}}), {}), ElementsAre(Kind::absent));
+}
+
 TEST(RowOrder, StaticsFirstThenClusteringInItsDirection) {
     const auto shape = wide_shape();
     RowKey statics, a, b;
