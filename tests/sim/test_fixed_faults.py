@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_replay_of_an_expired_write": (
+        720119,
+        "replicas small_quota collections shared_tables ttls reads_over_tenants concurrent_clients",
+        "create_first:788407 run:519811 replica_fault:418503 outage_swaps:682148 large_values:176705 run:416909 "
+        "copy:101448 undo_restore:423776 undo_restore:98719",
+    ),
     "a_table_stays_closed_while_its_change_is_in_a_missing_journal": (
         700435,
         "fleet replicas",

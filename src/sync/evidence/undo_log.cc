@@ -29,7 +29,9 @@ Result<std::int64_t> select_number(storage::Database& db, std::string_view sql) 
 
 std::string UndoEntry::statement(std::int64_t write_time, std::int64_t now_seconds) const {
     if (is_counter) return before_using + after_using;
-    if (expires != 0 && expires <= now_seconds) return {};
+    // The replay of an expired write has a TTL of one second, and the read of an expiry can add another one.
+    constexpr std::int64_t kReplayedLife = 2;
+    if (expires != 0 && expires <= now_seconds + kReplayedLife) return {};
     return fmt::format("{} USING TIMESTAMP {} AND TTL {}{}", before_using, write_time,
                        expires == 0 ? 0 : expires - now_seconds, after_using);
 }

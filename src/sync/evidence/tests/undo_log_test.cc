@@ -59,6 +59,7 @@ TEST(UndoEntry, RestoresOnlyTheRemainingTtl) {
     entry.expires = 100;
     EXPECT_EQ(entry.statement(5, 40), "UPDATE t USING TIMESTAMP 5 AND TTL 60 SET v = 1 WHERE k = 1");
     EXPECT_EQ(entry.statement(5, 100), "");
+    EXPECT_EQ(entry.statement(5, 99), "") << "it may be the replay of an expired write";
 }
 
 }  // namespace
