@@ -442,8 +442,8 @@ Task<void> FleetNode::send_journal() {
     co_await sleep(Millis(50));  // between attempts
 }
 
-std::optional<std::pair<fleet::MemberId, member::Links::Peer>> FleetNode::successor() const {
-    const auto peers = membership_->links().peers();
+std::optional<std::pair<fleet::MemberId, member::Links::Peer>> FleetNode::successor(SteadyTime replied_since) const {
+    const auto peers = membership_->links().peers(replied_since);
     auto candidates = membership_->member().successors();
     std::erase_if(candidates, [&](auto id) { return !peers.contains(id); });
     if (candidates.empty()) return std::nullopt;
@@ -473,16 +473,24 @@ Task<void> FleetNode::yield_if_cut_off() {
 Task<void> FleetNode::hand_over(Deadline by) {
     constexpr int kOffers = 4;
     const auto& member = membership_->member();
+    // Requests wait during an offer, so it must not go to a member that has stopped since the last beat.
+    const auto began = Shard::here().now();
     co_await stop_commands();
-    // A member that has just started answers within a beat or two.
-    const auto has_choice = [&] {
-        return !member.is_leader() || member.record().members.size() < 2 || successor().has_value();
+    const auto soon = [&by](Nanos time) { return by.or_sooner(Deadline::in(Shard::here().clock(), time)); };
+    const auto knows_best = [&] {
+        return !successor() || membership_->links().peers(began).contains(successor()->first);
     };
-    co_await membership_->changed().wait_until(by.or_sooner(Deadline::in(Shard::here().clock(), fleet::kLease)),
-                                               has_choice);
+    // A member that has just started answers within a beat or two. An offer that is not taken has ended the lease.
+    const auto can_offer = [&] {
+        if (!member.is_leader() || member.record().members.size() < 2) return true;
+        const auto now = proxy::lease_clock();
+        return successor(began) && member.standing(now).leads(now);
+    };
+    co_await membership_->changed().wait_until(soon(2 * fleet::kBeat), knows_best);
     for (int offers = 0; offers < kOffers && membership_->store_is_ok() && !by.passed(Shard::here().clock().now());
          ++offers) {
-        const auto next = successor();
+        co_await membership_->changed().wait_until(soon(fleet::kLease), can_offer);
+        const auto next = successor(began);
         if (!next) break;
         if (next->second.protocol != fleet::Protocol::v1) co_await stop_workflow();
         // Protocol 1 takes no journal over, so the replay has to empty it.

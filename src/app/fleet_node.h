@@ -60,7 +60,7 @@ class FleetNode {
     Task<void> stop_workflow();
     Task<void> resume_paused();
     /// The member that reaches the most clusters. Those of protocol 2 come first.
-    std::optional<std::pair<fleet::MemberId, member::Links::Peer>> successor() const;
+    std::optional<std::pair<fleet::MemberId, member::Links::Peer>> successor(SteadyTime replied_since = {}) const;
     Task<void> yield_if_cut_off();
     Task<void> hand_over(Deadline by);
     Task<void> send_journal();

@@ -215,10 +215,11 @@ Task<void> Links::stop() {
     }
 }
 
-std::map<fleet::MemberId, Links::Peer> Links::peers() const {
+std::map<fleet::MemberId, Links::Peer> Links::peers(SteadyTime since) const {
     std::map<fleet::MemberId, Peer> found;
     for (const auto& [member, link] : links_) {
-        if (link.peer && Shard::here().now() < link.replied_at + 2 * kTimeout) found.emplace(member, *link.peer);
+        if (link.peer && link.replied_at >= since && Shard::here().now() < link.replied_at + 2 * kTimeout)
+            found.emplace(member, *link.peer);
     }
     return found;
 }

@@ -55,8 +55,8 @@ class Links {
         fleet::Protocol protocol = fleet::Protocol::v1;
         std::vector<routing::Side> clusters_down = {};
     };
-    /// The proxies that have replied within the last two seconds.
-    std::map<fleet::MemberId, Peer> peers() const;
+    /// The proxies that have replied within the last two seconds, and not before `since`.
+    std::map<fleet::MemberId, Peer> peers(SteadyTime since = {}) const;
 
     struct Heard {
         fleet::MemberId from;

@@ -60,6 +60,23 @@ TEST(Fleet, AHandoverFailsNoRequestOfTheOtherProxies) {
     });
 }
 
+TEST(Fleet, AHandoverPassesOverAProxyThatHasJustStopped) {
+    // The seed decides which follower stops, and which one the leader prefers.
+    for (const std::uint64_t seed : {1, 2, 3, 4}) {
+        play_in_child(seed, Start::shadowed, [](Testbed& bed) {
+            const auto [leader, stopped, successor] = bed.roles();
+            bed.terminate(stopped);
+            bed.terminate(leader);
+            EXPECT_EQ(&bed.roles().leader, &successor);
+            bed.wait(Seconds(1));
+            EXPECT_THAT(bed.traffic().requests().errors, Each(testing::Not(StartsWith(successor.host.name()))));
+            EXPECT_LT(bed.traffic().requests().longest, Millis(300));
+            bed.restart(leader);
+            bed.restart(stopped);
+        });
+    }
+}
+
 TEST(Fleet, NoRequestFailsWhileEtcdIsAway) {
     play_in_child(1, Start::shadowed, [](Testbed& bed) {
         const auto term = bed.stored().record().term;
