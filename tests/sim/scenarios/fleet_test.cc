@@ -70,7 +70,7 @@ TEST(Fleet, AHandoverPassesOverAProxyThatHasJustStopped) {
             EXPECT_EQ(&bed.roles().leader, &successor);
             bed.wait(Seconds(1));
             EXPECT_THAT(bed.traffic().requests().errors, Each(testing::Not(StartsWith(successor.host.name()))));
-            EXPECT_LT(bed.traffic().requests().longest, Millis(300));
+            EXPECT_LT(bed.traffic().requests().longest, fleet::kOffer);
             bed.restart(leader);
             bed.restart(stopped);
         });

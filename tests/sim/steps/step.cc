@@ -121,7 +121,9 @@ void fail_over(World& world, Words words) {
 }
 
 std::string follow_advice(World& world, const MigrationView& migration) {
-    const auto words = command_at(migration.next_command);
+    auto words = command_at(migration.next_command);
+    // After the loss of a site, the operator confirms the phase that the backup has.
+    std::ranges::replace(words, std::string("PHASE"), std::string(to_string(migration.phase)));
     if (words[0] == "failover") {
         fail_over(world, words);
         return {};
