@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_row_at_the_time_of_a_cleanup": (
+        732082,
+        "counters batches concurrent_clients",
+        "create_first:763303 state_move:309152 run:151400 cancel:469310 etcd_flaky:602485 cleanup:669146 "
+        "job_pace:697357 run:731175 undo_restore:52646",
+    ),
     "undo_restores_no_replay_of_an_expired_write": (
         720119,
         "replicas small_quota collections shared_tables ttls reads_over_tenants concurrent_clients",

@@ -36,6 +36,9 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
                                  routing::other(work_.pair.primary));
         CO_TRY(auto of_row, std::move(made));
         for (auto& entry : of_row) {
+            // TableShape reads older cells at this time. A restore at it would undo the deletions in between.
+            const auto is_raised = [&](const auto& cleanup) { return entry.timestamp == cleanup.cleaned_at + 1; };
+            if (std::ranges::any_of(work_.pair.scope.cleaned, is_raised)) entry.timestamp.reset();
             if (suspect.saved.insert(entry.before_using + entry.after_using).second)
                 entries.push_back(std::move(entry));
         }
