@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_stale_migration_of_a_backup_is_deleted_unconfirmed": (
+        732345,
+        "replicas",
+        "create_first:67162 state_backup:531579 delete:166269 create_first:803757 rollout:942797 "
+        "link_forgotten:608973 link_forgotten:952871 state_restore:483393",
+    ),
     "undo_restores_no_row_at_the_time_of_a_cleanup": (
         732082,
         "counters batches concurrent_clients",

@@ -204,6 +204,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
                                    migration.name, routing::to_string(migration.phase),
                                    routing::can_cancel(migration.phase) ? ", or cancel this one first" : ""));
     }
+    CO_TRY(check_confirmed(migration));
     CO_TRY(check_release(migration));
     if (const auto* rest = rest_after(migration, book_.all())) {
         co_return fail(
@@ -309,6 +310,16 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     auto found = book_.lookup(name);
     CO_TRY(const auto migration, std::move(found));
     CO_TRY(check_removal(migration));
+    // Rows that may have moved since the backup stay closed without their migration.
+    std::set<std::string> unconfirmed;
+    if (migration.sync.is_unconfirmed) {
+        for (const auto& [keyspace, table] : user_tables(surroundings_.schemas())) {
+            if (migration.scope.covers_table(keyspace, table)) unconfirmed.insert(keyspace);
+        }
+        book_.service.unconfirmed.insert(unconfirmed.begin(), unconfirmed.end());
+        auto stored = co_await book_.flush();
+        CO_TRY(std::move(stored));
+    }
     // Requests that run under its id end first, so that a later migration of the same rows need not know of it.
     auto held = co_await surroundings_.data_plane.hold(migration.id,
                                                        Deadline::in(Shard::here().clock(), options_.hold_timeout));
@@ -318,7 +329,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     if (removed) {
         book_.epoch = removed.value();
         book_.erase(migration.id);
-
+        book_.service.unconfirmed.merge(unconfirmed);  // RestoreCheck may have looked at the other rows meanwhile
         co_await routes_.publish();
     }
     co_await surroundings_.data_plane.release(migration.id);

@@ -9,7 +9,6 @@
 #include "config/registry.h"
 #include "control/model/column_guess.h"
 #include "control/model/scope_tables.h"
-#include "control/model/workflow.h"
 #include "cql/types/value.h"
 #include "routing/own_tables.h"
 
@@ -206,7 +205,6 @@ bool shares_tables_with_tenants(const cql::Schema& schema, const Migration& migr
 
 Status check_release(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
                      const routing::TenantColumns& tenant_column) {
-    TRY(check_confirmed(migration));
     if (!migration.scope.all_tenants() || migration.scope.is_rest) return ok();
     for (const auto& [id, other] : migrations) {
         if (other.phase == routing::Phase::source_only || other.scope.all_tenants()) continue;
