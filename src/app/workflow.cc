@@ -200,6 +200,7 @@ Task<Status> Workflow::start() {
         return owed->is_changing(table.first, table.second);
     };
     surroundings.tables_without_ddl = [owed = context_.owed_schema] { return owed->closed_tables(); };
+    surroundings.await_older_ddl = std::bind_front(&schema::OwedSchema::await_older, context_.owed_schema);
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();
@@ -317,7 +318,9 @@ void Workflow::start_audit() {
         auto scope = coordinator_->replay_scope(id);
         const bool is_whole = context_.whole_shadows->contains(id) && (!fleet_ || fleet_->may_resync(id));
         if (scope && !(is_whole && scope->is_shadowed)) scope.reset();
-        // A sampled write must not be blamed for what a rejected one has left.
+        // A sampled write must not be blamed for what a crash or a rejected write has left.
+        if (const auto* migration = coordinator_->book().find(id); migration && !migration->sync.doubt.empty())
+            scope.reset();
         if (scope && with_.owed.of(routing::other(scope->primary), id).set_aside > 0) scope.reset();
         return scope;
     };

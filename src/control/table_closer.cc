@@ -21,6 +21,9 @@ void TableCloser::load() {
 }
 
 bool TableCloser::see_pending_changes() {
+    for (const auto side : routing::kSides) {
+        if (surroundings_.await_older_ddl) surroundings_.await_older_ddl(side, awaits_changes(side));
+    }
     std::set<routing::ClosedTable> all;
     for (const auto& views : unbuilt_) all.insert(views.begin(), views.end());
     if (surroundings_.tables_without_ddl) {
@@ -31,11 +34,15 @@ bool TableCloser::see_pending_changes() {
     return true;
 }
 
-bool TableCloser::awaits_changes(routing::Side side, bool has_failed_over) const {
+bool TableCloser::awaits_changes(routing::Side side) const {
+    if (unbuilt_[static_cast<std::size_t>(side)].empty()) return false;
     // A leader announces the default scope while it has a pending schema change.
     if (!surroundings_.others || !surroundings_.others->awaits_journal(routing::kDefaultScope)) return false;
     // A journal is abandoned only while both clusters are up. The operator may have given up the other one.
     const auto other = routing::other(side);
+    const bool has_failed_over = std::ranges::any_of(book_.all(), [side](const auto& one) {
+        return one.second.sync.failed_over_at && routing::primary_of(one.second.phase) == side;
+    });
     return surroundings_.cluster(other).is_up() || (!has_failed_over && !book_.cluster(other).is_retired);
 }
 
@@ -55,7 +62,7 @@ Task<bool> TableCloser::see_builds(routing::Side side, std::vector<routing::Scop
     const auto schema = adjuster_.whole_schema(side);
     auto asking = builds_[at]->unbuilt(schema, matters, unbuilt_[at], Deadline::in(Shard::here().clock(), timeout));
     auto closed = co_await std::move(asking);
-    if (schema && awaits_changes(side, !arriving.empty())) {
+    if (schema && awaits_changes(side)) {
         for (const auto& stored : unbuilt_[at]) {
             const auto* table = schema->table(stored.keyspace, stored.table);
             const bool is_build = !stored.indexed_column.empty() || (table && table->is_view);

@@ -26,7 +26,7 @@ class TableCloser {
 
   private:
     /// Whether the missing journal of a former leader may still bring schema changes for the cluster.
-    bool awaits_changes(routing::Side side, bool has_failed_over) const;
+    bool awaits_changes(routing::Side side) const;
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;

@@ -156,6 +156,16 @@ Task<void> OwedSchema::update(OwedSchemaChange change) {
     if (listener) listener();
 }
 
+void OwedSchema::await_older(routing::Side to, bool awaits) {
+    if (awaits_older_[static_cast<std::size_t>(to)].exchange(awaits) == awaits) return;
+    std::function<void()> listener;
+    {
+        const std::lock_guard lock(mutex_);
+        listener = listener_;
+    }
+    if (listener) listener();
+}
+
 void OwedSchema::tell_when_owed(std::function<void()> listener) {
     const std::lock_guard lock(mutex_);
     listener_ = std::move(listener);
@@ -186,6 +196,7 @@ std::vector<OwedSchemaChange> OwedSchema::list(routing::Side to) const {
 }
 
 bool OwedSchema::is_behind(const OwedSchemaChange& change) const {
+    if (awaits_older(change.to)) return true;
     const auto object = object_behind(change);
     return std::ranges::any_of(list(change.to), [&](const auto& one) {
         if (one.id >= change.id || one.in_flight) return false;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -103,6 +104,9 @@ class OwedSchema {
     Task<Status> load();
     /// Takes a change from a former leader of the fleet, and puts it before the younger ones. Ignores one that it has.
     Task<Status> adopt(OwedSchemaChange change);
+    /// While a former leader may still bring older changes for the cluster, all of its changes stay pending.
+    void await_older(routing::Side to, bool awaits);
+    bool awaits_older(routing::Side to) const { return awaits_older_[static_cast<std::size_t>(to)]; }
     /// Told, on any shard, when something has to be made there that no request sees to.
     void tell_when_owed(std::function<void()> listener);
     /// Before the primary is asked. A disk that does not take it is logged: the application's change goes on.
@@ -134,7 +138,8 @@ class OwedSchema {
 
     SchemaLedger* const ledger_;
     Log log_{"schema"};
-    mutable std::mutex mutex_;  // guards the rest
+    std::array<std::atomic<bool>, 2> awaits_older_{};  ///< by Side
+    mutable std::mutex mutex_;                         // guards the rest
     std::vector<OwedSchemaChange> changes_;
     std::list<SchemaObject> announced_;
     EmptiedTables emptied_;

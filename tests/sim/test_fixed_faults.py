@@ -5,6 +5,18 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_sampled_write_is_not_blamed_for_a_crash": (
+        730339,
+        "distance uuid_tenants statics conditions cursors concurrent_clients",
+        "create_first:882973 follow_advice:472983 follow_advice:531328 run:589581 switch:973541 run:220107 "
+        "proxy_killed:928789 job_pause:174505 job_resume:229689 cancel:194327",
+    ),
+    "a_new_leader_applies_no_change_before_those_of_a_missing_journal": (
+        731292,
+        "fleet",
+        "create_first:233083 run:591857 link_outage:591036 recreate_table:760256 proxy_killed:371875 "
+        "add_or_drop_column:296520",
+    ),
     "a_stale_migration_of_a_backup_is_deleted_unconfirmed": (
         732345,
         "replicas",

@@ -44,7 +44,8 @@ struct Surroundings {
     /// Of all background reads.
     std::shared_ptr<sync::ReadBudget> budget = std::make_shared<sync::ReadBudget>();
 
-    /// See schema::OwedSchema. Both may be empty.
+    /// See schema::OwedSchema. Each may be empty.
+    std::function<void(routing::Side, bool)> await_older_ddl = {};
     std::function<bool(const TableName&)> is_changing = {};
     std::function<std::vector<routing::ClosedTable>()> tables_without_ddl = {};
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
