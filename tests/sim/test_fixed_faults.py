@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_read_that_waits_for_the_replay_yields_to_a_switch": (
+        750260,
+        "conditions reads_over_tenants concurrent_clients",
+        "create_first:263924 run:701406 complete:751986",
+    ),
     "a_sampled_write_is_not_blamed_for_a_crash": (
         730339,
         "distance uuid_tenants statics conditions cursors concurrent_clients",

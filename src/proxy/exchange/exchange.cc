@@ -192,6 +192,12 @@ Task<void> Exchange::run_split(Exchange* self) {
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     auto running = run(&request);
     const auto response = co_await std::move(running);
+    if (request.starts_over) {
+        self->flags_.is_split = false;
+        self->gates_.leave();
+        self->start();
+        co_return;
+    }
     self->response_.answer_split(response.frame, response.paged_by);
     for (const auto& finished : request.unfinished) co_await finished;
     self->finish();

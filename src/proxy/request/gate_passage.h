@@ -17,6 +17,7 @@ class GatePassage {
 
     /// Returns false if a fence holds the request. The gate then calls `waiter.start()` when the fence is lifted.
     bool enter(ScopeGate::Waiter& waiter);
+    void leave();
     bool is_waiting() const { return waiting_at_ != nullptr; }
     /// The gate has released the waiter.
     void resume() { waiting_at_ = nullptr; }
@@ -50,8 +51,6 @@ class GatePassage {
         bool is_active = false;
         bool is_for_place = false;  ///< the first fence was around partitions, not around the scope
     };
-
-    void leave();
 
     ShardServices& shard_;
     ClientRequest& request_;

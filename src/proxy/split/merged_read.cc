@@ -75,6 +75,9 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
             if (pending.entries == 0 || pending.oldest_appended_at > started) break;
             if (by.passed(clock.now())) co_return false;
+            // A switch waits for this read, and the replay may wait for that switch.
+            request->starts_over = request->shard.gate(route.scope).is_held();
+            if (request->starts_over) co_return false;
             co_await sleep(kReplayPollInterval);
         }
     }
@@ -90,6 +93,7 @@ Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
 Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::string why_not_merged) {
     bool may_answer = side == Side::source && request->shard.context().allows_stale_reads;
     if (!may_answer) may_answer = co_await catches_up(request, side);
+    if (request->starts_over) co_return SplitResponse{};
     if (!may_answer) {
         auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
         co_return refusal;
@@ -101,6 +105,7 @@ Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::stri
 /// The next page of a read that began on one cluster, which is not the primary of all its rows any more.
 Task<SplitResponse> continue_read(SplitRequest* request, Side side) {
     const bool in_step = co_await catches_up(request, side);
+    if (request->starts_over) co_return SplitResponse{};
     if (!in_step) {
         const auto& part = read_part(*request);
         co_return request->refusal(

@@ -38,6 +38,8 @@ struct SplitRequest {
     std::int64_t timestamp;
     Deadline by;
     std::vector<OneShot<Unit>> unfinished = {};
+    /// Nothing was sent. The request leaves its gates and begins again, and its response is ignored.
+    bool starts_over = false;
 
     SubrequestPtr start(Subrequest part);
     /// Sends a frame to one cluster only.
