@@ -58,9 +58,8 @@ Status ScopeService::check_release(const Migration& migration) const {
     return control::check_release(*schema, migration, book_.all(), options_.tenant_column);
 }
 
-Status ScopeService::check_scope(routing::Scope& scope, std::optional<routing::ScopeId> id,
-                                 const Migrations& others) const {
-    const auto schema = surroundings_.source.schema();
+Status ScopeService::check_scope(const cql::SchemaPtr& schema, routing::Scope& scope,
+                                 std::optional<routing::ScopeId> id, const Migrations& others) const {
     if (!schema) return fail(Errc::unavailable, "the schema of the source is not known yet; try again");
     const auto& columns = options_.tenant_column;
     TRY(check_patterns(*schema, scope, columns));
@@ -117,12 +116,16 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     }
     if (const auto schema = surroundings_.source.schema())
         order.scope.splits_partitions = has_split_partitions(*schema, order.scope, others, options_.tenant_column);
-    auto known = check_scope(order.scope, edited, others);
+    auto known = check_scope(surroundings_.source.schema(), order.scope, edited, others);
     if (!known) {
         // It may be of a table that was made a moment ago, past this proxy.
         auto refreshed = co_await surroundings_.source.refresh_schema();
         CO_TRY(std::move(refreshed));
-        known = check_scope(order.scope, edited, others);
+        known = check_scope(surroundings_.source.schema(), order.scope, edited, others);
+        // Tables that have moved since a backup may have been dropped on the source.
+        if (!known && known.error().code != Errc::conflict && may_have_moved(order.scope, book_.service) &&
+            check_scope(surroundings_.target.schema(), order.scope, edited, others))
+            known = ok();
     }
     CO_TRY(std::move(known));
     if (!order.older_proxy.empty() && (order.scope.is_rest || !options_.tenant_column.rules().empty())) {

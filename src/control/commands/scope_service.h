@@ -57,7 +57,8 @@ class ScopeService {
 
   private:
     /// `id` is that of an edited migration. It may turn the scope into a rest.
-    Status check_scope(routing::Scope& scope, std::optional<routing::ScopeId> id, const Migrations& others) const;
+    Status check_scope(const cql::SchemaPtr& schema, routing::Scope& scope, std::optional<routing::ScopeId> id,
+                       const Migrations& others) const;
     /// Whether an edit or a deletion may give rows of the migration to another owner.
     Status check_release(const Migration& migration) const;
     /// Checks the order against the other migrations. Stores nothing.
