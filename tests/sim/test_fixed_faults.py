@@ -5,6 +5,22 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_copy_writes_a_list_above_a_late_write": (
+        752361,
+        "from_5_0 key_only_tables collections shared_tables ttls concurrent_clients",
+        "create_first:438296 run:513382 writes_fail:260283 create:419314 copy:962253 link_reset:382739",
+    ),
+    "a_verify_confirms_no_phase_whose_primary_lacks_a_table": (
+        750906,
+        "shared_tables views",
+        "create_first:492699 create:799721 run:432806 state_backup:686860 run:915021 drop_where_unused:400246 "
+        "state_restore:397845",
+    ),
+    "a_restore_recreates_a_migration_whose_tables_left_the_source": (
+        750906,
+        "shared_tables views",
+        "create:799721 state_backup:686860 create:323891 run:915021 drop_where_unused:400246 state_restore:397845",
+    ),
     "a_read_that_waits_for_the_replay_yields_to_a_switch": (
         750260,
         "conditions reads_over_tenants concurrent_clients",

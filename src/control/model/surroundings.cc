@@ -33,6 +33,10 @@ Nanos JournalOwed::late_window() const {
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
 }
+std::optional<std::int64_t> JournalOwed::late_list_write(routing::Side side, routing::ScopeId scope,
+                                                         const sync::OwedResync& row) const {
+    return late_->newest_on_shadow({stream_of(side), scope, row});
+}
 void JournalOwed::forget(routing::Side side, routing::ScopeId scope) {
     journal_.forget(stream_of(side), scope.value());
     ranges_.forget(scope);
@@ -120,6 +124,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                         primary,
                         unknown_timestamp(order.migration)};
         auto options = work;
+        options.late_list_write =
+            std::bind_front(&OwedWrites::late_list_write, &owed, routing::other(primary), order.migration.id);
         auto scan = scan_options;
         scan.helpers = std::move(helpers);
         scan.checkpoint = order.checkpoint;
@@ -153,6 +159,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.scan = std::move(scan);
                 ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
                 const auto& sync = order.migration.sync;
+                verify.is_primary_unconfirmed = sync.is_unconfirmed;
                 verify.work.switched_at = sync.switched_at;
                 if (!forward) {
                     verify.work.source_known_until = source_known_until(order.migration);

@@ -130,6 +130,11 @@ class OwedWrites {
     virtual Nanos late_window() const { return Nanos(0); }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
+    /// See sync::WorkOptions::late_list_write. Any thread.
+    virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
+                                                        const sync::OwedResync&) const {
+        return std::nullopt;
+    }
     /// Drops what is pending for one cluster.
     virtual void forget(routing::Side side, routing::ScopeId scope) = 0;
     /// See journal::Journal::seal().
@@ -147,6 +152,8 @@ class JournalOwed final : public OwedWrites {
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
     Nanos late_window() const override;
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
+    std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
+                                                const sync::OwedResync& row) const override;
     void forget(routing::Side side, routing::ScopeId scope) override;
     void seal(routing::Side side, routing::ScopeId scope) override;
     void forget(routing::ScopeId scope) override;

@@ -82,7 +82,14 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     CO_TRY(std::move(known));
     const auto from = pair_.from.schema();
     const auto to = pair_.to.schema();
-    for (auto& problem : check_schema(*from, *to, pair_.scope, pair_.tenant_column)) {
+    auto problems = check_schema(*from, *to, pair_.scope, pair_.tenant_column);
+    if (options_.is_primary_unconfirmed) {
+        for (const auto* table : tables_in_scope(*to, pair_.scope, pair_.tenant_column)) {
+            if (from->table(table->keyspace, table->name) == nullptr)
+                problems.push_back(table->cql_name() + " exists only on this cluster");
+        }
+    }
+    for (auto& problem : problems) {
         work.report.count_difference(DifferenceKind::schema);
         Difference sample;
         sample.kind = DifferenceKind::schema;

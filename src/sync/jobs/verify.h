@@ -21,6 +21,8 @@ struct VerifyOptions {
     /// Expiry instants that are nearer to each other count as equal, and what expires within it is not looked at: both
     /// clusters count whole seconds of their own clocks, and are read at slightly different moments.
     Seconds expiry_tolerance{5};
+    /// Either cluster may be the authority, so a table that only the shadow has is a difference too.
+    bool is_primary_unconfirmed = false;
 };
 
 /// A member's part of a verify: the first comparison of one split. It leaves the rows that may differ.

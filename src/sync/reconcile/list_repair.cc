@@ -13,12 +13,19 @@ namespace {
 /// The last ones go above whatever cannot be seen.
 constexpr int kListAttempts = 5;
 
+OwedResync resync_of(const TableShape& shape, const RowKey& key) {
+    return {shape.table().keyspace, shape.table().name, key.partition, {}, {}, key.clustering};
+}
+
 /// Lists that the shadow does not have at all, as almost all of a first copy: a few requests bring them together. What
 /// does not do is left to copy_lists_of_row().
 Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects) {
     std::vector<std::pair<Suspect*, const WholeImage*>> lists;
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    const auto& late_list_write = rows->work.options.late_list_write;
     for (auto& suspect : *suspects) {
+        // A client's write that is still on its way would add the same elements again.
+        if (late_list_write && late_list_write(resync_of(*shape, suspect.key))) continue;
         for (const auto& list : image_or_nothing(suspect.primary).wholes) {
             if (suspect.doubts.contains(list.column) ||
                 whole_of(image_or_nothing(suspect.shadow), list.column) != nullptr)
@@ -90,7 +97,7 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
     ListChanger changer(rows->work, shape, key, column, primary);
     std::optional<std::int64_t> may_arrive;
     if (const auto doubt = suspect->doubts.extract(column)) may_arrive = doubt.mapped();
-    const OwedResync row{shape->table().keyspace, shape->table().name, key.partition, {}, {}, key.clustering};
+    const auto row = resync_of(*shape, key);
     if (const auto& late_list_write = rows->work.options.late_list_write)
         may_arrive = std::max(may_arrive, late_list_write(row));
     if (may_arrive) changer.set_doubt(*may_arrive);
