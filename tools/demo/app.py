@@ -595,6 +595,15 @@ def _part_of(column: Column, held: Any, rng: random.Random) -> tuple[str, list[A
     return f"{name}.{field} = ?", [value], replace(now, **{field: value})
 
 
+_OUTPUT = threading.Lock()
+
+
+def say(line: str) -> None:
+    """Several threads print. print() writes the newline separately, so another line could come before it."""
+    with _OUTPUT:
+        print(line, flush=True)
+
+
 class App:
     """The program: connects, creates its schema, loads, and keeps its threads at work."""
 
@@ -681,7 +690,7 @@ class App:
 
         self._each(everyone, load)
         if self.options.final_check:
-            print("checking every row once more", flush=True)
+            say("checking every row once more")
             self._check([tenant for tenant in self.tenants if tenant not in self._paused])
         self.stop.set()
         progress.join()
@@ -710,8 +719,8 @@ class App:
     def _progress(self) -> None:
         while not self.stop.wait(self.options.progress):
             report = self.counts.report()
-            print(f"t={report['seconds']:.0f}s requests={report['requests']} errors={report['errors']} "
-                  f"longest_wait_ms={report['longest_wait_ms']:.1f} p99_ms={report.get('p99_ms', 0):.1f}", flush=True)
+            say(f"t={report['seconds']:.0f}s requests={report['requests']} errors={report['errors']} "
+                f"longest_wait_ms={report['longest_wait_ms']:.1f} p99_ms={report.get('p99_ms', 0):.1f}")
             self.write_report(finished=False)
 
     def write_report(self, finished: bool) -> None:
@@ -747,14 +756,12 @@ class App:
             if verb in ("check", "report"):
                 if verb == "check":
                     self._check([tenant for tenant in self._paused if str(tenant) in name.split()])
-                # One write, so that a progress line cannot come before the line's end.
-                print(f"\nreport {json.dumps(self.counts.report())}\n", end="", flush=True)
+                say(f"report {json.dumps(self.counts.report())}")
                 continue
             try:
                 tenant = uuid.UUID(name)
             except ValueError:
-                print(f"unknown command {line.strip()!r}; commands: pause UUID, resume UUID, check UUID, report, stop",
-                      flush=True)
+                say(f"unknown command {line.strip()!r}; commands: pause UUID, resume UUID, check UUID, report, stop")
                 continue
             with self._turn:
                 if verb == "pause":
@@ -762,7 +769,7 @@ class App:
                     self._turn.wait_for(lambda: self._busy[tenant] == 0)
                 else:
                     self._paused.discard(tenant)
-            print(f"{verb}d {tenant}", flush=True)
+            say(f"{verb}d {tenant}")
 
 
 def main() -> int:
