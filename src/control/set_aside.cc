@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cql/types/token.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::control {
 
@@ -170,6 +171,8 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
             report.failed.push_back({id, done.error().what});
         }
     }
+    // A crash after the response must not bring the entries back as rejected.
+    co_await sync::flush(&journal_);
     report.left = journal_.set_aside_entries(number, kAll).size();
     co_return report;
 }

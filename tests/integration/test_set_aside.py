@@ -71,9 +71,12 @@ def test_retry_after_the_table_was_made(without_table: Penumbra, both, keyspace)
 def test_survives_kill_9_resync_and_drop(without_table: Penumbra, both, keyspace) -> None:
     process, (source, target) = without_table, both
     before = [(one["entry"], one["reason"]) for one in set_aside(process)]
+    state = str(process.state)
+    # The list comes from memory. The journal stores a rejection with its next group commit.
+    support.eventually(lambda: offline("dump", "--state", state).stdout.count('"state":"set_aside"') == 3,
+                       "the journal has all three rejections")
     process.kill9()
     # What the files of the dead process say, without changing them.
-    state = str(process.state)
     looked = offline("status", "--state", state, "-o", "json")
     assert looked.returncode == 0, looked.stderr
     assert json.loads(looked.stdout)["migrations"][0]["set_aside"] == 3
