@@ -46,7 +46,8 @@ Health HealthMonitor::of(const Migration& migration) const {
         facts.client_errors = now - std::min(now, errors_of(history_.front(), migration.id).total());
     }
     if (const auto job = jobs_.at_work(migration.id))
-        facts.job = HealthFacts::Job{job->record.kind, job->pace.paused, job->progress.waits};
+        facts.job =
+            HealthFacts::Job{job->record.kind, job->pace.paused, job->progress.waits, job->progress.has_differences};
     if (soak_of_) facts.soaking_rollout = soak_of_(migration);
     return health_of(migration, facts);
 }

@@ -458,6 +458,8 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
         const bool stopped = job->stop_requested && result.error().code == Errc::cancelled;
         record.state = stopped ? JobState::cancelled : JobState::failed;
         record.error = stopped ? std::string(kStopped) : result.error().what;
+        // The job has no report, but what it has found still ends the proof.
+        if (progress(*job).has_differences) record.report.differences = record.report.repaired + 1;
     }
     const auto* migration = book_.find(record.scope);
     if (!migration) co_return;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/model/shadow_state.h"
 #include "sync/pending/effect.h"
 
@@ -109,6 +110,8 @@ void Assessment::assess_shadow() {
     } else if (!sync_.proven_at) {
         health_.unknown_reason = sync_.differences;
         health_.unknown_since = migration_.verify.finished_at;
+    } else if (facts_.job && facts_.job->has_differences && !INJECT("control.trust_running_verify")) {
+        health_.unknown_reason = "the running verify has found differences";
     } else if (!facts_.missing_table.empty()) {
         health_.unknown_reason = fmt::format("the {} lacks {}", routing::to_string(shadow_), facts_.missing_table);
     }

@@ -25,6 +25,7 @@ struct HealthFacts {
         bool is_paused = false;
 
         std::string waits = {};
+        bool has_differences = false;  ///< see sync::Progress
     };
 
     WallMicros now = 0;

@@ -88,6 +88,8 @@ class Transition {
         } else if (job.state == VerifyState::differences) {
             see_differences(
                 fmt::format("the last verify found {} difference{}", job.differences, job.differences == 1 ? "" : "s"));
+        } else if (job.state == VerifyState::failed && job.differences > 0) {
+            see_differences("an unfinished verify found differences");
         } else if (job.state == VerifyState::clean && verify_.outdated.empty()) {
             prove();
         }

@@ -7,6 +7,7 @@
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
+#include "sync/pending/effect.h"
 #include "sync/pending/owed_lookup.h"
 
 namespace penumbra::control {
@@ -138,6 +139,9 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 options.owes_resync = [&owed, shadow = routing::other(primary),
                                        scope = order.migration.id](const sync::OwedResync& partition) {
                     return owed.owes_resync(shadow, scope, partition);
+                };
+                options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
+                    return owed.of(shadow, scope).tagged(sync::tag::kAtRisk) > 0;
                 };
                 // A copy from the start writes every element again, and reports again what stays unknown.
                 options.evidence.observations->erase_if([&](const sync::Observation& one) {

@@ -100,6 +100,10 @@ struct WorkOptions {
     /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.
     std::optional<std::int64_t> newer_since;
     bool discards_newer = false;
+    /// Called when a difference is confirmed, before its repair. May be empty.
+    std::function<void()> on_difference;
+    /// Of a copy: whether the shadow may lack writes that the journal has only as token ranges. May be empty.
+    std::function<bool()> has_gaps;
 };
 
 }  // namespace penumbra::sync

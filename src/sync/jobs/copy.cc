@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "sync/reconcile/compare.h"
 #include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/future_cells.h"
@@ -21,6 +22,11 @@ constexpr Seconds kCopyTolerance{5};
 
 /// Rows with lists or counters go into `wholes`, and those columns are not written here.
 Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, std::vector<RowItem>* wholes) {
+    RowMarkers markers(*work);
+    if (work->options.has_gaps && work->options.has_gaps() && !INJECT("sync.copy_over_gaps")) {
+        auto filled = co_await markers.fill_gaps(shape, &rows);
+        CO_TRY(std::move(filled));
+    }
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     const WriteTimes times{work->wall_seconds(), work->pair.unknown_timestamp, {}};
     auto& report = work->report;
@@ -68,7 +74,6 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
             Observation::Kind::row_without_cells, table.keyspace, table.name, {}, work->pair.scope_id};
         work->options.evidence.observations->add(seen, work->wall_micros());
     }
-    RowMarkers markers(*work);
     auto begun = co_await markers.begin(std::move(shape), std::move(bare));
     co_return begun;
 }

@@ -32,7 +32,12 @@ Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, Seconds t
     co_return ok();
 }
 
-Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance) {
+/// The split counts in `differing` from its first difference until it has ended with all of them repaired.
+Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance, std::atomic<std::uint64_t>* differing) {
+    bool is_counted = false;
+    run->work.options.on_difference = [&is_counted, differing] {
+        if (!std::exchange(is_counted, true)) ++*differing;
+    };
     Reconciler reconciler(run->work, tolerance, repair == Repair::yes ? Fix::repair : Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
     if (repair == Repair::yes) {
@@ -41,6 +46,8 @@ Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance) {
         };
     }
     auto compared = co_await compare_split(run, &examiner);
+    run->work.options.on_difference = nullptr;
+    if (is_counted && compared && run->work.report.is_clean()) --*differing;
     co_return compared;
 }
 
@@ -72,6 +79,7 @@ Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), optio
 Progress Verify::snapshot() const {
     auto progress = meter_.snapshot();
     progress.waits = note_.text();
+    progress.has_differences = differing_splits_ > 0;
     return progress;
 }
 
@@ -104,8 +112,8 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         auto shape = TableShape::make(*table, *other, pair_.scope, pair_.tenant_column);
         if (shape) shapes.push_back(std::move(shape).value());
     }
-    const auto handler = [repair = options_.repair, tolerance = options_.expiry_tolerance](SplitRun* run) {
-        return verify_split(run, repair, tolerance);
+    const auto handler = [this](SplitRun* run) {
+        return verify_split(run, options_.repair, options_.expiry_tolerance, &differing_splits_);
     };
     Scan scan(work, options_.scan, Reads::both, handler, &meter_);
     auto scanned = co_await scan.run(std::move(shapes));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 #include "base/result.h"
@@ -45,6 +46,7 @@ class Verify {
     VerifyOptions options_;
     WaitNote note_;
     ProgressMeter meter_;
+    std::atomic<std::uint64_t> differing_splits_{0};
 };
 
 }  // namespace penumbra::sync

@@ -148,6 +148,7 @@ bool RowComparer::same(const TableShape& shape, const std::optional<RowImage>& o
 }
 
 void RowComparer::report(const TableShape& shape, Suspect& suspect, const std::vector<CellDifference>& differences) {
+    if (!differences.empty() && work.options.on_difference) work.options.on_difference();
     auto& report = work.report;
     for (const auto& difference : differences) {
         report.count_difference(difference.kind);

@@ -67,6 +67,35 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters
 }
 
+Task<Status> RowMarkers::fill_gaps(ShapePtr shape, const std::vector<RowItem>* rows) {
+    for (auto row = rows->begin(); row != rows->end();) {
+        std::vector<Task<Status>> tasks;
+        for (; row != rows->end() && tasks.size() < work_.options.writes_in_flight; ++row) {
+            const auto& cells = row->image.cells;
+            const auto earliest = std::ranges::min_element(
+                cells, {}, [](const CellImage& cell) { return cell.written.value_or(INT64_MAX); });
+            if (!row->key.is_static && earliest != cells.end() && earliest->written > work_.pair.unknown_timestamp)
+                tasks.push_back(fill_gap(shape, &row->key, &*earliest));
+        }
+        auto filled = co_await all_succeed(std::move(tasks));
+        CO_TRY(std::move(filled));
+    }
+    co_return ok();
+}
+
+Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest) {
+    auto read = co_await read_row(shape, &work_.to, work_.to_times, *key);
+    CO_TRY(const auto shadow, std::move(read));
+    // A marker with a TTL must not replace one that the shadow may have without.
+    if (shadow && (shadow->newest() >= earliest->written || earliest->expires != 0)) co_return ok();
+    const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
+    auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    for (auto& write : plan_writes(*shape, *key, {earliest}, Marker::by_insert, times).writes)
+        writes->push_back({shape, *key, std::move(write)});
+    auto written = co_await work_.to.write_all(std::move(writes));
+    co_return written;
+}
+
 Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
                              std::optional<RowImage>* shadow, std::int64_t read_at) {
     const bool source_answers = work_.pair.primary == routing::Side::source;

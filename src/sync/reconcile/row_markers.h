@@ -26,6 +26,10 @@ class RowMarkers {
 
     /// For a copy: writes rows that are their key alone to the shadow, each at the lowest time at which it is there.
     Task<Status> begin(ShapePtr shape, std::vector<RowKey> keys);
+    /// For a copy, before it writes these rows, while WorkOptions::has_gaps. The INSERT of a row may be in a gap, and a
+    /// deletion before it would hide the copy's marker. A row that was written since shadowing began, and of which the
+    /// shadow has no current cell, therefore gets the marker that a resync would give it.
+    Task<Status> fill_gaps(ShapePtr shape, const std::vector<RowItem>* rows);
 
     /// Whether nothing but such a marker can be what keeps these two from being equal.
     bool may_have_ended(const TableShape& shape, const RowKey& key, const std::optional<RowImage>& primary,
@@ -39,6 +43,7 @@ class RowMarkers {
                      std::optional<RowImage>* shadow, std::int64_t read_at);
 
   private:
+    Task<Status> fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest);
     /// `keys` without those that the shadow has.
     Task<Result<std::vector<RowKey>>> missing(ShapePtr shape, std::vector<RowKey> keys);
     Task<Status> save_for_undo(ShapePtr shape, const RowKey* key);

@@ -122,6 +122,7 @@ struct Progress {
     double rows_read_per_second = 0;
     double bytes_per_second = 0;
     std::vector<TableProgress> tables;
+    bool has_differences = false;  ///< a verify has confirmed some, and has not repaired them yet
 };
 
 }  // namespace penumbra::sync

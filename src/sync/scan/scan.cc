@@ -267,6 +267,7 @@ bool Scan::may_lease(const Running& running) const {
     constexpr std::size_t kUselessLeasesAllowed = 8;
     const auto& shape = *running.split.shape;
     const auto& table = *running.table;
+    if (work_.options.has_gaps && work_.options.has_gaps()) return false;  // a member does not see the journal
     return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
            (reads_ == Reads::both || shape.gc_grace() >= kMinGcGrace) &&
            table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);
