@@ -145,7 +145,7 @@ bool Index::has(EntryId id) const {
 }
 
 EntryInfo Index::info_of(const Entry& entry) {
-    return {entry.id, entry.ledger->stream, entry.ledger->scope, entry.appended_at, entry.tags};
+    return {entry.id, entry.ledger->stream, entry.ledger->scope, entry.appended_at, entry.tags, entry.is_retried};
 }
 
 std::optional<EntryInfo> Index::set_aside(EntryId id, std::string reason, std::int64_t now) {
@@ -181,6 +181,7 @@ bool Index::retry(std::uint8_t stream, std::uint32_t scope) {
         for (auto* next = before ? before->after : ledger.first; next && next->id < id; next = next->after)
             before = next;
         entry.state = EntryState::released;
+        entry.is_retried = true;
         link(ledger, entry, before);
         before = &entry;
         if (note.noted_in) drained |= leave(*note.noted_in);
@@ -204,7 +205,10 @@ bool Index::retry(std::uint32_t scope, std::vector<std::uint8_t>& streams) {
 std::optional<Index::Undone> Index::retry(EntryId id) {
     const std::lock_guard lock(mutex_);
     auto* const entry = find(id);
-    if (!entry || entry->state != EntryState::set_aside) return std::nullopt;
+    if (!entry) return std::nullopt;
+    // A recovery may find the retry without the note that set the entry aside.
+    entry->is_retried = true;
+    if (entry->state != EntryState::set_aside) return std::nullopt;
     auto& ledger = *entry->ledger;
     Undone undone{info_of(*entry), false};
     const auto note = ledger.set_aside.find(id);

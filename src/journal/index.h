@@ -56,6 +56,7 @@ struct Entry {
     std::uint32_t length = 0;
     EntryState state = EntryState::none;
     Tags tags = 0;
+    bool is_retried = false;
 };
 
 struct SetAside {

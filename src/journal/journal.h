@@ -55,6 +55,7 @@ struct EntryInfo {
     std::uint32_t scope = 0;
     std::int64_t appended_at = 0;  ///< wall clock, microseconds
     Tags tags = 0;
+    bool is_retried = false;  ///< it was set aside, so younger entries may have overtaken it
 };
 
 /// Counts of what is owed, for gates, status and metrics.

@@ -9,7 +9,11 @@ namespace penumbra::control {
 
 namespace {
 
-/// Copies what a switch can change.
+bool has_unexplained_values(const SyncRecord& sync) {
+    return sync.has_only_copy || !sync.differences.empty();
+}
+
+/// Copies what a switch or a change of the proof can change.
 void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.name = migration.name;
     if (!migration.scope.all_tenants()) scope.scope.except = migration.scope.except;
@@ -17,6 +21,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.primary = routing::primary_of(migration.phase);
     scope.source_known_until = source_known_until(migration);
     scope.switched_at = migration.sync.switched_at;
+    scope.has_unexplained_values = has_unexplained_values(migration.sync);
 }
 
 }  // namespace
@@ -110,7 +115,9 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
 }
 
 void Book::change(Migration& migration, const Event& event, WallMicros at) {
-    const auto proof = [&] { return std::tuple(migration.phase, migration.sync.proven_at, migration.sync.is_unconfirmed); };
+    const auto proof = [&phase = migration.phase, &sync = migration.sync] {
+        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync));
+    };
     const auto before = proof();
     control::apply(migration, event, at);
     if (proof() != before && on_proof_change_) on_proof_change_(migration.id);

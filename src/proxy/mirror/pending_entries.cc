@@ -218,12 +218,13 @@ void PendingEntries::expect_late_writes(const WriteOutcome& outcome) {
                                         : effect_timestamp(request_, outcome.conditional, shard_.timestamps());
         on_shadow = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
     }
+    const bool is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
     const auto stream = shadow_stream(outcome.primary.side);
     for (const auto& entry : entries) {
         const auto resync = sync::decode_owed(builder.payload(entry));
         for (const auto scope : pending_scopes(request_)) {
             shard_.context().late_writes->expect({stream, scope, std::get<sync::OwedResync>(resync.value())},
-                                                 Shard::here().now(), on_shadow);
+                                                 Shard::here().now(), on_shadow, is_refused);
         }
     }
 }

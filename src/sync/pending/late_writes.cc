@@ -4,11 +4,12 @@
 #include <utility>
 
 #include "cql/types/token.h"
+#include "sync/pending/owed_lookup.h"
 #include "sync/rows/ring_slice.h"
 
 namespace penumbra::sync {
 
-void LateWrites::expect(Look look, SteadyTime now, std::optional<std::int64_t> on_shadow) {
+void LateWrites::expect(Look look, SteadyTime now, std::optional<std::int64_t> on_shadow, bool is_refused) {
     const std::lock_guard lock(mutex_);
     if (expected_.size() >= kMostRows && !look.order.partition_key.empty()) {
         const auto token = cql::murmur3_token(look.order.partition_key);
@@ -16,7 +17,29 @@ void LateWrites::expect(Look look, SteadyTime now, std::optional<std::int64_t> o
         look.order.range = range_of(slice_of(token));
     }
     auto& expected = expected_[std::move(look)];
-    expected = {.since = now, .look_at = now + window_, .on_shadow = std::max(expected.on_shadow, on_shadow)};
+    expected = {.since = now,
+                .look_at = now + window_,
+                .on_shadow = std::max(expected.on_shadow, on_shadow),
+                .refused_until = is_refused ? now + window_ : expected.refused_until};
+}
+
+std::optional<SteadyTime> LateWrites::refused_until(const Look& rows) const {
+    const auto& order = rows.order;
+    const std::lock_guard lock(mutex_);
+    std::optional<SteadyTime> latest;
+    const auto search = [&](const Bytes& partition) {
+        for (auto at = expected_.lower_bound({rows.stream, rows.scope, {order.keyspace, order.table, partition}});
+             at != expected_.end() && at->first.stream == rows.stream && at->first.scope == rows.scope; ++at) {
+            const auto& written = at->first.order;
+            if (written.table != order.table || (!order.partition_key.empty() && written.partition_key != partition))
+                break;
+            if (at->second.refused_until > latest && have_common_rows(written, order))
+                latest = at->second.refused_until;
+        }
+    };
+    search({});  // slices of the ring sort before the partitions of their table
+    if (!order.partition_key.empty()) search(order.partition_key);
+    return latest;
 }
 
 std::optional<std::int64_t> LateWrites::newest_on_shadow(const Look& row) const {

@@ -45,7 +45,11 @@ class LateWrites {
     };
     /// Past kMostRows the slice of the ring stands for the row.
     /// `on_shadow` is the timestamp of a list write that the shadow did not confirm.
-    void expect(Look look, SteadyTime now, std::optional<std::int64_t> on_shadow = std::nullopt);
+    /// `is_refused`: the primary has refused the write for good, so no client may ever read it.
+    void expect(Look look, SteadyTime now, std::optional<std::int64_t> on_shadow = std::nullopt,
+                bool is_refused = false);
+    /// Until when such a refused write may reach the shadow's partitions of these rows.
+    std::optional<SteadyTime> refused_until(const Look& rows) const;
     /// The newest such timestamp of the row. A list that is overwritten above it cannot get those elements twice.
     std::optional<std::int64_t> newest_on_shadow(const Look& row) const;
     /// The rows were resynced without a replica, which may have a write of its own.
@@ -73,6 +77,7 @@ class LateWrites {
         bool looking = false;
         bool awaits_replica = false;  ///< the others have answered, so it holds up no switch
         std::optional<std::int64_t> on_shadow = std::nullopt;
+        std::optional<SteadyTime> refused_until = std::nullopt;
     };
 
     const Nanos window_;

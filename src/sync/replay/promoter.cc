@@ -175,7 +175,9 @@ Task<Status> Promoter::Pass::apply_statement(const journal::EntryInfo* entry, co
         kept_.insert(entry->id);
         co_return ok();
     }
-    if (auto doubt = age_doubt(statement->rows, entry->appended_at); done && !doubt.empty()) {
+    auto doubt = entry->is_retried ? "applied after it was rejected: it may have restored deleted data"
+                                   : age_doubt(statement->rows, entry->appended_at);
+    if (done && !doubt.empty()) {
         reversed_.insert(statement->rows.begin(), statement->rows.end());
         const Owed write = *statement;
         done = co_await list(&write, entry->appended_at, std::move(doubt));

@@ -121,6 +121,17 @@ void Replayer::State::settle_expired() {
     });
 }
 
+bool Replayer::State::defer(const Job& job, journal::EntryId id) {
+    const auto* rows = std::get_if<OwedResync>(&job.work);
+    if (!rows || !options.late || INJECT("sync.forget_refused_write")) return false;
+    const auto entry = journal.released(id);
+    if (!entry || (entry->tags & tag::kAtRisk) == 0) return false;
+    const auto until = options.late->refused_until({options.stream, job.scope, *rows});
+    if (!until || *until <= job.seen_at) return false;
+    deferred[id] = *until;
+    return true;
+}
+
 std::vector<journal::EntryInfo> Replayer::State::next_entries() {
     const auto now = Shard::here().clock().now();
     std::vector<std::uint32_t> skipped;
@@ -134,6 +145,8 @@ std::vector<journal::EntryInfo> Replayer::State::next_entries() {
     std::set<journal::EntryId> taken;
     for (const auto& [job, rows] : detached) taken.insert(job->entries.begin(), job->entries.end());
     for (const auto& [scope, one] : expiring) taken.insert(one.entry);
+    std::erase_if(deferred, [now](const auto& one) { return one.second <= now; });
+    for (const auto& [id, until] : deferred) taken.insert(id);
     auto entries = journal.owed(options.stream, batch_size() + taken.size(), skipped);
     const auto last = entries.empty() ? std::nullopt : std::optional(entries.back().id);
     for (const auto id : std::exchange(awaited, {})) {
@@ -223,7 +236,8 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
                                std::move(work.value()),
                                {},
                                now,
-                               entry.tags});
+                               entry.tags,
+                               entry.is_retried});
     }
     for (const auto& [id, effect] : effects) batch->effects[effect.first].add(id, effect.second);
     if (stuck > 0) {
@@ -422,9 +436,10 @@ Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> b
     if (outcome != Outcome::settled) co_return;
     const auto* rows = std::get_if<OwedResync>(&job->work);
     for (const auto id : rows ? batch->effects[job->scope].resynced(job->entries, *rows) : job->entries) {
+        self->forget_tries(id);
+        if (self->defer(*job, id)) continue;
         const auto kept = self->expiring.find(job->scope);
         if (kept == self->expiring.end() || kept->second.entry != id) self->journal.settle(id);
-        self->forget_tries(id);
         ++self->settled;
         ++self->unsealed[job->scope];
     }
@@ -456,9 +471,9 @@ Task<Outcome> Replayer::State::run(const Job* job) {
         }
         std::int64_t visible_until = 0;
         auto sent = co_await send(&owed, statement, job->appended_at, &visible_until);
-        if (sent && visible_until != 0) keep_until_expired(*job, visible_until);
-        if (sent) co_return Outcome::settled;
-        const auto outcome = co_await not_taken(job, statement, std::move(sent.error()));
+        const bool is_visible = sent && visible_until != 0;
+        const auto outcome = co_await after_sending(job, statement, std::move(sent));
+        if (is_visible && outcome == Outcome::settled) keep_until_expired(*job, visible_until);
         co_return outcome;
     }
     const auto* order = std::get_if<OwedResync>(&job->work);
@@ -656,8 +671,7 @@ Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement*
     auto sent = co_await send(&other, statement, job->appended_at);
     if (sent) {
         sent = co_await send(&owed, statement, job->appended_at);
-        if (sent) co_return Outcome::settled;
-        const auto outcome = co_await not_taken(job, statement, std::move(sent.error()));
+        const auto outcome = co_await after_sending(job, statement, std::move(sent));
         co_return outcome;
     }
     // Nothing is set aside that the primary does not take: its rows are what they are there.
@@ -694,7 +708,14 @@ Outcome Replayer::State::judge(const Job& job, const Error& error) {
     return Outcome::set_aside;
 }
 
-Task<Outcome> Replayer::State::not_taken(const Job* job, const OwedStatement* statement, Error error) {
+Task<Outcome> Replayer::State::after_sending(const Job* job, const OwedStatement* statement, Status sent) {
+    if (sent) {
+        if (!job->is_retried || is_for_primary(*job) || INJECT("sync.trust_retried")) co_return Outcome::settled;
+        // Resyncs do not wait for a rejected write, and those of its rows may have left no tombstone over it.
+        const auto outcome = co_await resync_rows(job, statement);
+        co_return outcome;
+    }
+    const auto& error = sent.error();
     const bool refused = !is_stopping(error) && !is_unclear(error) && classify(error) != Failure::passing;
     // The primary cannot get a write by a resync.
     if (!refused || statement->rows.empty() || is_for_primary(*job)) co_return judge(*job, error);

@@ -37,6 +37,7 @@ struct ReplayScope {
     bool is_shadowed = true;
     std::string name = {};  ///< of the migration, for the log
     std::optional<std::int64_t> switched_at = std::nullopt;  ///< when the primary last changed
+    bool has_unexplained_values = false;  ///< the shadow may have values that no pending write accounts for
 };
 
 struct ReplayOptions {

@@ -277,7 +277,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     // So may the former primary after a failover.
     const bool follows_failover =
         (job->tags & tag::kReversed) != 0 || (work.evidence.at_risk && work.evidence.at_risk->count(job->scope) > 0);
-    if (!order->partition_key.empty() && !follows_failover) work.evidence.undo = nullptr;
+    const bool is_unexplained = scope->has_unexplained_values && !INJECT("sync.resync_without_undo");
+    if (!order->partition_key.empty() && !follows_failover && !is_unexplained) work.evidence.undo = nullptr;
     work.attempts = 3;
     work.list_times = std::move(list_times);
     bool ends_now = false;

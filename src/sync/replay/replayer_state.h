@@ -133,6 +133,10 @@ struct Replayer::State {
     void keep_until_expired(const Job& job, std::int64_t visible_until);
     void settle_expired();
 
+    /// At-risk entries whose rows may still get a write that the primary refused. They are resynced again at that time.
+    std::map<journal::EntryId, SteadyTime> deferred;
+    bool defer(const Job& job, journal::EntryId id);
+
     OwedLookup lookup;
     CounterSettling settling;
     SteadyTime replicas_away_until{};  // of the primary
@@ -168,6 +172,7 @@ struct Replayer::State {
         std::vector<ToLists> lists;
         SteadyTime seen_at{};  ///< what it is about was written before
         journal::Tags tags = 0;
+        bool is_retried = false;
         std::shared_ptr<StopSignal> stop = nullptr;  ///< set while it runs
         std::shared_ptr<SharedDrain> drain = nullptr;  ///< that of its batch and scope
         /// Newer requests for the same rows, while `entries` already wait for statements. They would add their own
@@ -246,8 +251,8 @@ struct Replayer::State {
     Task<Outcome> replace_by_resync(const Job* job, const OwedStatement* statement);
     /// Without what they add, which is then read back.
     Task<Outcome> send_to_lists(const Job* job);
-    /// A statement that the cluster answered with an error: what it refuses for good it gets by reading.
-    Task<Outcome> not_taken(const Job* job, const OwedStatement* statement, Error error);
+    /// Resyncs the rows of a statement that the cluster refuses for good, or that was rejected before.
+    Task<Outcome> after_sending(const Job* job, const OwedStatement* statement, Status sent);
     Task<Outcome> resync_rows(const Job* job, const OwedStatement* statement);
     /// WorkOptions::key_only_expires for an order. A row that is still there long after its end may have been sent a
     /// moment ago, since what is replayed lives for a second at least. If it stays, it lives by something else.
