@@ -17,11 +17,6 @@ namespace {
 using routing::Phase;
 using routing::Side;
 
-void succeed(World& world, const Words& words) {
-    EXPECT_TRUE(world.command(words).succeeded()) << fmt::format("{}", fmt::join(words, " "));
-    world.refresh();
-}
-
 void complete(Scenario& scenario, const std::string& tenant) {
     scenario.begin(tenant, Phase::target_primary);
     succeed(scenario.world(), {"complete", tenant});
@@ -30,13 +25,6 @@ void complete(Scenario& scenario, const std::string& tenant) {
 void await_cluster(Scenario& scenario, Side side, std::string_view state) {
     Scenario::await(std::string(state), Seconds(20),
                     [&] { return scenario.world().refresh() && scenario.world().view.state_of(side) == state; });
-}
-
-/// Every row of the partition gets new values.
-void fill(World& world, Partition& partition) {
-    Dice dice(elapsed().count());
-    for (int row = 0; row < kRows; ++row)
-        EXPECT_TRUE(world.session.write(partition, insertion(partition.table(), row, dice), dice));
 }
 
 void fill_new_table(World& world, const std::string& keyspace) {

@@ -13,6 +13,17 @@
 
 namespace penumbra::sim::rounds {
 
+void succeed(World& world, const Words& words) {
+    EXPECT_TRUE(world.command(words).succeeded()) << fmt::format("{}", fmt::join(words, " "));
+    world.refresh();
+}
+
+void fill(World& world, Partition& partition) {
+    Dice dice(elapsed().count());
+    for (int row = 0; row < kRows; ++row)
+        EXPECT_TRUE(world.session.write(partition, insertion(partition.table(), row, dice), dice));
+}
+
 Scenario::Scenario(const Features& features, History& history) : world_(features, dice_, history), checkers_(world_) {
     deployment().start_all();
     EXPECT_TRUE(world_.command({"schema", "copy"}).succeeded());

@@ -10,6 +10,11 @@
 
 namespace penumbra::sim::rounds {
 
+/// Runs a command, which must succeed.
+void succeed(World& world, const Words& words);
+/// Every row of the partition gets new values.
+void fill(World& world, Partition& partition);
+
 /// One story that a test tells step by step, with the checkers of a round. Each migration has the name of its tenant:
 /// acme, birch or cedar.
 class Scenario {

@@ -1,0 +1,165 @@
+// Replays, resyncs, copies and repairs that meet each other on one row.
+
+#include <thread>
+
+#include <gmock/gmock.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+void acknowledge(World& world, Partition& partition, const Mutation& mutation) {
+    Dice dice(1);
+    EXPECT_TRUE(world.session.write(partition, mutation, dice)) << mutation.text;
+}
+
+void await_replay(Scenario& scenario) {
+    Scenario::await("the replay", Seconds(60), [&] {
+        const auto migration = scenario.migration("acme");
+        return migration.pending == migration.rejected && !migration.has_job;
+    });
+}
+
+/// The target rejects the INSERT of a new row. It then refuses the DELETE, whose resync finds nothing to delete.
+void reject_a_row_and_delete_it(Scenario& scenario) {
+    auto& world = scenario.world();
+    scenario.begin("acme", Phase::shadow_sync);
+    auto& partition = scenario.partition("acme");
+    auto& target = world.site(Side::target).cluster();
+    Dice dice(1);
+    acknowledge(world, partition, deletion(partition.table(), 0));
+    scenario.set_links(Side::target, network::cut);
+    acknowledge(world, partition, insertion(partition.table(), 0, dice));
+    target.refuse_writes(Seconds(600));
+    scenario.set_links(Side::target, network::open);
+    await_replay(scenario);
+    acknowledge(world, partition, deletion(partition.table(), 0));
+    await_replay(scenario);
+    target.heal();
+    EXPECT_EQ(scenario.migration("acme").rejected, 1);
+}
+
+TEST(Repair, ARetriedWriteRestoresNoDeletedRow) {
+    Scenario::play({}, [](Scenario& scenario) {
+        reject_a_row_and_delete_it(scenario);
+        succeed(scenario.world(), {"rejected", "retry", "acme"});
+        await_replay(scenario);
+        EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Repair, ARetryOutlivesACrash) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        reject_a_row_and_delete_it(scenario);
+        scenario.set_links(Side::target, network::cut);
+        EXPECT_TRUE(scenario.world().command({"rejected", "retry", "acme"}).succeeded());
+        deployment.kill(deployment.proxies().front());
+        scenario.set_links(Side::target, network::open);
+        deployment.start_all();
+        await_replay(scenario);
+        EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+        scenario.expect_right_or_refused();
+    });
+}
+
+TEST(Repair, AFailoverListsARejectedWriteThatItApplies) {
+    Scenario::play({}, [](Scenario& scenario) {
+        reject_a_row_and_delete_it(scenario);
+        fail_over(scenario.world(), {"failover", "acme", "--to", "target"});
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 1);
+    });
+}
+
+TEST(Repair, ARefusedWriteStaysPendingWhileTheShadowMayApplyIt) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        world.disturbances.mark();
+        world.site(Side::source).cluster().refuse_writes(Seconds(1));
+        world.site(Side::target).cluster().time_out_writes(1, Seconds(4));
+        Dice dice(1);
+        ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
+        Scenario::await("the late write", kLateWrites,
+                        [&] { return world.site(Side::target).cluster().pending_writes() == 0; });
+        EXPECT_EQ(scenario.migration("acme").pending, 1);
+        await_replay(scenario);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Repair, AResyncSavesTheOnlyCopyOfARow) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        Dice dice(1);
+        world.write_directly(Side::source, partition, insertion(partition.table(), kRows, dice));
+        ASSERT_FALSE(world.command({"verify", "acme"}).succeeded());
+        fail_over(world, {"failover", "acme", "--to", "target"});
+        await_replay(scenario);
+        // The source refuses the deletion of other rows, so the whole partition is resynced.
+        world.site(Side::source).cluster().refuse_writes(Seconds(1));
+        acknowledge(world, partition, {"DELETE FROM shop.orders WHERE tenant_id = ? AND id < 0"});
+        world.site(Side::source).cluster().heal();
+        await_replay(scenario);
+        ASSERT_FALSE(world.rows_on(Side::source, partition).contains(kRows));
+        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_TRUE(world.rows_on(Side::target, partition).contains(kRows));
+    });
+}
+
+TEST(Repair, AShadowIsUnknownFromTheFirstDifferenceOfAVerify) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        Dice dice(1);
+        world.write_directly(Side::source, partition, insertion(partition.table(), kRows, dice));
+        world.site(Side::target).cluster().time_out_writes(100, std::nullopt);
+        succeed(world, {"verify", "acme", "--repair", "--detach"});
+        std::this_thread::sleep_for(Seconds(3));
+        ASSERT_TRUE(scenario.migration("acme").has_job);
+        EXPECT_EQ(scenario.migration("acme").sync, "unknown");
+        succeed(world, {"job", "stop", "acme"});
+        await_replay(scenario);
+        EXPECT_EQ(scenario.migration("acme").sync, "unknown");
+        world.site(Side::target).cluster().heal();
+        succeed(world, {"verify", "acme", "--repair"});
+        EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Repair, ACopyKeepsTheMarkerOfAnInsertPastTheQuota) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        Dice dice(1);
+        acknowledge(world, partition, deletion(partition.table(), 0));
+        scenario.set_links(Side::target, network::cut);
+        for (int count = 0; count < 30; ++count)
+            acknowledge(world, partition, large_insertion(partition.table(), 1, dice));
+        acknowledge(world, partition, large_insertion(partition.table(), 0, dice));
+        // The replay pauses for seconds by now, so the copy comes first.
+        std::this_thread::sleep_for(Seconds(7));
+        scenario.set_links(Side::target, network::open);
+        succeed(world, {"copy", "acme"});
+        ASSERT_GT(scenario.migration("acme").pending, 0);
+        await_replay(scenario);
+        acknowledge(world, partition, {"DELETE item FROM shop.orders WHERE tenant_id = ? AND id = 0"});
+        EXPECT_TRUE(world.rows_on(Side::target, partition).contains(0));
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
