@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "resyncs_of_a_missing_table_share_one_wait": (
+        731073,
+        "small_quota",
+        "create_first:394919 run:489906 cluster_rebuilt:787838 outage_swaps:796881 cluster_killed:988385 "
+        "adopt:262641 cluster_killed:672184 large_values:807142 run:76699 run:465757 create:383661 "
+        "undo_restore:689805 wait:769596 create:835496 undo_restore:418123 create:118821",
+    ),
     "a_copy_writes_a_list_above_a_late_write": (
         752361,
         "from_5_0 key_only_tables collections shared_tables ttls concurrent_clients",

@@ -300,6 +300,7 @@ void Replayer::State::nothing_owed() {
     measured_at = {};
     settling.clear();
     pauses.clear();
+    mismatched_since.clear();
     waiting = 0;
 }
 

@@ -18,10 +18,12 @@ Outcome Replayer::State::wait_for_schema(const Job& job, const OwedResync& order
     const auto now = Shard::here().now();
     const auto to = options.stream == 1 ? routing::Side::target : routing::Side::source;
     const bool will_come = options.owes_schema && options.owes_schema(to, order.keyspace, order.table);
+    auto& table_since = mismatched_since.try_emplace({order.keyspace, order.table}, now).first->second;
+    if (will_come) table_since = now;
     bool for_good = false;
     for (const auto id : job.entries) {
         auto& since = tries[id].schema_unlike_since;
-        if (!since || will_come) since = now;
+        if (!since || will_come) since = table_since;
         for_good = now - *since >= options.schema_patience || for_good;
     }
     if (for_good) {
@@ -342,6 +344,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     // Newer orders must not wait behind a turn that cannot end.
     if (!made) settling.ended(counter_row(job->scope, *order));
     if (!made) co_return wait_for_schema(*job, *order, made.error());
+    mismatched_since.erase({order->keyspace, order->table});
     auto shape = std::move(made.value());
     auto ready = co_await one.ready(shape, *order, *job->stop, drain);
     if (!ready) co_return judge(*job, ready.error());

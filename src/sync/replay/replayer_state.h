@@ -101,6 +101,8 @@ struct Replayer::State {
     };
     std::unordered_map<journal::EntryId, Tries> tries;
     std::size_t stuck = 0;  // how many of these are
+    /// Tables that differ between the clusters. Their entries share one wait, also those that get their turn late.
+    std::map<std::pair<std::string, std::string>, SteadyTime> mismatched_since;
     SteadyTime tries_seen_at{};
     void forget_tries(journal::EntryId id);
     /// Of entries that are no longer owed, now and then: a cancel forgets them without a word to us.

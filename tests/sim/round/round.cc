@@ -165,9 +165,6 @@ void Round::await_replay() {
             const auto journal = world_.deployment.get("/v1/journal").value_or(nullptr);
             return world_.history.violate({"stays_pending", "between healthy clusters: " + serialize(journal)});
         }
-        // Resyncs of a table that the shadow lacks are rejected one after the other. The operator steps in after the
-        // first.
-        if (elapsed() > end - Seconds(60) && world_.view.rejected > 0) world_.command({"schema", "copy"});
         std::this_thread::sleep_for(pause);
     }
 }
