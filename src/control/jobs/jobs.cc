@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/jobs/checkpoint_rows.h"
 
 namespace penumbra::control {
@@ -42,6 +43,18 @@ bool may_resume_verify(const Migration& migration, WallMicros now) {
     return verify.state == VerifyState::failed && verify.outdated.empty() &&
            verify.finished_at.value_or(0) + kMaxInterruption > now && verify.started_at >= migration.copy.finished_at &&
            (!migration.last_switch || verify.started_at >= migration.last_switch->at);
+}
+
+/// Whether the source may still apply a write that timed out before shadowing began.
+bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
+    if (!routing::is_shadowed(migration.phase) || INJECT("control.forget_unshadowed_write")) return false;
+    const auto is_recent = [&](routing::ScopeId scope, WallMicros left_at) {
+        return Micros(Shard::here().clock().wall_micros() - left_at) < owed.late_window() &&
+               owed.unshadowed_for(scope) > Nanos(0);
+    };
+    // The rows were in the default scope until the migration was created.
+    return is_recent(migration.id, migration.shadow_since.value_or(0)) ||
+           is_recent(routing::kDefaultScope, migration.created_at);
 }
 
 /// Earlier releases stored only the job's total, `otherwise`.
@@ -346,6 +359,11 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         co_await sleep(Millis(50));
     }
     unsettled_until_.erase(scope);
+    while (awaits_unshadowed_write(order->migration, owed_)) {
+        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
+        job->last.waits = "for writes that timed out before shadowing began";
+        co_await sleep(Millis(50));
+    }
     // A pending write can restore a row whose DELETE the shadow has lost. Before that, neither cluster shows the row.
     const auto began = Shard::here().clock().wall_micros();
     const auto has_older_writes = [&] {

@@ -31,6 +31,9 @@ std::optional<Nanos> JournalOwed::uncertain_for(routing::ScopeId scope) const {
 Nanos JournalOwed::late_window() const {
     return late_->window();
 }
+Nanos JournalOwed::unshadowed_for(routing::ScopeId scope) const {
+    return late_->unshadowed_for(scope, Clock::system().now());
+}
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
 }

@@ -416,6 +416,10 @@ void Exchange::finish() {
     // A conditional write takes its turn before it is known to be mirrored.
     const bool has_write = request_.flags.is_mirrored || request_.traits.mirroring != Mirroring::exact;
     if (has_write) write_.end();
+    if (primary_.outcome() == LegOutcome::unknown && !request_.flags.is_mirrored && request_.is_write()) [[unlikely]] {
+        for (const auto scope : request_.scopes)
+            shard_.context().late_writes->expect_unshadowed(scope, Shard::here().now());
+    }
     primary_.reset();
     gates_.reset();
     if (has_write) write_.reset();

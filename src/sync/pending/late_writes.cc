@@ -63,6 +63,17 @@ void LateWrites::await_replica(const Look& look, SteadyTime now) {
     if (expected_.size() < kMostRows) expected_.try_emplace(look, Expected{now, now + window_, false, true});
 }
 
+void LateWrites::expect_unshadowed(routing::ScopeId scope, SteadyTime now) {
+    const std::lock_guard lock(mutex_);
+    unshadowed_until_[scope] = now + window_;
+}
+
+Nanos LateWrites::unshadowed_for(routing::ScopeId scope, SteadyTime now) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = unshadowed_until_.find(scope);
+    return found == unshadowed_until_.end() ? Nanos(0) : std::max(found->second - now, Nanos(0));
+}
+
 std::vector<LateWrites::Look> LateWrites::due(std::uint8_t stream, SteadyTime now) {
     const std::lock_guard lock(mutex_);
     std::vector<Look> looks;

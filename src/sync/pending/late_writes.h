@@ -55,6 +55,11 @@ class LateWrites {
     /// The rows were resynced without a replica, which may have a write of its own.
     void await_replica(const Look& look, SteadyTime now);
 
+    /// The source did not confirm a write of a scope that is not shadowed. No resync would follow it.
+    void expect_unshadowed(routing::ScopeId scope, SteadyTime now);
+    /// For how long the source may still apply such a write.
+    Nanos unshadowed_for(routing::ScopeId scope, SteadyTime now) const;
+
     /// Those whose time has come. The caller owes their orders now.
     std::vector<Look> due(std::uint8_t stream, SteadyTime now);
     /// Such an order was carried out, or any other one of the same words.
@@ -83,6 +88,7 @@ class LateWrites {
     const Nanos window_;
     mutable std::mutex mutex_;  // guards the rest
     std::map<Look, Expected> expected_;
+    std::map<routing::ScopeId, SteadyTime> unshadowed_until_;
 };
 
 }  // namespace penumbra::sync

@@ -139,6 +139,26 @@ TEST(Repair, AShadowIsUnknownFromTheFirstDifferenceOfAVerify) {
     });
 }
 
+TEST(Repair, ACopyWaitsForAWriteThatTimedOutBeforeShadowing) {
+    for (const bool has_migration : {true, false}) {
+        Scenario::play({}, [has_migration](Scenario& scenario) {
+            auto& world = scenario.world();
+            const Words create{"migration", "create", "acme", "--tenant", "acme"};
+            succeed(world, create);
+            auto& partition = scenario.partition("acme");
+            if (!has_migration) succeed(world, {"migration", "delete", "acme"});
+            world.disturbances.mark();
+            world.site(Side::source).cluster().time_out_writes(1, Seconds(4));
+            Dice dice(1);
+            ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), kRows, dice), dice));
+            if (!has_migration) succeed(world, create);
+            succeed(world, {"run", "acme", "--until", "shadow_sync"});
+            std::this_thread::sleep_for(kLateWrites);
+            for (const auto side : routing::kSides) EXPECT_TRUE(world.rows_on(side, partition).contains(kRows));
+        });
+    }
+}
+
 TEST(Repair, ACopyKeepsTheMarkerOfAnInsertPastTheQuota) {
     Scenario::play({"small_quota"}, [](Scenario& scenario) {
         auto& world = scenario.world();
