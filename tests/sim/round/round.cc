@@ -172,14 +172,19 @@ void Round::await_replay() {
 void Round::finish_move(const std::string& name) {
     // A rebuilt cluster lacks the tables that no migration had copied, and the operator's backup is not simulated.
     if (world_.is_cluster_rebuilt && std::ranges::any_of(world_.partitions_of(name), &Partition::is_excused)) return;
+    // A table that the application no longer uses still belongs to the migration.
+    const auto is_own = [&](const Partition* partition) {
+        const auto* const owner = world_.owner_of(*partition);
+        return owner && owner->name == name;
+    };
     // No repair can remove a tombstone from the future, so the gate `verified` may rightly stay closed.
     const auto& future = world_.application.with_future_tombstones;
-    if (const auto own = world_.partitions_of(name); std::ranges::find_first_of(own, future) != own.end()) return;
+    if (std::ranges::any_of(future, is_own)) return;
     // Nor can a repair lower the time of a future cell that the primary has lost.
-    const auto has_lost_future_cell = [this](const Partition* partition) {
-        return partition->is_excused && world_.application.with_future_cells.contains(partition);
+    const auto has_lost_future_cell = [&](const Partition* partition) {
+        return partition->is_excused && is_own(partition);
     };
-    if (std::ranges::any_of(world_.partitions_of(name), has_lost_future_cell)) return;
+    if (std::ranges::any_of(world_.application.with_future_cells, has_lost_future_cell)) return;
     // A migration whose tables are gone has nothing to move. After a failover to an unknown shadow that lacks a table,
     // the operator has to create it by hand.
     const auto exists = [this](const Partition* partition) {
