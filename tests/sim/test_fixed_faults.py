@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_switch_stops_if_the_proof_ends_after_its_gates": (
+        830327,
+        "prefixes concurrent_clients",
+        "create_first:212652 rollout:187023 state_backup:573663 writes_refused:654486 writes_refused:498987 "
+        "rejected_drop:420322",
+    ),
     "resyncs_of_a_missing_table_share_one_wait": (
         731073,
         "small_quota",

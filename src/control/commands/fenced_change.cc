@@ -4,12 +4,27 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/checks/scope_rows.h"
 
 namespace penumbra::control {
 
 using routing::Phase;
 using routing::ScopeId;
+
+namespace {
+
+/// The gates ran before the wait for pending writes, and the proof can end during that wait.
+Status check_proof(const Migration& migration) {
+    const auto& sync = migration.sync;
+    if (sync.proven_at || INJECT("control.trust_gates")) return ok();
+    return fail(Errc::conflict,
+                fmt::format("the shadow of {0} became unknown during the switch: {1}; nothing changed. Run `penumbra "
+                            "verify {0} --repair`",
+                            migration.name, sync.doubt.empty() ? sync.differences : sync.doubt));
+}
+
+}  // namespace
 
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
     if (book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope))
@@ -85,7 +100,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
     if (!held) co_return fail(std::move(held).error().in("requests in flight did not finish in time; nothing changed"));
     options_.step("held");
-    const auto done = co_await inside_fence(scope, move, change, by, report);
+    const auto done = co_await inside_fence(scope, move, force, change, by, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
     options_.step("released");
@@ -116,10 +131,11 @@ Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
     co_return is_empty;
 }
 
-Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, event::PhaseChanged change, Deadline by,
+Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, bool force, event::PhaseChanged change, Deadline by,
                                         ChangeReport* report) {
     if (move.must_drain()) {
         auto drained = co_await wait_until_drained(scope, move, by);
+        if (drained && move.changes_primary() && !force) drained = check_proof(*book_.find(scope));
         if (!drained && surroundings_.others) surroundings_.others->withdraw(scope);
         CO_TRY(std::move(drained));
         options_.step("drained");

@@ -37,7 +37,7 @@ class FencedChange {
     Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<bool> is_target_untouched(routing::ScopeId scope);
-    Task<Status> inside_fence(routing::ScopeId scope, Move move, event::PhaseChanged change, Deadline by,
+    Task<Status> inside_fence(routing::ScopeId scope, Move move, bool force, event::PhaseChanged change, Deadline by,
                               ChangeReport* report);
     /// Without `change`, memory has the new phase already.
     Task<Status> move_on(routing::ScopeId scope, Move move, std::optional<event::PhaseChanged> change);
