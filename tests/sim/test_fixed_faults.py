@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_new_copy_waits_for_late_writes_from_before_a_cancel": (
+        850387,
+        "",
+        "create_first:837174 writes_fail:932873 run:229158 cancel:311605 run:712799",
+    ),
     "a_switch_stops_if_the_proof_ends_after_its_gates": (
         830327,
         "prefixes concurrent_clients",

@@ -45,7 +45,7 @@ bool may_resume_verify(const Migration& migration, WallMicros now) {
            (!migration.last_switch || verify.started_at >= migration.last_switch->at);
 }
 
-/// Whether the source may still apply a write that timed out before shadowing began.
+/// Whether a cluster may still apply a write that timed out before shadowing began.
 bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
     if (!routing::is_shadowed(migration.phase) || INJECT("control.forget_unshadowed_write")) return false;
     const auto is_recent = [&](routing::ScopeId scope, WallMicros left_at) {

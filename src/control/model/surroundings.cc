@@ -52,6 +52,11 @@ void JournalOwed::seal(routing::Side side, routing::ScopeId scope) {
 }
 
 void JournalOwed::forget(routing::ScopeId scope) {
+    // A cluster may still apply what it did not confirm, and shadowing may begin again before that.
+    const auto pending = of(routing::Side::target, scope);
+    const bool has_statements = pending.on_disk > pending.tagged(sync::tag::kResync) + pending.set_aside;
+    if (has_statements || pending.tagged(sync::tag::kAtRisk) > 0 || uncertain_for(scope))
+        late_->expect_unshadowed(scope, Clock::system().now());
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
     journal_.forget_scope(scope.value());
