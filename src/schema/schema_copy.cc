@@ -192,20 +192,29 @@ std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas) con
     const auto is_shadow = [this](routing::Phase phase) {
         return routing::is_shadowed(phase) && routing::primary_of(phase) == to_;
     };
-    const auto is_wanted = [&](const cql::Table& table) {
-        const auto& base = table.is_view ? table.base : table.name;
-        // A pending change may be the DROP that the table has missed.
-        return !schemas.from->table(table.keyspace, base) &&
-               !context_.owed_schema->concerns(to_, table.keyspace, base) &&
-               std::ranges::any_of(router->table(table.keyspace, base).phases(), is_shadow);
+    const auto statements_for = [&](bool base_exists) {
+        const auto is_wanted = [&](const cql::Table& table) {
+            const auto& base = table.is_view ? table.base : table.name;
+            // A pending change may be the DROP that the table has missed.
+            return (schemas.from->table(table.keyspace, base) != nullptr) == base_exists &&
+                   !context_.owed_schema->concerns(to_, table.keyspace, base) &&
+                   std::ranges::any_of(router->table(table.keyspace, base).phases(), is_shadow);
+        };
+        std::set<std::string> keyspaces;
+        for (const auto* table : schemas.to->tables()) {
+            if (!schemas.to->is_servers_own(*table) && is_wanted(*table)) keyspaces.insert(table->keyspace);
+        }
+        const auto wanted = part_of(
+            *schemas.to, [&](const std::string& keyspace) { return keyspaces.contains(keyspace); }, is_wanted);
+        return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
     };
-    std::set<std::string> keyspaces;
-    for (const auto* table : schemas.to->tables()) {
-        if (!schemas.to->is_servers_own(*table) && is_wanted(*table)) keyspaces.insert(table->keyspace);
-    }
-    const auto wanted = part_of(
-        *schemas.to, [&](const std::string& keyspace) { return keyspaces.contains(keyspace); }, is_wanted);
-    return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
+    auto statements = statements_for(false);
+    // An existing table may serve other tenants, so its columns and masks stay as they are.
+    std::ranges::copy_if(statements_for(true), std::back_inserter(statements), [](std::string_view text) {
+        return text.starts_with("CREATE INDEX") || text.starts_with("CREATE CUSTOM INDEX") ||
+               text.starts_with("CREATE MATERIALIZED VIEW");
+    });
+    return statements;
 }
 
 Task<void> SchemaCopy::plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables,

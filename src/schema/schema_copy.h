@@ -16,7 +16,8 @@
 namespace penumbra::schema {
 
 /// Compares the whole schemas of both clusters, and gives the one that is not the primary of `--phase` what it lacks.
-/// The primary gets the tables that only the other cluster has, if it is their shadow. Complete tables are left out.
+/// The primary gets the tables, indexes and views that only the other cluster has, if it is their shadow. Complete
+/// tables are left out.
 /// Lives on the shard that made it, which is one of both clusters'.
 class SchemaCopy {
   public:
@@ -55,7 +56,7 @@ class SchemaCopy {
     Task<Result<cql::ddl::SchemaDetails>> read_details();
     std::vector<std::string> problems(const Schemas& schemas) const;
     std::vector<std::string> not_carried(const Schemas& schemas) const;
-    /// The statements for the tables that only `to_` has, and whose shadow is `from_`.
+    /// The statements for the tables, indexes and views that only `to_` has, and whose shadow is `from_`.
     std::vector<std::string> statements_back(const Schemas& schemas) const;
     /// Adds the steps that make_all() would take.
     Task<void> plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);

@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "schema_copy_gives_the_source_an_index_that_a_lost_disk_had_pending": (
+        860994,
+        "fleet views",
+        "create_first:689525 run:923323 writes_fail:642986 link_outage:244219 create_index:913612 "
+        "proxy_disk_lost:205067",
+    ),
     "a_new_copy_waits_for_late_writes_from_before_a_cancel": (
         850387,
         "",

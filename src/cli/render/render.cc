@@ -124,6 +124,11 @@ std::string render_newer_advice(const json::value& job) {
         text(job, "migration"));
 }
 
+std::string render_schema_advice(const json::value& job) {
+    if (count(job, "result/by_kind/schema") == 0) return {};
+    return "A repair does not change the schema. `penumbra schema copy` creates what is missing, and lists the rest.\n";
+}
+
 /// Counts of a result that are worth a word only when they are not zero: whatever the server has beside the usual ones.
 std::string render_other_counts(const json::value& job) {
     const auto* result = find(job, "result");
@@ -460,7 +465,7 @@ std::string render_job(const json::value& job) {
     if (repaired > 0)
         verdict += fmt::format(", {} repaired, {} left", grouped(repaired), grouped(differences_left(job)));
     return fmt::format("{}: {} compared, {}\n{}{}", name, rows, verdict, render_other_counts(job),
-                       render_samples(job) + render_newer_advice(job));
+                       render_samples(job) + render_newer_advice(job) + render_schema_advice(job));
 }
 
 }  // namespace penumbra::cli
