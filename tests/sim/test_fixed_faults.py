@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_takes_no_pending_counter_update_back": (
+        870142,
+        "replicas counters ttls cursors future_timestamps concurrent_clients",
+        "create_first:795126 rollout:258337 rollout_cancel:359087 verify:518936 link_outage:153303 "
+        "replica_fault:696896 failover:97632 undo_restore:196295 replica_fault:317030 undo_restore:123534",
+    ),
     "schema_copy_gives_the_source_an_index_that_a_lost_disk_had_pending": (
         860994,
         "fleet views",

@@ -8,6 +8,9 @@ namespace penumbra::sync {
 
 namespace {
 
+/// In the column is_counter. Earlier releases read it as any other counter.
+constexpr std::int64_t kCounterWithPending = 2;
+
 constexpr std::int64_t kUndoFormat = 1;
 constexpr const char* kUndoSchema = R"sql(
 CREATE TABLE IF NOT EXISTS entries (
@@ -64,7 +67,7 @@ Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& ent
         query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));
         query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
         query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
-        TRY(query.bind(std::int64_t{entry.is_counter}).run());
+        TRY(query.bind(entry.includes_pending ? kCounterWithPending : std::int64_t{entry.is_counter}).run());
     }
     TRY(const auto used, select_number(db_,
                                        "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, "
@@ -91,7 +94,8 @@ Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int6
         TRY(auto partition, cql::from_literal(*cql::scalar(cql::TypeKind::blob), query.text(5)));
         entries.push_back({query.integer(0), query.integer(1), static_cast<routing::Side>(query.integer(2)),
                            query.text(3), query.text(4), std::move(partition), query.text(6), query.text(7),
-                           query.optional_integer(8), query.integer(9), query.integer(10) != 0});
+                           query.optional_integer(8), query.integer(9), query.integer(10) != 0,
+                           query.integer(10) == kCounterWithPending});
     }
     return entries;
 }

@@ -102,6 +102,8 @@ struct WorkOptions {
     bool discards_newer = false;
     /// Called when a difference is confirmed, before its repair. May be empty.
     std::function<void()> on_difference;
+    /// Of a resync of counters: whether the shadow lacks acknowledged updates of the partition. May be empty.
+    std::function<bool(const OwedResync& partition)> lacks_updates;
     /// Of a copy: whether the shadow may lack writes that the journal has only as token ranges. May be empty.
     std::function<bool()> has_gaps;
 };

@@ -55,9 +55,10 @@ class LateWrites {
     /// The rows were resynced without a replica, which may have a write of its own.
     void await_replica(const Look& look, SteadyTime now);
 
-    /// The source did not confirm a write of a scope that is not shadowed. No resync would follow it.
+    /// A cluster did not confirm a write of a scope that is not shadowed any more, or not yet. No resync would follow
+    /// it.
     void expect_unshadowed(routing::ScopeId scope, SteadyTime now);
-    /// For how long the source may still apply such a write.
+    /// For how long a cluster may still apply such a write.
     Nanos unshadowed_for(routing::ScopeId scope, SteadyTime now) const;
 
     /// Those whose time has come. The caller owes their orders now.

@@ -4,6 +4,7 @@
 
 #include "cql/types/token.h"
 #include "runtime/shard.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::sync {
 
@@ -64,6 +65,12 @@ bool OwedLookup::resync(routing::ScopeId scope, const OwedResync& partition) con
         const auto& statement = std::get<OwedStatement>(work.value());
         return (statement.adds_to_lists || statement.for_both) && std::ranges::any_of(statement.rows, is_about_it);
     });
+}
+
+bool OwedLookup::has_effects(routing::ScopeId scope, const OwedResync& partition) {
+    if (const auto indexed = update(scope); indexed.through < indexed.newest) return true;
+    return std::ranges::any_of(find(scope, partition, kMostLookedThrough, [](const Key&) { return true; }),
+                               [](const auto& entry) { return (entry.tags & (tag::kEffect | tag::kAtRisk)) != 0; });
 }
 
 std::uint32_t OwedLookup::number_of(const OwedResync& rows) {

@@ -36,6 +36,9 @@ class OwedLookup {
     /// write to both clusters.
     bool resync(routing::ScopeId scope, const OwedResync& partition) const;
 
+    /// Whether the partition may have a pending write that the journal holds as an effect or a token range.
+    bool has_effects(routing::ScopeId scope, const OwedResync& partition);
+
     /// Adds the scope's new entries to the index. Each entry is read once, and one call reads a few thousand at most.
     struct Indexed {
         journal::EntryId newest;   ///< in the journal

@@ -306,7 +306,10 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
             return options.late->newest_on_shadow({options.stream, scope, row});
         };
     }
-    if (counts) work.read_consistency = cql::Consistency::all;
+    if (counts) {
+        work.read_consistency = cql::Consistency::all;
+        work.lacks_updates = std::bind_front(&OwedLookup::has_effects, &lookup, job->scope);
+    }
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {
         if (!has_statements(job->scope)) return false;
