@@ -154,6 +154,9 @@ bool Round::adopt_rebuilt() {
         if (!world_.command({"cluster", "adopt", std::string(to_string(side))}).succeeded()) return false;
         world_.disturbances.mark();
     }
+    // An earlier `cluster adopt` may have failed before it created the schema.
+    const auto lacks_schema = [](const MigrationView& one) { return one.next_command == "penumbra schema copy"; };
+    if (std::ranges::any_of(world_.view.migrations, lacks_schema)) world_.command({"schema", "copy"});
     return true;
 }
 
