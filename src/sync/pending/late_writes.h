@@ -55,8 +55,7 @@ class LateWrites {
     /// The rows were resynced without a replica, which may have a write of its own.
     void await_replica(const Look& look, SteadyTime now);
 
-    /// A cluster did not confirm a write of a scope that is not shadowed any more, or not yet. No resync would follow
-    /// it.
+    /// A cluster did not confirm a write, and no resync follows because its scope is not shadowed.
     void expect_unshadowed(routing::ScopeId scope, SteadyTime now);
     /// For how long a cluster may still apply such a write.
     Nanos unshadowed_for(routing::ScopeId scope, SteadyTime now) const;

@@ -713,6 +713,7 @@ Task<Outcome> Replayer::State::after_sending(const Job* job, const OwedStatement
     if (sent) {
         if (!job->is_retried || is_for_primary(*job) || INJECT("sync.trust_retried")) co_return Outcome::settled;
         // Resyncs do not wait for a rejected write, and those of its rows may have left no tombstone over it.
+        tries[job->entries.front()].is_delivered = true;
         const auto outcome = co_await resync_rows(job, statement);
         co_return outcome;
     }

@@ -108,6 +108,8 @@ bool Replayer::State::await_statements(const Job& job, const OwedResync& rows, s
 
 bool Replayer::State::awaits_statements(const Job& job, const OwedResync& order) {
     if (!has_statements(job.scope) || INJECT("sync.orders_overtake")) return false;
+    // This resync replaces no write. With a wait, the retried writes of a partition would settle one by one.
+    if (tries[job.entries.front()].is_delivered) return false;
     // What was under way when the order was made has ended: it is owed by now, or on the shadow.
     const auto newest = lookup.update(job.scope).newest;
     journal::EntryId until;

@@ -93,6 +93,7 @@ struct Replayer::State {
         std::shared_ptr<Checkpoint> checkpoint;   ///< of a range; valid until the order stands for more writes
         std::int64_t lists_failed_at = 0;         ///< of a logged batch, in wall microseconds
         bool is_resynced = false;                 ///< a statement that is not sent any more
+        bool is_delivered = false;                ///< a retried statement that only its resync keeps pending
         bool stuck = false;                       ///< not taken: others go first
         SteadyTime not_before{};                  ///< others of its scope were taken meanwhile: it alone waits,
         Nanos pause{0};                           ///< each time longer
