@@ -34,7 +34,7 @@ MergeStep after_success(const MergeState& write) {
 
 MergeStep after_failure(const MergeState& write) {
     // A shadow that has applied a refused write must be known to differ before the client hears of the refusal.
-    if (!write.answered && !(write.is_refused_for_good && write.waits_for_shadow)) return MergeStep::tell_of_primary;
+    if (!write.answered && !write.is_refused_for_good) return MergeStep::tell_of_primary;
     if (write.shadow == LegOutcome::pending || write.owing == Owing::appending) return MergeStep::wait;
     const bool shadow_untouched = write.shadow == LegOutcome::unused || write.shadow == LegOutcome::refused;
     // A resync would undo on the shadow what the replay is about to apply, at timestamps that the replay cannot beat.

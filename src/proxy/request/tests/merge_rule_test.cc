@@ -170,6 +170,8 @@ TEST(MergeRule, ARefusalWaitsUntilTheJournalKnowsThatTheShadowHasTheWrite) {
     MergeState write{refused, pending, Owing::no, exact};
     write.is_refused_for_good = true;
     EXPECT_EQ(next_step(write), wait);
+    write.waits_for_shadow = false;
+    EXPECT_EQ(next_step(write), wait);
     write.shadow = ok;
     EXPECT_EQ(next_step(write), owe_rows);
     write.owing = Owing::appending;
