@@ -57,6 +57,13 @@ bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed)
            is_recent(routing::kDefaultScope, migration.created_at);
 }
 
+/// Whether a cluster may still apply a write that a dead process had sent. A clock that steps back does not extend it
+/// beyond twice the window.
+bool awaits_crashed_write(const Migration& migration, const OwedWrites& owed) {
+    const Micros age(Shard::here().clock().wall_micros() - migration.sync.writer_died_at);
+    return std::chrono::abs(age) < owed.late_window() && !INJECT("control.forget_crashed_write");
+}
+
 /// Earlier releases stored only the job's total, `otherwise`.
 std::uint64_t rows_in(const sync::Checkpoint::Tables& tables, std::uint64_t otherwise) {
     std::uint64_t rows = 0;
@@ -344,26 +351,30 @@ Task<Result<sync::Report>> Jobs::drive(RunningPtr job, MakeMover make, MoverOrde
     co_return report;
 }
 
+std::string_view Jobs::awaited_writes(const MoverOrder& order) const {
+    const auto scope = order.migration.id;
+    // The scope of a cleanup is not shadowed, so no former leader has writes for it.
+    if (others_ && order.kind != JobKind::cleanup && !others_->may_resync(scope))
+        return "for the requests and the journal of the former leader";
+    // A repair would add the same difference again, and a verify would not see that write coming.
+    if (unsettled_until_.contains(scope) && Shard::here().now() < unsettled_until_.at(scope))
+        return "for writes of the previous job that the shadow did not confirm";
+    if (awaits_unshadowed_write(order.migration, owed_)) return "for writes that timed out before shadowing began";
+    // A new leader notes the loss of its predecessor after it has resumed the jobs.
+    const auto* present = book_.find(scope);
+    if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_))
+        return "for writes that were in flight when a proxy stopped";
+    return {};
+}
+
 Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     const auto scope = job->record.scope;
-    // The scope of a cleanup is not shadowed, so no former leader has writes for it.
-    while (others_ && order->kind != JobKind::cleanup && !others_->may_resync(scope)) {
+    for (auto awaited = awaited_writes(*order); !awaited.empty(); awaited = awaited_writes(*order)) {
         if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
-        job->last.waits = "for the requests and the journal of the former leader";
-        co_await sleep(Millis(50));  // this wait mostly ends by the clock
-    }
-    // A repair would add the same difference again, and a verify would not see that write coming.
-    while (unsettled_until_.contains(scope) && Shard::here().now() < unsettled_until_[scope]) {
-        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
-        job->last.waits = "for writes of the previous job that the shadow did not confirm";
-        co_await sleep(Millis(50));
+        job->last.waits = awaited;
+        co_await sleep(Millis(50));  // these waits mostly end by the clock
     }
     unsettled_until_.erase(scope);
-    while (awaits_unshadowed_write(order->migration, owed_)) {
-        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
-        job->last.waits = "for writes that timed out before shadowing began";
-        co_await sleep(Millis(50));
-    }
     // A pending write can restore a row whose DELETE the shadow has lost. Before that, neither cluster shows the row.
     const auto began = Shard::here().clock().wall_micros();
     const auto has_older_writes = [&] {

@@ -96,6 +96,8 @@ class Jobs {
     Task<Result<JobView>> begin(RunningPtr job, std::optional<Event> event);
     /// Waits until the job may write, and loads the checkpoints of one that resumes.
     Task<Status> prepare(RunningPtr job, MoverOrder* order);
+    /// Names the writes outside the journal that could still change the job's rows. Empty if there are none.
+    std::string_view awaited_writes(const MoverOrder& order) const;
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
     /// Stores the counts, and the checkpoint unless the job is complete.

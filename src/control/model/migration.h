@@ -103,6 +103,7 @@ struct SyncRecord {
     /// The last verify left only values that are newer on the shadow, or such values outlasted its repair.
     bool has_newer_values = false;
     std::optional<WallMicros> switched_at = std::nullopt;  ///< when the shadow last became the primary
+    WallMicros writer_died_at = 0;  ///< of the last event::WriterDied that no verify has followed
 
     bool operator==(const SyncRecord&) const = default;
 };

@@ -107,7 +107,10 @@ class Transition {
         doubt(change.why, Cause::other);
     }
 
-    void operator()(const event::WriterDied& death) { doubt(death.why, Cause::in_flight); }
+    void operator()(const event::WriterDied& death) {
+        doubt(death.why, Cause::in_flight);
+        if (is_shadowed()) sync_.writer_died_at = now_;
+    }
 
     void operator()(const event::JournalLost& /*loss*/) {
         constexpr auto kWhy = "the journal of a former leader is lost";

@@ -41,6 +41,7 @@ std::string encode_sync(const SyncRecord& record) {
                                         {"promoting", record.is_promoting},
                                         {"cleaned_at", record.cleaned_at},
                                         {"switched_at", record.switched_at.value_or(0)},
+                                        {"writer_died_at", record.writer_died_at},
                                         {"doubt", record.doubt},
                                         {"doubt_since", record.doubt_since},
                                         {"cause", kCauses.at(static_cast<std::size_t>(record.cause))},
@@ -56,6 +57,7 @@ Result<SyncRecord> decode_sync(std::string_view text) {
             record.proven_at = at->as_int64();
         if (const auto* at = in.as_object().if_contains("switched_at"); at && at->as_int64() != 0)
             record.switched_at = at->as_int64();
+        if (const auto* at = in.as_object().if_contains("writer_died_at")) record.writer_died_at = at->as_int64();
         record.differences = etcd::text(in, "differences");
         record.has_only_copy = etcd::flag(in, "only_copy");
         record.is_unconfirmed = etcd::flag(in, "unconfirmed");

@@ -96,6 +96,24 @@ TEST(Repair, ARefusedWriteStaysPendingWhileTheShadowMayApplyIt) {
     });
 }
 
+TEST(Repair, TheVerifyAfterACrashWaitsForLateWrites) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        world.disturbances.mark();
+        world.site(Side::source).cluster().refuse_writes(Seconds(1));
+        world.site(Side::target).cluster().time_out_writes(1, Seconds(4));
+        Dice dice(1);
+        ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
+        world.deployment.kill(world.deployment.proxies().front());
+        world.deployment.start_all();
+        scenario.change_primary("acme");
+        std::this_thread::sleep_for(kLateWrites);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Repair, AResyncSavesTheOnlyCopyOfARow) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
