@@ -36,6 +36,7 @@ class FleetNode {
     /// Routes by the present schema.
     Task<void> publish();
     Nanos clocks_ahead() const { return membership_->clocks_ahead(); }
+    Task<Status> announce_pending() { return membership_->announce_pending(); }
     admin::AdminOptions::Fleet admin_view();
     void collect(metrics::MetricWriter& out) const;
 

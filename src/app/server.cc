@@ -288,7 +288,12 @@ Task<void> Server::schema_loaded() {
 Task<Unit> Server::close_tables_without_ddl() {
     // Only the process with the workflow runs schema changes.
     auto* workflow = fleet_ ? fleet_->workflow() : workflow_.get();
-    if (workflow && workflow->is_running()) co_await workflow->coordinator().on_pending_schema();
+    if (!workflow || !workflow->is_running()) co_return Unit{};
+    co_await workflow->coordinator().on_pending_schema();
+    if (!fleet_) co_return Unit{};
+    // The next leader inherits the stored changes only if they were announced.
+    const auto announced = co_await fleet_->announce_pending();
+    if (!announced) Log("fleet").warn("cannot announce a pending schema change", {kv("error", announced.error())});
     co_return Unit{};
 }
 

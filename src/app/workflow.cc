@@ -199,8 +199,7 @@ Task<Status> Workflow::start() {
     surroundings.is_changing = [owed = context_.owed_schema](const control::TableName& table) {
         return owed->is_changing(table.first, table.second);
     };
-    surroundings.tables_without_ddl = [owed = context_.owed_schema] { return owed->closed_tables(); };
-    surroundings.await_older_ddl = std::bind_front(&schema::OwedSchema::await_older, context_.owed_schema);
+    surroundings.pending_ddl = context_.owed_schema;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();

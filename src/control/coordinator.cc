@@ -30,7 +30,7 @@ Task<Status> Coordinator::start() {
         // A cancel that was cut off between its phase and its journal; forgetting twice does no harm.
         if (!routing::is_shadowed(migration.phase)) surroundings_.owed.forget(id);
     }
-    closer_.load();
+    co_await closer_.load();
     closer_.see_pending_changes();
     co_await restore_check_.poll();
     co_await routes_.publish();
@@ -213,10 +213,14 @@ Task<void> Coordinator::close_unbuilt(Side to, std::vector<routing::ScopeId> arr
 
 Task<void> Coordinator::on_pending_schema() {
     const auto hold = queue_.gate.try_hold();
-    if (!hold || !closer_.see_pending_changes()) co_return;
+    if (!hold) co_return;
+    if (closer_.see_pending_changes()) co_await routes_.publish();
+    if (!surroundings_.others || book_.is_service_stored()) co_return;
+    // The other proxies of a fleet read the record from the store. Some tables open only once it is there.
+    co_await flush();
+    if (!closer_.see_pending_changes()) co_return;
     co_await routes_.publish();
-    // The other proxies of a fleet read it from the store.
-    if (surroundings_.others) co_await flush();
+    co_await flush();
 }
 
 std::vector<Migration> Coordinator::list() const {

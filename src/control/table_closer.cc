@@ -1,8 +1,12 @@
 #include "control/table_closer.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/inject.h"
 #include "control/readiness/readiness.h"
+#include "cql/ddl/effect.h"
+#include "cql/language/parser.h"
 
 namespace penumbra::control {
 
@@ -15,35 +19,44 @@ TableCloser::TableCloser(const CoordinatorOptions& options, const Surroundings& 
     }
 }
 
-void TableCloser::load() {
-    for (const auto& closed : book_.service.unready)
+Task<void> TableCloser::load() {
+    constexpr std::size_t kMostInherited = 20'000;
+    auto& record = book_.service;
+    for (const auto& closed : record.unready)
         unbuilt_[closed.rows == routing::ClosedTable::Rows::on_target ? 1 : 0].push_back(closed);
+    if (!surroundings_.others) co_return;
+    // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
+    // a leader of an older release does not keep it.
+    if (!surroundings_.others->awaits_journal(routing::kDefaultScope) || INJECT("control.forget_stored_ddl")) {
+        for (const auto& change : std::exchange(record.pending_ddl, {})) record.inherited_ddl.erase(change.at);
+    }
+    while (record.inherited_ddl.size() > kMostInherited) record.inherited_ddl.erase(record.inherited_ddl.begin());
+    for (const auto& change : record.pending_ddl) record.inherited_ddl.insert(change.at);
+    co_await surroundings_.pending_ddl->inherit(record.pending_ddl, record.inherited_ddl);
 }
 
 bool TableCloser::see_pending_changes() {
-    for (const auto side : routing::kSides) {
-        if (surroundings_.await_older_ddl) surroundings_.await_older_ddl(side, awaits_changes(side));
+    auto& record = book_.service;
+    if (book_.is_service_stored()) repeatable_.clear();
+    for (const auto& change : record.pending_ddl) {
+        if (!cql::ddl::removes_data(cql::parse(change.statement)) || INJECT("control.open_before_stored")) continue;
+        if (auto closed = schema::closure_of(change)) repeatable_.insert(std::move(*closed));
     }
-    std::set<routing::ClosedTable> all;
+    auto all = repeatable_;
     for (const auto& views : unbuilt_) all.insert(views.begin(), views.end());
-    if (surroundings_.tables_without_ddl) {
-        for (auto& table : surroundings_.tables_without_ddl()) all.insert(std::move(table));
+    for (auto& table : surroundings_.pending_ddl->closed_tables()) all.insert(std::move(table));
+    std::vector<schema::OwedSchemaChange> pending;
+    for (const auto side : routing::kSides) {
+        for (auto& change : surroundings_.pending_ddl->list(side)) {
+            change.id = 0;
+            if (surroundings_.others && !change.in_flight) pending.push_back(std::move(change));
+        }
     }
-    if (std::ranges::equal(all, book_.service.unready)) return false;
-    book_.service.unready.assign(all.begin(), all.end());
+    std::ranges::stable_sort(pending, {}, &schema::OwedSchemaChange::at);
+    if (std::ranges::equal(all, record.unready) && pending == record.pending_ddl) return false;
+    record.unready.assign(all.begin(), all.end());
+    record.pending_ddl = std::move(pending);
     return true;
-}
-
-bool TableCloser::awaits_changes(routing::Side side) const {
-    if (unbuilt_[static_cast<std::size_t>(side)].empty()) return false;
-    // A leader announces the default scope while it has a pending schema change.
-    if (!surroundings_.others || !surroundings_.others->awaits_journal(routing::kDefaultScope)) return false;
-    // A journal is abandoned only while both clusters are up. The operator may have given up the other one.
-    const auto other = routing::other(side);
-    const bool has_failed_over = std::ranges::any_of(book_.all(), [side](const auto& one) {
-        return one.second.sync.failed_over_at && routing::primary_of(one.second.phase) == side;
-    });
-    return surroundings_.cluster(other).is_up() || (!has_failed_over && !book_.cluster(other).is_retired);
 }
 
 Task<bool> TableCloser::see_builds(routing::Side side, std::vector<routing::ScopeId> arriving, Nanos timeout) {
@@ -61,15 +74,7 @@ Task<bool> TableCloser::see_builds(routing::Side side, std::vector<routing::Scop
     };
     const auto schema = adjuster_.whole_schema(side);
     auto asking = builds_[at]->unbuilt(schema, matters, unbuilt_[at], Deadline::in(Shard::here().clock(), timeout));
-    auto closed = co_await std::move(asking);
-    if (schema && awaits_changes(side)) {
-        for (const auto& stored : unbuilt_[at]) {
-            const auto* table = schema->table(stored.keyspace, stored.table);
-            const bool is_build = !stored.indexed_column.empty() || (table && table->is_view);
-            if (!is_build && std::ranges::count(closed, stored) == 0) closed.push_back(stored);
-        }
-    }
-    unbuilt_[at] = std::move(closed);
+    unbuilt_[at] = co_await std::move(asking);
     co_return see_pending_changes();
 }
 

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "control/coordinator_options.h"
@@ -11,23 +12,21 @@
 namespace penumbra::control {
 
 /// Keeps ServiceRecord::unready: the tables for which a cluster lacks a schema change, and the views that it has not
-/// built since a failover. The caller publishes the routes after a change. Lives on the control shard.
+/// built since a failover. In a fleet it also records those changes for the next leader. The caller publishes the
+/// routes after a change. Lives on the control shard.
 class TableCloser {
   public:
     TableCloser(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book,
                 const SchemaAdjuster& adjuster);
 
-    /// Takes what is closed from the stored record. It stays closed until see_builds() opens it.
-    void load();
+    /// Inherits the stored changes. What the record closes stays closed until see_builds() opens it.
+    Task<void> load();
     /// These two return whether the record has changed.
     bool see_pending_changes();
     /// `arriving` are migrations that are about to fail over to the cluster.
     Task<bool> see_builds(routing::Side side, std::vector<routing::ScopeId> arriving, Nanos timeout);
 
   private:
-    /// Whether the missing journal of a former leader may still bring schema changes for the cluster.
-    bool awaits_changes(routing::Side side) const;
-
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;
@@ -35,6 +34,8 @@ class TableCloser {
     std::array<std::optional<BuildWatch>, 2> builds_;           ///< by Side
     std::array<std::vector<routing::ClosedTable>, 2> unbuilt_;  ///< by Side
     std::array<Turnstile, 2> looks_;                            ///< by Side: an older answer must not open a view
+    /// Tables whose data the next leader could remove again, because the store may still list an applied change.
+    std::set<routing::ClosedTable> repeatable_;
 };
 
 }  // namespace penumbra::control

@@ -13,25 +13,6 @@ namespace penumbra::schema {
 
 using State = OwedSchemaChange::State;
 
-std::string_view to_string(State state) {
-    switch (state) {
-        case State::asked:
-            return "asked";
-        case State::owed:
-            return "owed";
-        case State::refused:
-            return "refused";
-    }
-    return "?";
-}
-
-Result<State> parse_owed_state(std::string_view text) {
-    for (const auto state : {State::asked, State::owed, State::refused}) {
-        if (to_string(state) == text) return state;
-    }
-    return fail(Errc::corrupt, fmt::format("'{}' is not a valid state of a pending schema change", text));
-}
-
 SchemaObject object_of(const cql::Statement& statement, std::string_view keyspace) {
     SchemaObject object;
     // Of an index or a view it is the table that matters: dropped with it, and made after it.
@@ -57,6 +38,21 @@ SchemaObject subject_of(const cql::Statement& statement, std::string_view keyspa
             object.name = table->name;
     }
     return object;
+}
+
+std::optional<routing::ClosedTable> closure_of(const OwedSchemaChange& change) {
+    const auto statement = cql::parse(change.statement);
+    if (change.state == State::asked || !statement.schema || INJECT("proxy.forget_pending_ddl")) return std::nullopt;
+    if (change.state == State::refused && !cql::ddl::removes_data(statement)) return std::nullopt;
+    auto subject = subject_of(statement, change.keyspace, nullptr);
+    const bool makes_or_drops_keyspace = statement.schema->object == cql::SchemaStatement::Object::keyspace &&
+                                         statement.schema->verb != cql::SchemaStatement::Verb::alter;
+    if (subject.keyspace.empty() || (subject.name.empty() && !makes_or_drops_keyspace)) return std::nullopt;
+    auto why = fmt::format(
+        "the {} does not serve {}{}{} until it has applied a pending schema change; see `penumbra schema report`",
+        routing::to_string(change.to), subject.keyspace, subject.name.empty() ? "" : ".", subject.name);
+    return routing::ClosedTable{std::move(subject.keyspace), std::move(subject.name),
+                                routing::ClosedTable::rows_on(change.to), std::move(why)};
 }
 
 namespace {
@@ -118,9 +114,8 @@ Task<OwedSchemaChange> OwedSchema::begin(OwedSchemaChange change) {
 }
 
 Task<Status> OwedSchema::adopt(OwedSchemaChange change) {
-    const auto present = list(change.to);
-    const auto is_same = [&](const auto& one) { return one.at == change.at && one.statement == change.statement; };
-    if (std::ranges::any_of(present, is_same)) co_return ok();
+    if (const std::lock_guard lock(mutex_); inherited_.contains(change.at)) co_return ok();
+    if (find_same(change)) co_return ok();
     const auto adopted = co_await begin(std::move(change));
     // begin() only logs a disk error, and the former leader deletes its copy after this call.
     Status stored = ok();
@@ -129,14 +124,48 @@ Task<Status> OwedSchema::adopt(OwedSchemaChange change) {
         co_await settle(adopted.id);
         co_return stored;
     }
-    co_await update(adopted);
+    co_await put_in_order(adopted);
+    co_return ok();
+}
+
+Task<void> OwedSchema::inherit(std::vector<OwedSchemaChange> changes, std::set<std::int64_t> inherited) {
+    if (INJECT("schema.repeat_inherited")) inherited.clear();
+    for (const auto side : routing::kSides) {
+        const auto own = list(side);
+        for (const auto& change : own) {
+            if (inherited.contains(change.at) && std::ranges::count(changes, change.at, &OwedSchemaChange::at) == 0)
+                co_await settle(change.id);
+        }
+    }
+    for (auto& change : changes) {
+        if (const auto same = find_same(change)) {
+            change.id = same->id;
+            co_await update(change);
+        } else {
+            auto begun = co_await begin(change);
+            co_await put_in_order(std::move(begun));
+        }
+    }
+    const std::lock_guard lock(mutex_);
+    inherited_ = std::move(inherited);
+}
+
+std::optional<OwedSchemaChange> OwedSchema::find_same(const OwedSchemaChange& change) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = std::ranges::find_if(
+        changes_, [&](const auto& one) { return one.at == change.at && one.statement == change.statement; });
+    return found == changes_.end() ? std::nullopt : std::optional(*found);
+}
+
+Task<void> OwedSchema::put_in_order(OwedSchemaChange change) {
+    const auto present = list(change.to);
+    co_await update(change);
     for (const auto& younger : present) {
-        if (younger.at <= adopted.at || younger.in_flight) continue;
+        if (younger.at <= change.at || younger.in_flight) continue;
         auto moved = co_await begin(younger);
         co_await settle(younger.id);
         co_await update(std::move(moved));
     }
-    co_return ok();
 }
 
 Task<void> OwedSchema::update(OwedSchemaChange change) {
@@ -152,16 +181,6 @@ Task<void> OwedSchema::update(OwedSchemaChange change) {
         if (found == changes_.end()) co_return;
         *found = change;
         if (change.state != State::refused) listener = listener_;
-    }
-    if (listener) listener();
-}
-
-void OwedSchema::await_older(routing::Side to, bool awaits) {
-    if (awaits_older_[static_cast<std::size_t>(to)].exchange(awaits) == awaits) return;
-    std::function<void()> listener;
-    {
-        const std::lock_guard lock(mutex_);
-        listener = listener_;
     }
     if (listener) listener();
 }
@@ -196,7 +215,6 @@ std::vector<OwedSchemaChange> OwedSchema::list(routing::Side to) const {
 }
 
 bool OwedSchema::is_behind(const OwedSchemaChange& change) const {
-    if (awaits_older(change.to)) return true;
     const auto object = object_behind(change);
     return std::ranges::any_of(list(change.to), [&](const auto& one) {
         if (one.id >= change.id || one.in_flight) return false;
@@ -207,23 +225,10 @@ bool OwedSchema::is_behind(const OwedSchemaChange& change) const {
 
 std::vector<routing::ClosedTable> OwedSchema::closed_tables() const {
     std::vector<routing::ClosedTable> closed;
-    if (count_ == 0 || INJECT("proxy.forget_pending_ddl")) return closed;
     for (const auto side : routing::kSides) {
         for (const auto& change : list(side)) {
-            const auto statement = cql::parse(change.statement);
-            if (change.in_flight || change.state == State::asked || !statement.schema) continue;
-            if (change.state == State::refused && !cql::ddl::removes_data(statement)) continue;
-            auto subject = subject_of(statement, change.keyspace, nullptr);
-            const bool makes_or_drops_keyspace = statement.schema->object == cql::SchemaStatement::Object::keyspace &&
-                                                 statement.schema->verb != cql::SchemaStatement::Verb::alter;
-            if (subject.keyspace.empty() || (subject.name.empty() && !makes_or_drops_keyspace)) continue;
-            auto why = fmt::format(
-                "the {} does not serve {}{}{} until it has applied a pending schema change; see `penumbra schema "
-                "report`",
-                routing::to_string(side), subject.keyspace, subject.name.empty() ? "" : ".", subject.name);
-            routing::ClosedTable table{std::move(subject.keyspace), std::move(subject.name),
-                                       routing::ClosedTable::rows_on(side), std::move(why)};
-            if (std::ranges::count(closed, table) == 0) closed.push_back(std::move(table));
+            auto table = change.in_flight ? std::nullopt : closure_of(change);
+            if (table && std::ranges::count(closed, *table) == 0) closed.push_back(std::move(*table));
         }
     }
     return closed;

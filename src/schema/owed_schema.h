@@ -1,12 +1,12 @@
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
 #include <list>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,35 +15,14 @@
 #include "base/result.h"
 #include "cql/language/statement.h"
 #include "cql/schema/schema.h"
-#include "cql/types/uuid.h"
 #include "routing/closures.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
 #include "schema/emptied_tables.h"
+#include "schema/owed_schema_change.h"
 
 namespace penumbra::schema {
-
-/// A schema change, or a TRUNCATE, that one cluster is being asked for and the other one has not got yet.
-struct OwedSchemaChange {
-    enum class State : std::uint8_t {
-        asked,    ///< the primary was asked; whether it did it is not known here yet
-        owed,     ///< the primary has it, the other cluster has not
-        refused,  ///< the other cluster refused it: an operator has to act there
-    };
-    std::uint64_t id = 0;  ///< grows: the order in which the primary was asked
-    routing::Side to = routing::Side::target;
-    std::string statement;  ///< names data centres as the source does
-    std::string keyspace;   ///< completes its names
-    std::int64_t at = 0;    ///< wall clock, microseconds
-    State state = State::asked;
-    std::string error;
-    /// The table that it is about, as each cluster had it before; nil where there was none or it is not known.
-    cql::Uuid primary_table, other_table;
-    bool in_flight = false;  ///< a client's request sees to it; not stored
-};
-std::string_view to_string(OwedSchemaChange::State state);
-Result<OwedSchemaChange::State> parse_owed_state(std::string_view text);
 
 /// The keyspace and the table, type, … that a statement changes; the name is empty for a whole keyspace.
 struct SchemaObject {
@@ -57,6 +36,9 @@ SchemaObject object_of(const cql::Statement& statement, std::string_view keyspac
 /// The table or view whose requests a statement affects, or else its keyspace. The table of a DROP INDEX is looked up
 /// in `schema`, which may be null.
 SchemaObject subject_of(const cql::Statement& statement, std::string_view keyspace, const cql::Schema* schema);
+
+/// The rows that a cluster must not serve while it lacks the change.
+std::optional<routing::ClosedTable> closure_of(const OwedSchemaChange& change);
 
 /// A table as it was seen last. Made again, or without a column that was dropped, it has another `identity`.
 struct SeenTable {
@@ -102,11 +84,12 @@ class OwedSchema {
     SchemaLedger* ledger() const { return ledger_; }
     /// What a process before this one left. Required before anything else; later calls do nothing.
     Task<Status> load();
-    /// Takes a change from a former leader of the fleet, and puts it before the younger ones. Ignores one that it has.
+    /// Takes a change from a former leader of the fleet, and puts it before the younger ones. Ignores one that it has,
+    /// or that a leader has inherited.
     Task<Status> adopt(OwedSchemaChange change);
-    /// While a former leader may still bring older changes for the cluster, all of its changes stay pending.
-    void await_older(routing::Side to, bool awaits);
-    bool awaits_older(routing::Side to) const { return awaits_older_[static_cast<std::size_t>(to)]; }
+    /// Takes the changes that the fleet's last leader has stored. `inherited` has the times of all changes that were
+    /// ever taken this way. Those that are not in `changes` are done, so a copy on this disk is removed.
+    Task<void> inherit(std::vector<OwedSchemaChange> changes, std::set<std::int64_t> inherited);
     /// Told, on any shard, when something has to be made there that no request sees to.
     void tell_when_owed(std::function<void()> listener);
     /// Before the primary is asked. A disk that does not take it is logged: the application's change goes on.
@@ -133,13 +116,17 @@ class OwedSchema {
 
   private:
     void tell(const Status& how) const;
+    /// Returns the pending change that has the same origin.
+    std::optional<OwedSchemaChange> find_same(const OwedSchemaChange& change) const;
+    /// Ends the begin() of a former leader's change, and moves the younger ones behind it.
+    Task<void> put_in_order(OwedSchemaChange change);
     /// Requires the lock.
     void note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
 
     SchemaLedger* const ledger_;
     Log log_{"schema"};
-    std::array<std::atomic<bool>, 2> awaits_older_{};  ///< by Side
-    mutable std::mutex mutex_;                         // guards the rest
+    mutable std::mutex mutex_;  // guards the rest
+    std::set<std::int64_t> inherited_;
     std::vector<OwedSchemaChange> changes_;
     std::list<SchemaObject> announced_;
     EmptiedTables emptied_;

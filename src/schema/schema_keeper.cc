@@ -130,7 +130,7 @@ Task<void> SchemaKeeper::see_schemas() {
 }
 
 bool SchemaKeeper::has_work(Side to) const {
-    if (!context_.cluster(to).is_connected() || context_.owed_schema->awaits_older(to)) return false;
+    if (!context_.cluster(to).is_connected()) return false;
     return std::ranges::any_of(context_.owed_schema->list(to), [&](const auto& change) {
         if (change.in_flight) return false;
         const auto refused = refused_under_.find(change.id);

@@ -9,6 +9,7 @@
 #include "control/store/state_store.h"
 #include "proxy/data_plane.h"
 #include "proxy/shard/whole_shadows.h"
+#include "schema/owed_schema.h"
 #include "sync/replay/promoter.h"
 
 namespace penumbra::control {
@@ -44,10 +45,9 @@ struct Surroundings {
     /// Of all background reads.
     std::shared_ptr<sync::ReadBudget> budget = std::make_shared<sync::ReadBudget>();
 
-    /// See schema::OwedSchema. Each may be empty.
-    std::function<void(routing::Side, bool)> await_older_ddl = {};
+    /// See schema::OwedSchema. May be empty.
     std::function<bool(const TableName&)> is_changing = {};
-    std::function<std::vector<routing::ClosedTable>()> tables_without_ddl = {};
+    std::shared_ptr<schema::OwedSchema> pending_ddl = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }

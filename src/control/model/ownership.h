@@ -12,6 +12,7 @@
 #include "cql/schema/schema.h"
 #include "routing/closures.h"
 #include "routing/router.h"
+#include "schema/owed_schema_change.h"
 
 /// Which migration owns a row follows from the migrations' scopes and the table's tenant key. Both are stored, so a
 /// change of the schema cannot move a row to another authority: the table is closed instead. Pure.
@@ -44,6 +45,10 @@ struct ServiceRecord {
     std::array<bool, 2> has_default_rows = {};
     /// By Side: when each node last started, by its host id.
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
+    /// In a fleet: the leader's pending schema changes, oldest first and without their ids.
+    std::vector<schema::OwedSchemaChange> pending_ddl = {};
+    /// The times of the changes that a leader took from `pending_ddl`. A former leader may still have them on its disk.
+    std::set<std::int64_t> inherited_ddl = {};
 
     bool operator==(const ServiceRecord&) const = default;
 };

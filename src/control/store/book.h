@@ -85,6 +85,7 @@ class Book {
     routing::Epoch epoch{0};
     ClusterRecords clusters;
     ServiceRecord service;
+    bool is_service_stored() const { return service == stored_service_; }
     std::optional<routing::ScopeId> changing;  ///< an ordinary change of its phase is being carried out
 
   private:

@@ -1,5 +1,8 @@
 #include "control/store/ownership_rows.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
@@ -13,6 +16,39 @@ namespace {
 
 constexpr std::string_view kTableNotes = "notes/table:";
 constexpr std::string_view kServiceNote = "notes/service";
+constexpr std::string_view kDdlNotes = "notes/pending_ddl:";
+
+Rows ddl_rows(const std::vector<schema::OwedSchemaChange>& changes) {
+    Rows rows;
+    for (const auto& one : changes) {
+        set_note(
+            rows, fmt::format("{}{:020}", kDdlNotes, one.at),
+            encode_texts({std::string(routing::to_string(one.to)), std::string(to_string(one.state)), one.statement,
+                          one.keyspace, one.error, to_string(one.primary_table), to_string(one.other_table)}));
+    }
+    return rows;
+}
+
+Result<std::vector<schema::OwedSchemaChange>> ddl_in(const Rows& rows) {
+    TRY(const auto notes, notes_below(rows, kDdlNotes));
+    std::vector<schema::OwedSchemaChange> changes;
+    for (const auto& [key, note] : notes) {
+        TRY(const auto texts, decode_texts(note));
+        const auto at = parse_number(key);
+        if (texts.size() < 7 || !at)
+            return fail(Errc::corrupt, fmt::format("state store: {}{} cannot be read", kDdlNotes, key));
+        auto& change = changes.emplace_back();
+        change.at = static_cast<std::int64_t>(*at);
+        if (texts[0] == routing::to_string(routing::Side::source)) change.to = routing::Side::source;
+        TRY(change.state, schema::parse_owed_state(texts[1]));
+        change.statement = texts[2];
+        change.keyspace = texts[3];
+        change.error = texts[4];
+        TRY(change.primary_table, cql::Uuid::parse(texts[5]));
+        TRY(change.other_table, cql::Uuid::parse(texts[6]));
+    }
+    return changes;
+}
 
 ServiceRecord service_from(const json::value& in) {
     ServiceRecord record;
@@ -29,7 +65,32 @@ ServiceRecord service_from(const json::value& in) {
         for (const auto& node : in.at("node_starts").at(side).as_object())
             record.node_starts[side].emplace(std::string(node.key()), node.value().as_int64());
     }
+    if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
+        for (const auto& at : inherited->as_array()) record.inherited_ddl.insert(at.as_int64());
+    }
     return record;
+}
+
+RowChange service_note(const ServiceRecord& record) {
+    if (record == ServiceRecord()) return note_change(kServiceNote, "");
+    json::array unready;
+    for (const auto& one : record.unready) {
+        unready.push_back(json::object{{"keyspace", one.keyspace},
+                                       {"table", one.table},
+                                       {"rows", static_cast<int>(one.rows)},
+                                       {"why", one.why},
+                                       {"column", one.indexed_column}});
+    }
+    json::array starts;
+    for (const auto& nodes : record.node_starts) starts.push_back(json::object(nodes.begin(), nodes.end()));
+    const json::object all{
+        {"unready", std::move(unready)},
+        {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
+        {"restored", record.was_restored},
+        {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
+        {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
+        {"node_starts", std::move(starts)}};
+    return note_change(kServiceNote, json::serialize(all));
 }
 
 }  // namespace
@@ -54,32 +115,23 @@ Result<TableRecords> tables_in(const Rows& rows) {
     return records;
 }
 
-RowChange service_change(const ServiceRecord& record) {
-    if (record == ServiceRecord()) return note_change(kServiceNote, "");
-    json::array unready;
-    for (const auto& one : record.unready) {
-        unready.push_back(json::object{{"keyspace", one.keyspace},
-                                       {"table", one.table},
-                                       {"rows", static_cast<int>(one.rows)},
-                                       {"why", one.why},
-                                       {"column", one.indexed_column}});
-    }
-    json::array starts;
-    for (const auto& nodes : record.node_starts) starts.push_back(json::object(nodes.begin(), nodes.end()));
-    const json::object all{
-        {"unready", std::move(unready)},
-        {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
-        {"restored", record.was_restored},
-        {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
-        {"node_starts", std::move(starts)}};
-    return note_change(kServiceNote, json::serialize(all));
+RowChanges service_changes(const ServiceRecord& record, const Rows& stored) {
+    Rows before;
+    for (auto row = stored.lower_bound(kDdlNotes); row != stored.end() && row->first.starts_with(kDdlNotes); ++row)
+        before.insert(*row);
+    // The note comes first: a change that is gone must not be missing in `inherited_ddl`.
+    RowChanges changes{service_note(record)};
+    std::ranges::move(difference(before, ddl_rows(record.pending_ddl)), std::back_inserter(changes));
+    return changes;
 }
 
 Result<ServiceRecord> service_in(const Rows& rows) {
     TRY(const auto note, read_note(rows, kServiceNote));
     if (note.empty()) return ServiceRecord();
     try {
-        return service_from(json::parse(note));
+        auto record = service_from(json::parse(note));
+        TRY(record.pending_ddl, ddl_in(rows));
+        return record;
     } catch (const std::exception& error) {
         return fail(Errc::corrupt, fmt::format("state store: {} is damaged: {}", kServiceNote, error.what()));
     }

@@ -9,7 +9,8 @@ namespace penumbra::control {
 RowChange table_change(const TableName& name, const TableRecord& record);
 Result<TableRecords> tables_in(const Rows& rows);
 
-RowChange service_change(const ServiceRecord& record);
+/// Returns the changes that put the record into `stored`.
+RowChanges service_changes(const ServiceRecord& record, const Rows& stored);
 Result<ServiceRecord> service_in(const Rows& rows);
 
 }  // namespace penumbra::control

@@ -270,7 +270,7 @@ Rows rows_of(const RoutingState& state) {
     set_note(rows, kFailoverNote, encode_failover(state.failover));
     set_note(rows, kObservationsNote, encode_observations(state.observations));
     for (const auto& [name, table] : state.tables) apply_changes({table_change(name, table)}, rows);
-    apply_changes({service_change(state.service)}, rows);
+    apply_changes(service_changes(state.service, rows), rows);
     for (const auto& [name, text] : state.cleanups) set_note(rows, std::string(kCleanupNotes) + name, text);
     for (const auto& [key, adjustment] : state.adjustments) apply_changes({adjustment_change(adjustment)}, rows);
     return rows;

@@ -76,6 +76,9 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
         apply(migration, event::StateRestored{why, phases_are_known}, now);
     }
     state.service.was_restored |= verb == "restore";
+    // These changes may have been applied since. The leader's disk has those that are still pending.
+    for (const auto& change : std::exchange(state.service.pending_ddl, {}))
+        state.service.inherited_ddl.erase(change.at);
     // The nodes may have been replaced since the backup, or both clusters restored elsewhere.
     for (auto& cluster : state.clusters) {
         if (verb == "restore") cluster.known_hosts.clear();

@@ -369,9 +369,9 @@ Result<ServiceRecord> StateStore::service() {
 
 Status StateStore::set_service(const ServiceRecord& record) {
     Batch batch;
-    batch.add(service_change(record));
+    batch.changes = service_changes(record, state_->rows.routing());
     batch.raises_version = true;
-    return state_->commit(std::move(batch));
+    return state_->commit(std::move(batch), RowStore::Write::in_steps);
 }
 
 Result<std::vector<Migration>> StateStore::migrations() {

@@ -210,9 +210,6 @@ void Round::finish_move(const std::string& name) {
         repeats = std::exchange(last_advice, migration.next_command) == migration.next_command ? repeats + 1 : 0;
         // A RENAME that one cluster applied after its timeout is the operator's to finish, as `schema copy` says.
         if (world_.application.has_unanswered_rename && last_answer.find("column") != std::string::npos) return;
-        // So is an ADD or DROP that was pending on a lost disk.
-        const bool has_lost_disk = world_.history.figures().contains("step proxy_disk_lost");
-        if (has_lost_disk && last_answer.find("column extra") != std::string::npos) return;
         // A conditional write would lose against a cell from the future until its time has come.
         const bool has_future_cells = !world_.application.with_future_cells.empty() || !future.empty();
         if (has_future_cells && last_answer.find("Switch after that time") != std::string::npos) return;

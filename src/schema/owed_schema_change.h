@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "cql/types/uuid.h"
+#include "routing/phase.h"
+
+namespace penumbra::schema {
+
+/// A schema change, or a TRUNCATE, that one cluster is being asked for and the other one has not got yet.
+struct OwedSchemaChange {
+    enum class State : std::uint8_t {
+        asked,    ///< the primary was asked; whether it did it is not known here yet
+        owed,     ///< the primary has it, the other cluster has not
+        refused,  ///< the other cluster refused it: an operator has to act there
+    };
+    std::uint64_t id = 0;  ///< grows: the order in which the primary was asked
+    routing::Side to = routing::Side::target;
+    std::string statement;  ///< names data centres as the source does
+    std::string keyspace;   ///< completes its names
+    std::int64_t at = 0;    ///< wall clock, microseconds
+    State state = State::asked;
+    std::string error;
+    /// The table that it is about, as each cluster had it before; nil where there was none or it is not known.
+    cql::Uuid primary_table, other_table;
+    bool in_flight = false;  ///< a client's request sees to it; not stored
+
+    bool operator==(const OwedSchemaChange&) const = default;
+};
+std::string_view to_string(OwedSchemaChange::State state);
+Result<OwedSchemaChange::State> parse_owed_state(std::string_view text);
+
+}  // namespace penumbra::schema

@@ -1,0 +1,92 @@
+// A pending schema change outlives the leader of a fleet, and removes data only once.
+
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Side;
+
+/// Longer than the wait for a missing journal.
+constexpr Seconds kSettled{40};
+
+/// Moves acme to the target, and cuts that off. Returns the leader.
+Deployment::Proxy& lose_the_authority(Scenario& scenario) {
+    scenario.begin("acme", routing::Phase::target_primary);
+    succeed(scenario.world(), {"complete", "acme"});
+    auto& leader = scenario.leader();
+    scenario.set_links(Side::target, network::cut);
+    std::this_thread::sleep_for(Seconds(1));  // Every proxy notices the loss.
+    return leader;
+}
+
+/// The target has no id of the dropped table, so a repeated DROP would take the second one. Returns acme's partition.
+Partition& create_a_table_twice(World& world) {
+    auto& table = world.application.tables.add("shop", "notes", Columns::plain, KeyForm::tenant);
+    for (const auto& statement : Words{table.definition, "DROP TABLE shop.notes", table.definition})
+        EXPECT_EQ(world.session.send_ddl(statement), Outcome::applied);
+    return table.partitions.front();
+}
+
+void lose_disk(Scenario& scenario, Deployment::Proxy& leader) {
+    scenario.world().disturbances.mark();
+    leader.is_wanted = false;
+    leader.host.lose_disk();
+    scenario.avoid(leader);
+}
+
+TEST(PendingDdl, ASchemaChangeOutlivesTheLeadersDisk) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& former = lose_the_authority(scenario);
+        auto& table = scenario.partition("acme").table();
+        for (const std::string change : {"ADD extra int", "DROP item", "ADD item text"})
+            ASSERT_TRUE(scenario.world().session.change_schema(table, "ALTER TABLE shop.orders " + change));
+        lose_disk(scenario, former);
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(kSettled);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(PendingDdl, AReturningLeaderRepeatsNoDrop) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& former = lose_the_authority(scenario);
+        auto& partition = create_a_table_twice(scenario.world());
+        scenario.deployment().kill(former);
+        scenario.set_links(Side::target, network::open);
+        scenario.leader();
+        std::this_thread::sleep_for(Seconds(10));
+        fill(scenario.world(), partition);
+        scenario.deployment().start_all();
+        std::this_thread::sleep_for(kSettled);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(PendingDdl, ATableStaysClosedWhileEtcdListsItsDrop) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& former = lose_the_authority(scenario);
+        auto& partition = create_a_table_twice(world);
+        scenario.deployment().etcd().process().kill();
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(10));
+        ASSERT_NE(world.site(Side::target).cluster().catalog().table("shop", "notes"), nullptr);
+        world.disturbances.mark();
+        Dice dice(1);
+        EXPECT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
+        lose_disk(scenario, former);
+        scenario.deployment().etcd().start();
+        std::this_thread::sleep_for(kSettled);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
