@@ -42,6 +42,7 @@ Task<Status> Coordinator::start() {
     auto running = co_await std::move(running_task);
     CO_TRY(auto jobs, std::move(running));
     for (auto& job : jobs) {
+        cleanups_.confine(job);
         auto resumed = co_await jobs_.resume(job);
         if (!resumed) log_.error("cannot resume a job", {kv("job", job.id), kv("error", resumed.error())});
     }

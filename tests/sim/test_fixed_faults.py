@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_cleanup_restricts_no_table_without_tenants": (
+        902144,
+        "shared_tables old_timestamps concurrent_clients",
+        "create_first:456782 run:785772 cancel:822222 create:945823 cleanup:311908 rollout:901308",
+    ),
     "undo_takes_no_pending_counter_update_back": (
         870142,
         "replicas counters ttls cursors future_timestamps concurrent_clients",

@@ -103,6 +103,17 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     for (const auto& table : planned.tables) {
         if (!table.why_kept.empty()) kept.push_back(table.keyspace + "." + table.name);
     }
+    // Tables without rows of the migration get no tombstones, so they must not restrict the migration that has them.
+    auto cleaned = migration;
+    for (const auto& known : book_.tables()) {
+        const auto& name = known.first;
+        const auto is_same = [&](const auto& one) { return one.keyspace == name.first && one.name == name.second; };
+        if (!migration.scope.covers_table(name.first, name.second) || std::ranges::any_of(planned.tables, is_same))
+            continue;
+        auto parsed = routing::TablePattern::parse(name.first + "." + name.second);
+        CO_TRY(auto pattern, std::move(parsed));
+        cleaned.scope.deny.push_back(std::move(pattern));
+    }
     AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
     entry.migration = migration.name;
@@ -111,7 +122,7 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     entry.from = migration.phase;
     entry.outcome = "done";
     if (planned.cluster == routing::Side::target) {
-        auto logged = co_await log_.add(migration, entry.at);
+        auto logged = co_await log_.add(std::move(cleaned), entry.at);
         CO_TRY(std::move(logged));
     }
     auto started = co_await jobs_.start_cleanup(migration, entry.at, std::move(kept), order.pace);

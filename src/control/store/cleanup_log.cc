@@ -45,10 +45,10 @@ routing::Scope by_spelling_keys(const routing::Scope& scope) {
 
 /// Whether other migrations have all the rows that the cleanup deleted.
 bool leaves_out(const routing::Scope& scope, const routing::Scope& cleaned) {
+    const auto is_spared = [&](const auto& pattern) { return std::ranges::count(cleaned.deny, pattern) > 0; };
     return std::ranges::any_of(scope.except, [&](const routing::Scope& other) {
         const auto is_named = [&](const std::string& tenant) { return std::ranges::count(other.tenants, tenant) > 0; };
-        return (other.allow.empty() || other.allow == cleaned.allow) &&
-               (other.deny.empty() || other.deny == cleaned.deny) &&
+        return (other.allow.empty() || other.allow == cleaned.allow) && std::ranges::all_of(other.deny, is_spared) &&
                (other.all_tenants() || (!cleaned.all_tenants() && std::ranges::all_of(cleaned.tenants, is_named)));
     });
 }
@@ -118,8 +118,22 @@ WallMicros CleanupLog::last_of(Migration migration, WallMicros now) const {
     migration.phase = routing::Phase::shadow_async;
     migration.shadow_since = now;
     WallMicros last = 0;
-    for (const auto& cleaned : cleaned_of(migration)) last = std::max(last, cleaned.cleaned_at);
+    for (const auto& cleaned : cleaned_of(migration)) {
+        const auto is_common = [&](const auto& known) {
+            const auto& [keyspace, name] = known.first;
+            return cleaned.covers_table(keyspace, name) && migration.scope.covers_table(keyspace, name);
+        };
+        if (std::ranges::any_of(book_.tables(), is_common)) last = std::max(last, cleaned.cleaned_at);
+    }
     return last;
+}
+
+void CleanupLog::confine(JobRecord& job) const {
+    const auto found = cleanups_.find(Key(job.scope, job.started_at));
+    if (job.kind != JobKind::cleanup || found == cleanups_.end()) return;
+    for (const auto& pattern : found->second.deny) {
+        if (std::ranges::count(job.kept_tables, pattern.text()) == 0) job.kept_tables.push_back(pattern.text());
+    }
 }
 
 }  // namespace penumbra::control

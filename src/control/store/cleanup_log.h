@@ -21,6 +21,8 @@ class CleanupLog {
     std::vector<routing::Scope> cleaned_of(const Migration& migration) const;
     /// The timestamp of the last cleanup that concerns a shadowing that begins now, or 0.
     WallMicros last_of(Migration migration, WallMicros now) const;
+    /// Makes a resumed cleanup keep the tables that its record leaves out. They may have joined its migration since.
+    void confine(JobRecord& job) const;
 
   private:
     using Key = std::pair<routing::ScopeId, WallMicros>;
