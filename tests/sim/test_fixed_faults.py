@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_split_batch_is_not_sent_after_its_timeout": (
+        921756,
+        "shared_tables batches concurrent_clients",
+        "create_first:183744 run:701083 disk_stall:290944 disk_stall:136289 truncate:541186",
+    ),
     "a_cleanup_restricts_no_table_without_tenants": (
         902144,
         "shared_tables old_timestamps concurrent_clients",

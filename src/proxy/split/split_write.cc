@@ -150,7 +150,12 @@ Task<SplitResponse> split_write(SplitRequest* request) {
             ready = fail(std::move(entry).error());
         }
     }
+    auto& journal = *request->shard.context().journal;
+    // The client has got its timeout, and may have truncated a table since.
+    if (ready && request->by.passed(Shard::here().now()))
+        ready = fail(Errc::timeout, "it timed out before it was sent");
     if (!ready) {
+        if (logged) journal.discard(*logged);
         auto refusal = co_await refuse_write(request, ready.error());
         co_return refusal;
     }
@@ -169,7 +174,6 @@ Task<SplitResponse> split_write(SplitRequest* request) {
             is_final = false;
         }
     }
-    auto& journal = *request->shard.context().journal;
     if (logged && is_final) journal.discard(*logged);
     if (logged && !is_final) journal.release(*logged);
     co_return SplitResponse{std::move(response)};
