@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "the_verify_after_a_restore_waits_for_late_writes": (
+        921833,
+        "counters concurrent_clients",
+        "create_first:576288 run:240759 cluster_killed:690236 create_table:104675 cluster_killed:983627 "
+        "verify:597419 writes_fail:271831 state_backup:968137 state_backup:652469 create:599937 "
+        "state_restore:876420",
+    ),
     "a_split_batch_is_not_sent_after_its_timeout": (
         921756,
         "shared_tables batches concurrent_clients",

@@ -149,6 +149,7 @@ class Transition {
         (*this)(event::CopyEnded{CopyState::failed, copy_.rows, restore.why});
         (*this)(event::VerifyEnded{VerifyState::failed, verify_.rows, verify_.differences, restore.why});
         doubt_primary(restore.why);
+        (*this)(event::WriterDied{restore.why});
         if (!restore.phase_is_known && migration_.phase != Phase::target_only && !INJECT("control.trust_backup"))
             sync_.is_unconfirmed = true;
     }
