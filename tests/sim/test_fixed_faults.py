@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "the_authority_prepares_for_a_table_that_the_source_lacks": (
+        934216,
+        "",
+        "create_first:587545 state_backup:290937 run:135135 complete:301261 cluster_rebuilt:872306 "
+        "outage_swaps:827887 adopt:413349 outage_swaps:701211 link_outage:354946 state_restore:425438",
+    ),
     "the_verify_after_a_restore_waits_for_late_writes": (
         921833,
         "counters concurrent_clients",

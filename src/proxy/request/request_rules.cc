@@ -124,8 +124,11 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
                    return schema->table(part.keyspace, part.table) != nullptr;
                });
     };
-    // A batch may name a table that only the other cluster serves.
-    const bool lacks_table = plan.parts.size() > 1 && !has_tables(side) && has_tables(routing::other(side));
+    // The statement may name a table that only the other cluster has and serves.
+    const bool is_served_there = std::ranges::any_of(plan.parts, [&](const PlanPart& part) {
+        return router.has_rows_on(routing::other(side), part.keyspace, part.table);
+    });
+    const bool lacks_table = is_served_there && !has_tables(side) && has_tables(routing::other(side));
     return is_replaced || lacks_table || (is_down && context.cluster(routing::other(side)).is_connected())
                ? routing::only(routing::other(side))
                : phase;
