@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_restored_migration_is_replaced_without_confirming_it": (
+        946929,
+        "prefixes collections counters shared_tables",
+        "create_first:304648 run:685856 state_backup:551395 cancel:305419 edit:136182 run:317331 run:483147 "
+        "follow_advice:142156 state_restore:907012 run:622948",
+    ),
     "the_authority_prepares_for_a_table_that_the_source_lacks": (
         934216,
         "",

@@ -35,7 +35,9 @@ bool awaits_repair(const Move& move, const Migration& migration, const Facts& fa
 
 Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const auto hold = queue_.gate.try_hold();
-    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && order.force) {
+    // A cancel confirms nothing, because the rows may have moved under another scope since the backup.
+    const bool confirms = order.force && order.command != Command::cancel;
+    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms) {
         auto confirmed = co_await confirm(found.value(), std::move(order));
         co_return confirmed;
     }

@@ -70,7 +70,8 @@ void confirm_phases(World& world, const View& before) {
     for (const auto& migration : restored | std::views::reverse) {
         const auto* const known = before.find(migration.name);
         if (known && known->has_scope_of(migration)) continue;
-        if (migration.phase != routing::Phase::source_only) confirm(world, migration.name, routing::Phase::source_only);
+        if (migration.phase != routing::Phase::source_only)
+            insist(world, {"cancel", migration.name, "--force", "--reason", "restored"});
         insist(world, {"migration", "delete", migration.name});
     }
     for (const auto& migration : before.migrations) {
