@@ -5,6 +5,16 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "retried_counter_resyncs_end_after_a_drop": (
+        964535,
+        "replicas uuid_tenants counters client_timestamps concurrent_clients",
+        "create_first:319642 replica_fault:201363 run:640705 run:528928 link_outage:956688 follow_advice:541897 "
+        "wait:427496 create:927312 wait:789907 rollout:626241 writes_refused:793297 rejected_drop:958495 "
+        "run:741033 rejected_retry:49088 run:216254 run:46224 replica_fault:53249 rejected_resync:605755 "
+        "rollout:726257 writes_refused:80967 rollout:8673 run:7935 writes_refused:437933 run:787443 "
+        "replica_fault:788761 run:996123 run:411761 proxy_frozen:139507 follow_advice:813883 rejected_retry:92578 "
+        "undo_restore:857186 recreate_table:222354 recreate_table:988088 rollout:598646",
+    ),
     "a_restored_migration_is_replaced_without_confirming_it": (
         946929,
         "prefixes collections counters shared_tables",

@@ -201,7 +201,10 @@ std::shared_ptr<Replayer::State::Batch> Replayer::State::next_batch() {
             const bool is_running = std::ranges::any_of(detached, [&](const auto& one) {
                 return one.first->scope.value() == entry.scope && one.second == *order;
             });
-            if (is_running || !settling.takes_part(counter_row(routing::ScopeId(entry.scope), *order), entry.id)) {
+            // An entry waits for a counter's turn or for older effects. After a DROP, both would make a cycle.
+            const bool awaits_turn = is_counter(*order) &&
+                                     !settling.takes_part(counter_row(routing::ScopeId(entry.scope), *order), entry.id);
+            if (is_running || awaits_turn) {
                 ++batch->waiting;
                 continue;
             }
@@ -431,12 +434,14 @@ Task<void> Replayer::State::run_and_settle(State* self, std::shared_ptr<Batch> b
     auto& of_scope = outcomes.scopes[job->scope];
     if (outcome == Outcome::later) std::ranges::copy(job->entries, std::back_inserter(of_scope.not_taken));
     if (outcome == Outcome::again) of_scope.again = true;
-    if (outcome == Outcome::settled || outcome == Outcome::set_aside) outcomes.progress = of_scope.taken = true;
+    if (outcome == Outcome::settled || outcome == Outcome::set_aside) of_scope.taken = true;
+    if (outcome == Outcome::set_aside) outcomes.progress = true;
     if (outcome == Outcome::waits) outcomes.waiting += job->entries.size();
     if (was_detached) self->paused = !self->pause_after(alone);
     if (outcome != Outcome::settled) co_return;
     const auto* rows = std::get_if<OwedResync>(&job->work);
     for (const auto id : rows ? batch->effects[job->scope].resynced(job->entries, *rows) : job->entries) {
+        outcomes.progress = true;  // An entry that stays behind an older effect must not keep the loop busy.
         self->forget_tries(id);
         if (self->defer(*job, id)) continue;
         const auto kept = self->expiring.find(job->scope);
