@@ -233,6 +233,12 @@ std::int64_t Replayer::State::expiry_of(const Job& job, const OwedResync& order)
     return Shard::here().now() - *since < kRevived ? now : 0;
 }
 
+bool Replayer::State::stands_for_missing_write(const Job& job) {
+    if (const auto* statement = std::get_if<OwedStatement>(&job.work))
+        return !statement->for_both && !tries[job.entries.front()].is_delivered;
+    return (job.tags & (tag::kReversed | tag::kEffect)) != tag::kReversed;
+}
+
 Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, ListTimes list_times) {
     if (job->stop->requested()) co_return Outcome::kept;
     const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
@@ -345,6 +351,11 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         log.info("the table of a pending resync was dropped", {kv("table", order->keyspace + "." + order->table)});
         co_return Outcome::settled;
     }
+    // A failover can leave the only copy of a table on the shadow. Its resyncs would block the way back.
+    const bool primary_lacks_table =
+        schemas.from && !schemas.from->table(order->keyspace, order->table) &&
+        !(options.owes_schema && options.owes_schema(scope->primary, order->keyspace, order->table));
+    if (primary_lacks_table && !stands_for_missing_write(*job)) co_return Outcome::settled;
     auto made = one.shape_of(schemas, order->keyspace, order->table);
     // Newer orders must not wait behind a turn that cannot end.
     if (!made) settling.ended(counter_row(job->scope, *order));

@@ -176,7 +176,7 @@ struct Replayer::State {
         SteadyTime seen_at{};  ///< what it is about was written before
         journal::Tags tags = 0;
         bool is_retried = false;
-        std::shared_ptr<StopSignal> stop = nullptr;  ///< set while it runs
+        std::shared_ptr<StopSignal> stop = nullptr;    ///< set while it runs
         std::shared_ptr<SharedDrain> drain = nullptr;  ///< that of its batch and scope
         /// Newer requests for the same rows, while `entries` already wait for statements. They would add their own
         /// statements to that wait, so a busy row would never be resynced.
@@ -205,7 +205,7 @@ struct Replayer::State {
     /// Resyncs that have outlasted their batch. Later batches leave their entries and their rows to them.
     std::map<const Job*, OwedResync> detached;
     std::map<routing::ScopeId, std::size_t> range_resyncs;  ///< that run
-    static constexpr std::size_t kMaxDetached = 64;     ///< a range may detach beyond it
+    static constexpr std::size_t kMaxDetached = 64;         ///< a range may detach beyond it
     std::size_t max_range_resyncs() const { return std::clamp<std::size_t>(window / 8, 8, 64); }  ///< of one scope
     /// Statements that a resync waits for. The next batch has them, however far back they are in the journal.
     std::set<journal::EntryId> awaited;
@@ -247,6 +247,8 @@ struct Replayer::State {
     bool outlives_tombstones(const OwedStatement& statement, std::int64_t appended_at, Nanos margin) const;
     /// The cluster that lacks the entry has become its primary.
     bool is_for_primary(const Job& job) const;
+    /// Whether the job may be for an acknowledged write that this cluster lacks.
+    bool stands_for_missing_write(const Job& job);
     /// See ReplayOptions::was_emptied_since.
     bool is_overtaken(const OwedStatement& statement, std::int64_t appended_at) const;
     Task<Status> send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at);
