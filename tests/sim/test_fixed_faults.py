@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_cleanup_keeps_a_table_that_the_new_primary_lacked": (
+        980943,
+        "",
+        "create_first:964926 run:246853 drop_where_unused:107941 failover_drill:697610 complete:700056 "
+        "schema_copy:370983 cleanup:34336",
+    ),
     "a_failover_to_a_cluster_without_a_table_leaves_a_way_back": (
         972065,
         "",

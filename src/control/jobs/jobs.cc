@@ -92,7 +92,8 @@ std::optional<Event> event_of(const JobRecord& record) {
     const auto state = !is_done ? VerifyState::failed : left == 0 ? VerifyState::clean : VerifyState::differences;
     const bool is_only_unread = report.unread > 0 && report.repaired >= report.differences;
     auto error = is_only_unread ? why_incomplete(record) : record.error;
-    return event::VerifyEnded{state, report.rows, left, std::move(error), record.repair, report.newer_on_shadow};
+    return event::VerifyEnded{
+        state, report.rows, left, std::move(error), record.repair, report.newer_on_shadow, report.skips_shadow_table};
 }
 
 }  // namespace
@@ -227,9 +228,9 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     const bool is_copy = kind == JobKind::copy;
     // A copy that was cut short goes on; one that had finished, or that is outdated, is done all over.
     const bool is_full_verify = !is_copy && extent.sample == 1;
-    const bool goes_on =
-        is_copy ? migration.copy.state == CopyState::failed && migration.copy.outdated.empty()
-                : is_full_verify && !extent.restarts && may_resume_verify(migration, record.started_at);
+    const bool goes_on = is_copy
+                             ? migration.copy.state == CopyState::failed && migration.copy.outdated.empty()
+                             : is_full_verify && !extent.restarts && may_resume_verify(migration, record.started_at);
     auto reading = book_.on_store([scope = migration.id, is_fresh = is_copy && !goes_on, is_full_verify,
                                    is_copy](StateStore& store) -> Result<std::vector<CheckpointRow>> {
         if (is_fresh) {

@@ -91,7 +91,9 @@ class Transition {
         } else if (job.state == VerifyState::failed && job.differences > 0) {
             see_differences("an unfinished verify found differences");
         } else if (job.state == VerifyState::clean && verify_.outdated.empty()) {
+            const bool keeps_only_copy = sync_.has_only_copy && job.skips_shadow_table;
             prove();
+            sync_.has_only_copy = keeps_only_copy && !INJECT("control.trust_skipped_table");
         }
     }
 

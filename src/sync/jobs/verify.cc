@@ -91,11 +91,10 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     const auto from = pair_.from.schema();
     const auto to = pair_.to.schema();
     auto problems = check_schema(*from, *to, pair_.scope, pair_.tenant_column);
-    if (options_.is_primary_unconfirmed) {
-        for (const auto* table : tables_in_scope(*to, pair_.scope, pair_.tenant_column)) {
-            if (from->table(table->keyspace, table->name) == nullptr)
-                problems.push_back(table->cql_name() + " exists only on this cluster");
-        }
+    for (const auto* table : tables_in_scope(*to, pair_.scope, pair_.tenant_column)) {
+        if (from->table(table->keyspace, table->name) != nullptr) continue;
+        work.report.skips_shadow_table = true;
+        if (options_.is_primary_unconfirmed) problems.push_back(table->cql_name() + " exists only on this cluster");
     }
     for (auto& problem : problems) {
         work.report.count_difference(DifferenceKind::schema);

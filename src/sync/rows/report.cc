@@ -37,6 +37,7 @@ void Report::add(Report other) {
     differences += other.differences;
     conflicts += other.conflicts;
     newer_on_shadow += other.newer_on_shadow;
+    skips_shadow_table |= other.skips_shadow_table;
     saved_for_undo += other.saved_for_undo;
     repaired += other.repaired;
     moving += other.moving;

@@ -73,14 +73,15 @@ struct Report {
     std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
     std::uint64_t future_cells = 0;   ///< of the primary: see note_future_cells()
     std::int64_t ignored_until = 0;   ///< see DiffLimits
+    bool skips_shadow_table = false;  ///< a verify did not compare a table that only the shadow has
     std::uint64_t retries = 0;
-    std::uint64_t foreign_bytes = 0;  ///< of rows that were read and belong to other tenants
+    std::uint64_t foreign_bytes = 0;                            ///< of rows that were read and belong to other tenants
     std::uint64_t filters_refused = 0;                          ///< see RowStream::Filter
     Nanos read_time{0};                                         ///< the sum over all pages
     std::array<std::uint64_t, kDifferenceKindCount> by_kind{};  ///< of `differences`
     ReadCounts read;                                            ///< of a whole scan; add() leaves it
     double sample = 1;                                          ///< the share of the partitions that a verify compares
-    std::vector<Difference> samples;  ///< the first of the differences
+    std::vector<Difference> samples;                            ///< the first of the differences
 
     static constexpr std::size_t kMaxSamples = 100;
     /// Whether the rows need no further pass.
