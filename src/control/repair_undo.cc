@@ -123,8 +123,8 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     if (!made) co_return false;
     const auto& check = made.value();
     // A negative change is usually what the shadow had missed. It would take acknowledged increments back.
-    const bool includes_pending = entry->includes_pending && !INJECT("control.undo_pending_updates");
-    if (check.kind() == Kind::counter && (check.delta() <= 0 || includes_pending) && chosen == Chosen::with_all)
+    if (check.kind() == Kind::counter && check.delta() <= 0 && chosen == Chosen::with_all) co_return false;
+    if (entry->includes_pending && chosen == Chosen::with_all && !INJECT("control.undo_pending_updates"))
         co_return false;
     if (check.kind() == Kind::list) {
         auto reading = primary.select(check.select(), {}, {});

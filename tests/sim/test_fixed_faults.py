@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_part_of_a_failed_write": (
+        980837,
+        "fleet intent_durability prefixes future_timestamps concurrent_clients",
+        "create_first:686828 run:249608 worker:194321 create_table:170806 undo_restore:385529 worker:352208 "
+        "bypass:433733 wait:279400 writes_fail:151911 worker:422332 undo_restore:758533",
+    ),
     "a_cleanup_keeps_a_table_that_the_new_primary_lacked": (
         980943,
         "",

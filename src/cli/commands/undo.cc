@@ -45,7 +45,8 @@ Exit change_undo_log(Session& session) {
     if (kept > 0) {
         out << counted(kept, "value") << " kept in the undo log\n"
             << "A value is kept if a later write or deletion hides it, or if its column is gone.\n"
-            << "A counter that could lose updates requires --entry. See `penumbra undo list " << command.name << "`.\n";
+            << "A value of a failed write, or a counter that could lose updates, requires --entry.\n"
+            << "See `penumbra undo list " << command.name << "`.\n";
     }
     return Exit::done;
 }

@@ -159,7 +159,7 @@ constexpr VerbRow kVerbs[] = {
     {Verb::undo_restore, Topic::undo, Takes::each, run_undo, "undo restore", "NAME",
      "Write saved values to both clusters",
      "A value never replaces a later write. If the primary does not show it afterwards, it stays in the log.\n"
-     "A counter that could lose updates requires --entry.\n\n"
+     "A value of a failed write, or a counter that could lose updates, requires --entry.\n\n"
      "Examples:\n  penumbra undo restore acme --entry 17\n  penumbra undo restore acme --all"},
     {Verb::undo_drop, Topic::undo, Takes::each, run_undo, "undo drop", "NAME", "Delete saved values permanently",
      "This frees space in the undo log. The clusters do not change.\n\n"

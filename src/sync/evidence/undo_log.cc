@@ -8,9 +8,6 @@ namespace penumbra::sync {
 
 namespace {
 
-/// In the column is_counter. Earlier releases read it as any other counter.
-constexpr std::int64_t kCounterWithPending = 2;
-
 constexpr std::int64_t kUndoFormat = 1;
 constexpr const char* kUndoSchema = R"sql(
 CREATE TABLE IF NOT EXISTS entries (
@@ -20,6 +17,12 @@ CREATE TABLE IF NOT EXISTS entries (
 CREATE INDEX IF NOT EXISTS entries_by_scope ON entries (scope, id);
 CREATE INDEX IF NOT EXISTS entries_by_age ON entries (saved_at);
 PRAGMA user_version = 1;
+)sql";
+/// The entries with UndoEntry::includes_pending. Earlier releases ignore this table, but not a new column.
+constexpr const char* kWithPendingSchema = R"sql(
+CREATE TABLE IF NOT EXISTS with_pending (id INTEGER PRIMARY KEY) STRICT;
+CREATE TRIGGER IF NOT EXISTS entry_deleted AFTER DELETE ON entries
+    BEGIN DELETE FROM with_pending WHERE id = old.id; END;
 )sql";
 
 Result<std::int64_t> select_number(storage::Database& db, std::string_view sql) {
@@ -49,6 +52,7 @@ Result<std::unique_ptr<UndoLog>> UndoLog::open(const std::filesystem::path& dire
     if (format == 0) {
         TRY(db.execute(kUndoSchema));
     }
+    TRY(db.execute(kWithPendingSchema));
     return std::unique_ptr<UndoLog>(new UndoLog(std::move(db), limits));
 }
 
@@ -67,7 +71,10 @@ Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& ent
         query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));
         query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
         query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
-        TRY(query.bind(entry.includes_pending ? kCounterWithPending : std::int64_t{entry.is_counter}).run());
+        TRY(query.bind(std::int64_t{entry.is_counter}).run());
+        if (entry.includes_pending) {
+            TRY(db_.query("INSERT INTO with_pending VALUES (last_insert_rowid())").run());
+        }
     }
     TRY(const auto used, select_number(db_,
                                        "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, "
@@ -83,7 +90,7 @@ Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int6
     TRY(expire());
     auto query = db_.query(
         "SELECT id, saved_at, cluster, keyspace, tbl, partition_key, before_using, after_using, written, expires, "
-        "is_counter FROM entries WHERE scope = ? AND id > ? ORDER BY id");
+        "is_counter, id IN with_pending FROM entries WHERE scope = ? AND id > ? ORDER BY id");
     query.bind(std::int64_t{scope.value()}).bind(after);
     constexpr std::size_t kMaxPageBytes = 4 << 20;
     std::vector<UndoEntry> entries;
@@ -95,7 +102,7 @@ Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int6
         entries.push_back({query.integer(0), query.integer(1), static_cast<routing::Side>(query.integer(2)),
                            query.text(3), query.text(4), std::move(partition), query.text(6), query.text(7),
                            query.optional_integer(8), query.integer(9), query.integer(10) != 0,
-                           query.integer(10) == kCounterWithPending});
+                           query.integer(11) != 0});
     }
     return entries;
 }

@@ -27,7 +27,8 @@ struct UndoEntry {
     std::optional<std::int64_t> timestamp;  ///< nothing if the cluster hid it
     std::int64_t expires = 0;               ///< seconds since 1970; 0 is never
     bool is_counter = false;
-    /// The shadow also lacked pending updates of the counter, so a restore of the difference would take them back.
+    /// A pending write may account for the value: an update that the shadow's counter lacked, or a failed write that
+    /// only the shadow applied.
     bool includes_pending = false;
 
     /// The statement with the remaining TTL. Empty if the value has expired.

@@ -50,8 +50,8 @@ struct Pair {
 struct WorkOptions {
     /// Every read is charged to these, and the pages of a scan wait for them in this order.
     std::vector<std::shared_ptr<ReadBudget>> budgets;
-    std::shared_ptr<Pacer> pacer;       ///< gets the latency of every request; may be null
-    std::size_t writes_in_flight = 64;  ///< of each split
+    std::shared_ptr<Pacer> pacer;          ///< gets the latency of every request; may be null
+    std::size_t writes_in_flight = 64;     ///< of each split
     std::shared_ptr<Permits> write_bytes;  ///< limits the writes of several runs on one shard; may be null
     std::int32_t page_size = 500;          ///< rows at most: see PageSize
     Nanos request_timeout = Seconds(10);
@@ -102,8 +102,8 @@ struct WorkOptions {
     bool discards_newer = false;
     /// Called when a difference is confirmed, before its repair. May be empty.
     std::function<void()> on_difference;
-    /// Of a resync of counters: whether the shadow lacks acknowledged updates of the partition. May be empty.
-    std::function<bool(const OwedResync& partition)> lacks_updates;
+    /// Of a resync: UndoEntry::includes_pending for the values of a partition. May be empty.
+    std::function<bool(const OwedResync& partition)> includes_pending;
     /// Of a copy: whether the shadow may lack writes that the journal has only as token ranges. May be empty.
     std::function<bool()> has_gaps;
 };

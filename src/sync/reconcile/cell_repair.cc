@@ -36,8 +36,9 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
                                  routing::other(work_.pair.primary));
         CO_TRY(auto of_row, std::move(made));
         for (auto& entry : of_row) {
-            const auto& lacks_updates = work_.options.lacks_updates;
-            entry.includes_pending = lacks_updates && lacks_updates({entry.keyspace, entry.table, entry.partition});
+            const auto& includes_pending = work_.options.includes_pending;
+            entry.includes_pending =
+                includes_pending && includes_pending({entry.keyspace, entry.table, entry.partition});
             // TableShape reads older cells at this time. A restore at it would undo the deletions in between.
             const auto is_raised = [&](const auto& cleanup) { return entry.timestamp == cleanup.cleaned_at + 1; };
             if (std::ranges::any_of(work_.pair.scope.cleaned, is_raised)) entry.timestamp.reset();

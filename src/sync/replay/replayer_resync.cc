@@ -14,6 +14,16 @@
 
 namespace penumbra::sync {
 
+namespace {
+
+/// Whether the entry may be for a write that failed on the primary, and that the shadow applied.
+bool may_be_failed_write(const Owed& write, journal::Tags tags) {
+    if (const auto* statement = std::get_if<OwedStatement>(&write)) return statement->for_both;
+    return (tags & (tag::kCompares | tag::kReversed)) == tag::kCompares;
+}
+
+}  // namespace
+
 Outcome Replayer::State::wait_for_schema(const Job& job, const OwedResync& order, const Error& error) {
     const auto now = Shard::here().now();
     const auto to = options.stream == 1 ? routing::Side::target : routing::Side::source;
@@ -314,10 +324,10 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
             return options.late->newest_on_shadow({options.stream, scope, row});
         };
     }
-    if (counts) {
-        work.read_consistency = cql::Consistency::all;
-        work.lacks_updates = std::bind_front(&OwedLookup::has_effects, &lookup, job->scope);
-    }
+    if (counts) work.read_consistency = cql::Consistency::all;
+    work.includes_pending = [this, job, counts](const OwedResync& partition) {
+        return may_be_failed_write(job->work, job->tags) || (counts && lookup.has_effects(job->scope, partition));
+    };
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {
         if (!has_statements(job->scope)) return false;
