@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_paused_leader_sends_no_counter_update_after_the_repair": (
+        991478,
+        "fleet counters views concurrent_clients",
+        "create_first:674881 run:600985 proxy_frozen:549312",
+    ),
     "undo_restores_no_part_of_a_failed_write": (
         980837,
         "fleet intent_durability prefixes future_timestamps concurrent_clients",

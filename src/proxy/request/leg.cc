@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/request/request_encoder.h"
 #include "proxy/request/request_rules.h"
@@ -46,6 +47,12 @@ void Leg::send_next(const Endpoint* node) {
 }
 
 void Leg::submit(const Endpoint* node) {
+    // After a pause of this process, the next leader may have repaired the row. A counter would then count twice.
+    if (request_.flags.needs_lease && request_.is_write() && !shard_.fleet()->standing->leads() &&
+        !INJECT("proxy.write_without_lease")) [[unlikely]] {
+        const Error error(Errc::unavailable, "the fleet may have a new leader");
+        return end(LegOutcome::refused, nullptr, &error);
+    }
     auto& pool = shard_.pool(side_);
     const auto keyspace =
         state_.preparing ? std::string_view(state_.preparing->text->keyspace) : request_.required_keyspace();
