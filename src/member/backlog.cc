@@ -276,8 +276,8 @@ Task<Status> Backlog::add_one(const BacklogItem* item, const Context* context) {
         CO_TRY(write);
         for (auto& row : rows_of(write.value()))
             stores_.late.expect({item->entry.stream, scope, std::move(row)}, Shard::here().now());
-    } else if (is_for_primary ? item->kind == Kind::rejected || (context->may_replay(scope) && !is_superseded(*item))
-                              : context->may_replay(scope)) {
+    } else if (context->may_replay(scope) &&
+               (!is_for_primary || item->kind == Kind::rejected || !is_superseded(*item))) {
         done = co_await append(item);
     } else {
         done = co_await replace_by_resync(item, context);
@@ -343,11 +343,10 @@ Task<Status> Backlog::move_to_end(std::vector<journal::EntryInfo> entries, const
 }
 
 Task<Status> Backlog::review(journal::EntryId until, const Context* context) {
-    // A failover retries rejected statements, so those for a shadow become resyncs too.
+    // A failover or an operator retries rejected statements, so they become resyncs too.
     for (const auto& [entry, reason, at] : stores_.journal.set_aside_entries(std::nullopt, SIZE_MAX)) {
         const auto* migration = context->migration(ScopeId(entry.scope));
-        if (entry.id < until && migration && !context->may_replay(migration->id) &&
-            entry.stream != static_cast<std::uint8_t>(routing::primary_of(migration->phase)))
+        if (entry.id < until && migration && !context->may_replay(migration->id))
             stores_.journal.retry_set_aside(entry.id);
     }
     std::vector<journal::EntryInfo> stale;

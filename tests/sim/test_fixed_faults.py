@@ -5,6 +5,14 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_rejected_write_of_an_abandoned_journal_is_not_replayed": (
+        1002543,
+        "fleet intent_durability counters reads_over_tenants concurrent_clients",
+        "create_first:885578 etcd_killed:71392 rollout:433397 create:482838 writes_refused:526257 "
+        "link_outage:977578 wait:611010 rejected_retry:857728 copy:997816 link_outage:872919 "
+        "writes_refused:269851 link_outage:169458 writes_refused:199736 state_backup:865638 proxy_killed:40691 "
+        "reverse:973271",
+    ),
     "a_paused_leader_sends_no_counter_update_after_the_repair": (
         991478,
         "fleet counters views concurrent_clients",
