@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "writes_past_the_quota_stay_at_risk_beside_a_reversed_resync": (
+        1009228,
+        "fleet small_quota",
+        "create_first:89409 rollout:134688 cluster_killed:285335 failover:995026 large_values:838941 "
+        "proxy_power_loss:168249 rollout:475825 run:869504 link_outage:689610 large_values:787317 "
+        "outage_swaps:856548 failover:893392",
+    ),
     "a_rejected_write_of_an_abandoned_journal_is_not_replayed": (
         1002543,
         "fleet intent_durability counters reads_over_tenants concurrent_clients",

@@ -497,8 +497,10 @@ Task<Outcome> Replayer::State::run(const Job* job) {
     list_times.otherwise(job->appended_at);
     const auto outcome = co_await resync(job, order, std::move(list_times));
     const bool anew = outcome == Outcome::later || outcome == Outcome::again || outcome == Outcome::waits;
+    // A reversed order is not counted as at risk, so it must not stand for later writes.
+    const bool may_stand = standing && (job->tags & tag::kReversed) == 0;
     // Counters are counted as of when the clusters answered. An order with progress does not read every row again.
-    if (standing && anew && !progress_of(newest) && !settling.has_answered(counter_row(job->scope, *order)))
+    if (may_stand && anew && !progress_of(newest) && !settling.has_answered(counter_row(job->scope, *order)))
         standing->put_off(options.stream, job->scope, *order, newest);
     if (!anew && options.late != nullptr)
         options.late->looked({options.stream, job->scope, *order}, LateWrites::Answered::all, Shard::here().now());
