@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_refused_batch": (
+        950187,
+        "key_only_tables counters statics shared_tables conditions batches",
+        "create_first:441006 writes_refused:423584 run:451818 cluster_killed:530507 recreate_table:736069 "
+        "cancel:479323 follow_advice:231545 writes_refused:321847 writes_refused:307006 undo_restore:895831",
+    ),
     "writes_past_the_quota_stay_at_risk_beside_a_reversed_resync": (
         1009228,
         "fleet small_quota",

@@ -49,11 +49,6 @@ ResultSet rows_of(const ResultSet& result, const Partition& partition) {
     return part;
 }
 
-void end_write(Application& application, Partition& partition, const Result<ResultSet>& result) {
-    partition.end(outcome_of(result));
-    if (!result && had_no_effect(result.error())) application.with_refused_writes.insert(&partition);
-}
-
 }  // namespace
 
 Request Session::request_of(std::string text, std::vector<std::string> values, Dice& dice) const {
@@ -145,7 +140,8 @@ bool Session::write(Partition& partition, Mutation mutation, Dice& dice) {
     application_.history.note(line, partition.name());
     if (result && is_conditional && !partition.may_answer(result.value().applied()))
         application_.suspicions.push_back({{"wrong_condition", line, partition.name()}, {&partition}});
-    end_write(application_, partition, result);
+    partition.end(outcome_of(result));
+    if (!result && had_no_effect(result.error())) application_.with_refused_writes.insert(&partition);
     if (result) application_.history.count("writes acknowledged");
     return result.has_value();
 }
@@ -167,7 +163,7 @@ void Session::write_batch(Partition& first, Dice& dice) {
     const auto result = execute(request, {&first, &second}, MayFail::no);
     for (auto* partition : {&first, &second}) {
         application_.history.note(fmt::format("{} -> {}", request.inlined(), answer_of(result)), partition->name());
-        end_write(application_, *partition, result);
+        partition->end(outcome_of(result));
     }
 }
 
