@@ -102,10 +102,14 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
 Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen) {
     using Kind = sync::UndoCheck::Kind;
     const auto side = routing::primary_of(migration->phase);
-    // The target may have had the value since an earlier attempt. Any tombstone of the source then has to win.
-    const bool may_be_stale = chosen == Chosen::with_all && side == routing::Side::source && entry->cluster != side;
-    auto statement = entry->statement(sync::restore_timestamp(*entry, may_be_stale ? 0 : unknown_timestamp(*migration)),
-                                      Shard::here().clock().wall_micros() / 1'000'000);
+    // A value of the target, or one that was saved before this shadowing, may stem from an earlier attempt. Any
+    // tombstone of the primary then has to win.
+    const bool may_be_stale =
+        entry->cluster == routing::Side::target || entry->saved_at < migration->shadow_since.value_or(0);
+    const auto hidden_time =
+        may_be_stale && chosen == Chosen::with_all ? 0 : std::min(unknown_timestamp(*migration), entry->saved_at);
+    auto statement =
+        entry->statement(sync::restore_timestamp(*entry, hidden_time), Shard::here().clock().wall_micros() / 1'000'000);
     if (statement.empty()) co_return true;  // it has expired
     // A deletion that reached this cluster as a repair has its own tombstone on the former primary alone.
     if (chosen == Chosen::with_all && entry->cluster == side && !INJECT("control.undo_deletions")) co_return false;
