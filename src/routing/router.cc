@@ -140,7 +140,7 @@ bool Router::is_complete(std::string_view keyspace, std::string_view name) const
     return is_complete_by_name(keyspace, name);
 }
 
-/// A migration of whole tables has all rows of a later table. A rest shares it with the migrations that it leaves out.
+/// A migration of whole tables shares a later table only with complete tenants. A rest shares it with any migration.
 bool Router::is_complete_by_name(std::string_view keyspace, std::string_view name) const {
     bool by_whole = false, by_rest = false, is_shared = false;
     for (std::size_t at = 0; at < migrations_.size(); ++at) {

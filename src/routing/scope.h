@@ -46,7 +46,7 @@ struct Scope {
     /// partition has one Paxos state and one set of statics, so other migrations move such a table as a whole.
     bool splits_partitions = false;
     /// The scopes of other migrations whose rows are not its own. A rest and the default scope leave out all others.
-    /// A scope of named tenants leaves out the tables that move as a whole.
+    /// A scope of named tenants leaves out the tables that move as a whole, unless it was complete first.
     std::vector<Scope> except = {};
     /// The scope has every row of its tables that no earlier migration has, also those of future tenants.
     bool is_rest = false;

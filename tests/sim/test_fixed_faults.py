@@ -5,6 +5,18 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_row_that_was_deleted_in_an_earlier_attempt": (
+        1010714,
+        "key_only_tables shared_tables",
+        "create_first:968730 run:147693 writes_refused:498869 complete:81989 rejected_retry:323310 "
+        "follow_advice:644401 cancel:955429 run:896623 undo_restore:74849",
+    ),
+    "a_restored_tenant_is_created_again_without_a_taken_table": (
+        1007010,
+        "shared_tables",
+        "create_first:140526 follow_advice:657200 run:67184 state_backup:44259 create:876810 create_table:76706 "
+        "follow_advice:477813 state_restore:334446",
+    ),
     "undo_restores_no_refused_batch": (
         950187,
         "key_only_tables counters statics shared_tables conditions batches",

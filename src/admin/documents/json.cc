@@ -110,6 +110,11 @@ json::object to_json(const control::Migration& migration, const journal::Owed& o
     out["name"] = migration.name;
     out["tenants"] = strings(migration.scope.tenants);
     out["rest"] = migration.scope.is_rest;
+    if (!migration.follows.empty()) {
+        auto& left_out = out["left_out_tenants"].emplace_array();
+        for (const auto& other : migration.scope.except)
+            left_out.insert(left_out.end(), other.tenants.begin(), other.tenants.end());
+    }
     out["purpose"] = as_json(control::to_string(migration.purpose));
     out["tables"] =
         json::object{{"allow", patterns(migration.scope.allow, "*.*")}, {"deny", patterns(migration.scope.deny, "")}};

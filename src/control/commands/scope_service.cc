@@ -80,7 +80,7 @@ Status ScopeService::check_scope(const cql::SchemaPtr& schema, routing::Scope& s
         TRY(check_overlap(*schema, scope, other, columns));
     }
     scope.is_rest = is_rest;
-    scope.except = left_out_by(scope, id, others);
+    scope.except = left_out_by(scope, id, others, followed_by(scope, others));
     const auto moves = [&](const cql::Table* table) { return !table->is_view && scope.moves(*table, columns); };
     if (is_rest && !scope.except.empty() && std::ranges::none_of(schema->tables(), moves))
         return fail(Errc::conflict, "other migrations already move all of these tables, so nothing is left for --rest");
@@ -136,6 +136,7 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     Migration fresh;
     fresh.name = std::move(order.name);
     fresh.scope = std::move(order.scope);
+    fresh.follows = followed_by(fresh.scope, others);
     fresh.purpose = order.purpose;
     fresh.created_at = Shard::here().clock().wall_micros();
     fresh.sync.is_unconfirmed = may_have_moved(fresh.scope, book_.service);
@@ -230,6 +231,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
                        "the state was restored, and the rows outside migrations are not confirmed yet; "
                        "create another migration, or see `penumbra check`");
     migration.scope = changed.scope;
+    migration.follows = changed.follows;
     if (dry_run) co_return drafted(std::move(migration));
     // As in remove(): a row that it gives up may be another migration's next.
     auto held = co_await surroundings_.data_plane.hold(migration.id,

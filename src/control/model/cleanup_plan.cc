@@ -21,8 +21,10 @@ bool has_one_replica(std::string_view replication) {
 
 bool routes_all_to(const Migration& migration, const routing::Router& router, const cql::Table& table) {
     const auto& routes = router.table(table.keyspace, table.name);
-    if (migration.scope.all_tenants())
-        return routes.others().scope == migration.id && (migration.scope.is_rest || !routes.depends_on_tenant());
+    if (migration.scope.all_tenants()) {
+        const bool leaves_out_tenants = migration.scope.is_rest || !migration.follows.empty();
+        return routes.others().scope == migration.id && (leaves_out_tenants || !routes.depends_on_tenant());
+    }
     const auto* column = router.tenant_column().column_of(table);
     return std::ranges::all_of(migration.scope.tenants, [&](const std::string& tenant) {
         const auto value = cql::from_text(*column->type, tenant);

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -149,6 +150,8 @@ struct Migration {
     std::optional<LastSwitch> last_switch;
     SyncRecord sync = {};
     Purpose purpose = Purpose::move;
+    /// Of a migration of whole tables: the migrations of named tenants that were complete when it got its scope.
+    std::set<routing::ScopeId> follows = {};
 };
 
 /// What a cell gets for a write time where the cluster does not tell (see sync::Pair): one second before shadowing

@@ -207,7 +207,8 @@ Status check_release(const cql::Schema& schema, const Migration& migration, cons
                      const routing::TenantColumns& tenant_column) {
     if (!migration.scope.all_tenants() || migration.scope.is_rest) return ok();
     for (const auto& [id, other] : migrations) {
-        if (other.phase == routing::Phase::source_only || other.scope.all_tenants()) continue;
+        if (other.phase == routing::Phase::source_only || other.scope.all_tenants() || migration.follows.contains(id))
+            continue;
         const auto shared = shared_tables(schema, migration.scope, other.scope, tenant_column);
         if (shared.empty()) continue;
         return fail(Errc::conflict,

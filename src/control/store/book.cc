@@ -63,6 +63,7 @@ bool Book::put(const Migration& migration) {
     const bool was_wide = kept.scope.all_tenants();
     if (!is_new) index_.remove(kept);
     kept.scope = migration.scope;
+    kept.follows = migration.follows;
     kept.epoch = migration.epoch;
     index_.add(kept);
     // A new migration of named tenants comes with its own Scope::except, and no rest can overlap it.

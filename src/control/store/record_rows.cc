@@ -18,7 +18,7 @@ namespace json = boost::json;
 namespace {
 
 constexpr std::string_view kPaceNotes = "notes/job_pace:", kSyncNotes = "notes/sync:";
-constexpr std::string_view kRestNotes = "notes/rest:";
+constexpr std::string_view kRestNotes = "notes/rest:", kFollowsNotes = "notes/follows:";
 constexpr std::string_view kStandbyNotes = "notes/standby:";
 /// A cleanup is stored as a verify with this note. An older release can read that, and does not resume it.
 constexpr std::string_view kCleanupJobNotes = "notes/job_cleanup:";
@@ -55,6 +55,20 @@ Result<std::vector<routing::TablePattern>> decode_patterns(std::string_view enco
     return patterns;
 }
 
+std::string encode_ids(const std::set<routing::ScopeId>& ids) {
+    std::string text;
+    for (const auto id : ids) text += fmt::format("{}{}", text.empty() ? "" : " ", id.value());
+    return text;
+}
+
+Result<std::set<routing::ScopeId>> decode_ids(const std::string& text) {
+    std::set<routing::ScopeId> ids;
+    std::istringstream words(text);
+    for (std::uint32_t id = 0; words >> id;) ids.emplace(id);
+    if (encode_ids(ids) != text) return fail(Errc::corrupt, "state store: a list of migrations is damaged");
+    return ids;
+}
+
 std::string_view encode_phase(std::optional<routing::Phase> phase) {
     return phase ? routing::to_string(*phase) : "";
 }
@@ -84,6 +98,8 @@ Status decode_migration_notes(const Rows& notes, Migration& migration) {
     }
     migration.scope.splits_partitions = !notes.contains(row_key(kWholePartitionsNotes, id));
     migration.scope.is_rest = notes.contains(row_key(kRestNotes, id));
+    TRY(const auto follows, read_note(notes, row_key(kFollowsNotes, id)));
+    TRY(migration.follows, decode_ids(follows));
     if (notes.contains(row_key(kStandbyNotes, id))) migration.purpose = Purpose::standby;
     TRY(const auto sync_note, read_note(notes, row_key(kSyncNotes, id)));
     TRY(migration.sync, decode_sync(sync_note));
@@ -212,6 +228,7 @@ Rows rows_of(const Migration& migration) {
     for (const auto& [prefix, text] : text_notes(migration)) set_note(rows, row_key(prefix, id), *text);
     set_note(rows, row_key(kWholePartitionsNotes, id), migration.scope.splits_partitions ? "" : "yes");
     set_note(rows, row_key(kRestNotes, id), migration.scope.is_rest ? "yes" : "");
+    set_note(rows, row_key(kFollowsNotes, id), encode_ids(migration.follows));
     set_note(rows, row_key(kStandbyNotes, id), migration.purpose == Purpose::standby ? "yes" : "");
     set_note(rows, row_key(kSyncNotes, id), encode_sync(migration.sync));
     return rows;

@@ -127,9 +127,11 @@ void StateStore::State::put(Batch& batch, const Migration& migration) {
     migrations.update(batch, migration.id, [&](Migration& stored) {
         if (!keeps_checkpoints(stored, migration)) CheckpointStore::forget(batch, migration.id);
         auto scope = std::move(stored.scope);
+        auto follows = std::move(stored.follows);
         const auto epoch = std::max(stored.epoch, migration.epoch);
         stored = migration;
         stored.scope = std::move(scope);
+        stored.follows = std::move(follows);
         stored.epoch = epoch;
     });
 }
@@ -391,6 +393,7 @@ Result<Epoch> StateStore::set_scope(const Migration& migration) {
     TRY(const auto epoch, state_->next_epoch(batch));
     state_->migrations.update(batch, migration.id, [&](Migration& stored) {
         stored.scope = migration.scope;
+        stored.follows = migration.follows;
         stored.epoch = epoch;
     });
     CheckpointStore::forget(batch, migration.id);  // of a cleanup that was stopped

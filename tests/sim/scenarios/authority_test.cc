@@ -61,6 +61,41 @@ TEST(Authority, ALaterTableHasOneOwner) {
     });
 }
 
+TEST(Authority, ACompleteTenantKeepsItsRowsInALaterTable) {
+    Scenario::play({"shared_tables", "fleet"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.avoid(scenario.leader());
+        complete(scenario, "acme");
+        succeed(world, {"migration", "create", "shared", "--table", "ref.*"});
+        succeed(world, {"run", "shared", "--until", "shadow_sync"});
+        fill_new_table(world, "ref");
+        succeed(world, {"verify", "shared", "--repair"});
+        succeed(world, {"cancel", "shared"});
+        succeed(world, {"cleanup", "shared", "--confirm", "shared"});
+        scenario.expect_nothing_lost("shared");
+        succeed(world, {"migration", "delete", "shared"});
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Authority, AnOldBackupKnowsWhatACompleteTenantOwns) {
+    Scenario::play({"shared_tables"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& proxy = scenario.deployment().proxies().front();
+        const std::string backup = Host::current().directory() / "state.backup";
+        complete(scenario, "acme");
+        succeed(world, {"state", "backup", "--state", Deployment::directory_of(proxy), "--to", backup});
+        succeed(world, {"migration", "create", "shared", "--table", "ref.*"});
+        fill_new_table(world, "ref");
+        scenario.deployment().kill(proxy);
+        proxy.host.lose_disk();
+        succeed(world, {"state", "restore", "--state", Deployment::directory_of(proxy), "--from", backup});
+        scenario.deployment().start_all();
+        scenario.expect_right_or_refused();
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Authority, EveryProxyGivesALaterTableTheSameOwner) {
     for (const bool is_deleted : {false, true}) {
         Scenario::play({"shared_tables", "fleet"}, [is_deleted](Scenario& scenario) {
@@ -68,9 +103,10 @@ TEST(Authority, EveryProxyGivesALaterTableTheSameOwner) {
             const auto& leader = scenario.leader();
             const Words create{"migration", "create", "shared", "--table", "ref.*"};
             if (is_deleted) succeed(world, create);
-            complete(scenario, "acme");
+            scenario.begin("acme", Phase::target_primary);
             std::this_thread::sleep_for(Seconds(2));
             succeed(world, is_deleted ? Words{"migration", "delete", "shared"} : create);
+            succeed(world, {"complete", "acme"});
             scenario.avoid(leader);
             fill_new_table(world, "ref");
             std::this_thread::sleep_for(Seconds(2));

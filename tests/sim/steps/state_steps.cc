@@ -63,9 +63,27 @@ Words creation_of(const MigrationView& migration) {
     return words;
 }
 
+/// Excludes from each unconfirmed migration of tenants the tables that a migration outside the backup took from it.
+void exclude_taken_tables(World& world, View& before) {
+    for (auto& migration : before.migrations) {
+        if (const auto* const now = world.view.find(migration.name); now && !now->is_unconfirmed()) continue;
+        for (const auto* partition : world.application.tables.partitions()) {
+            const auto& table = partition->table();
+            if (!table.has_tenants() || !migration.names_table(table.keyspace, table.name) ||
+                std::ranges::count(migration.tenants, partition->tenant()) == 0)
+                continue;
+            const auto* const owner = before.owner_of(table.keyspace, table.name, partition->tenant());
+            const auto* const restored = world.view.find(owner->name);
+            if (owner != &migration && !(restored && restored->has_scope_of(*owner)))
+                migration.denied.push_back(routing::TablePattern::parse(table.full_name()).value());
+        }
+    }
+}
+
 /// The operator knows the migrations as they were before the loss, and tells Penumbra.
-void confirm_phases(World& world, const View& before) {
+void confirm_phases(World& world, View before) {
     world.refresh();
+    exclude_taken_tables(world, before);
     const auto restored = world.view.migrations;
     for (const auto& migration : restored | std::views::reverse) {
         const auto* const known = before.find(migration.name);

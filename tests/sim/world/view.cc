@@ -21,6 +21,8 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.name = cli::text(json, "name");
     for (const auto& tenant : cli::list(json, "tenants"))
         migration.tenants.push_back(boost::to_lower_copy(cli::text(tenant, "")));
+    for (const auto& tenant : cli::list(json, "left_out_tenants"))
+        migration.left_out_tenants.push_back(boost::to_lower_copy(cli::text(tenant, "")));
     migration.allowed = patterns_of(cli::list(json, "tables/allow"));
     migration.denied = patterns_of(cli::list(json, "tables/deny"));
     migration.is_rest = cli::truth(json, "rest");
@@ -74,7 +76,11 @@ const MigrationView* View::find(std::string_view name) const {
 }
 
 const MigrationView* View::owner_of(std::string_view keyspace, std::string_view table, std::string_view tenant) const {
-    const auto rank = [](const MigrationView& one) { return one.is_rest ? 2 : one.tenants.empty() ? 0 : 1; };
+    const auto rank = [tenant](const MigrationView& one) {
+        if (!one.tenants.empty()) return one.phase == routing::Phase::target_only ? 1 : 3;
+        if (one.is_rest) return 4;
+        return std::ranges::count(one.left_out_tenants, tenant) > 0 ? 2 : 0;
+    };
     const MigrationView* owner = nullptr;
     for (const auto& migration : migrations) {
         const bool has_tenant = migration.tenants.empty() || std::ranges::count(migration.tenants, tenant) > 0;

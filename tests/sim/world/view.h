@@ -14,6 +14,7 @@ namespace penumbra::sim::rounds {
 struct MigrationView {
     std::string name;
     Words tenants;  ///< in lower case
+    Words left_out_tenants;
     std::vector<routing::TablePattern> allowed;
     std::vector<routing::TablePattern> denied;
     bool is_rest = false;
