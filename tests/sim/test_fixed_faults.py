@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_dry_run_announces_the_repair_that_the_command_waits_for": (
+        1021012,
+        "",
+        "create:507734 run:322116 load_table:597626 cancel:810625",
+    ),
     "undo_restores_no_row_that_was_deleted_in_an_earlier_attempt": (
         1010714,
         "key_only_tables shared_tables",

@@ -31,6 +31,17 @@ bool awaits_repair(const Move& move, const Migration& migration, const Facts& fa
            std::ranges::all_of(gates, ends_with_repair);
 }
 
+/// A dry run cannot know the result of that repair, so its gate stays closed.
+void announce_repair(std::vector<GateResult>& gates, const Migration& migration) {
+    for (auto& gate : gates) {
+        if (gate.gate != MoveGate::in_step || gate.passed) continue;
+        gate.detail = fmt::format(
+            "the source may lack writes: {}. Penumbra repairs the migration automatically. Without --dry-run, the "
+            "command waits for that, and continues if the clusters are then equal",
+            migration.sync.doubt);
+    }
+}
+
 }  // namespace
 
 Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
@@ -180,6 +191,8 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
             *lacks = facts.running ? Lacks::end_of_job : Lacks::repair;
             co_return report;
         }
+        if (order.dry_run && awaits_repair(move, migration, facts, report.gates))
+            announce_repair(report.gates, migration);
         if (move.to == Phase::target_only) {
             if (can_verify && all_passed(report.gates) && !is_freshly_compared(migration, entry.at)) {
                 *lacks = Lacks::verify;
