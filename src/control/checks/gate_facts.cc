@@ -40,6 +40,21 @@ Task<Unit> check_restarts(RestartWatch* restarts, Side side, Nanos timeout) {
     co_return Unit{};
 }
 
+/// A verify reads the primary's tables, so it skips one that a failover has left on the source.
+std::optional<GateResult> uncompared_table_gate(const Migration& migration, const Schemas& schemas,
+                                                const routing::TenantColumns& columns) {
+    const auto& [source, target] = schemas;
+    if (!migration.sync.has_only_copy || !source || !target) return std::nullopt;
+    for (const auto* table : sync::tables_in_scope(*source, migration.scope, columns)) {
+        if (target->table(table->keyspace, table->name) != nullptr) continue;
+        return GateResult{MoveGate::source_compared, false,
+                          fmt::format("only the source has {}. To keep its rows, run `penumbra failover {} --to "
+                                      "source`. Otherwise drop the table there",
+                                      table->cql_name(), migration.name)};
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 Task<Facts> GateFacts::gather(Migration migration, Move move) {
@@ -143,7 +158,8 @@ Task<ClientsOfClusters> GateFacts::other_clients(Nanos max_age, Nanos timeout) {
 
 Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, Move move, bool source_is_up) {
     std::vector<GateResult> gates;
-    gates.push_back(compared_gate(migration, source_is_up));
+    gates.push_back(uncompared_table_gate(migration, surroundings_.schemas(), options_.tenant_column)
+                        .value_or(compared_gate(migration, source_is_up)));
     if (std::ranges::count(gates_of(move), MoveGate::other_clients) > 0) {
         const auto clients = co_await other_clients(Nanos(0), options_.probe_timeout / 4);
         gates.push_back(clients_gate(unexpected_clients(clients, options_.expected_clients)));

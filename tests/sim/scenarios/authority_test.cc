@@ -160,6 +160,22 @@ TEST(Authority, ACleanupKeepsTheRowsThatAFailoverLeftBehind) {
     });
 }
 
+TEST(Authority, CompleteRefusesToLeaveATableThatAFailoverLeftBehind) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        fill(world, scenario.partition("acme"));
+        world.site(Side::target).execute("DROP TABLE shop.orders");
+        Scenario::await("the doubt", Seconds(20), [&] { return scenario.migration("acme").sync == "unknown"; });
+        succeed(world, {"failover", "acme", "--to", "target"});
+        Scenario::await("the verify", Seconds(60), [&] { return scenario.migration("acme").sync == "in_step"; });
+        const auto refusal = world.command({"complete", "acme"});
+        EXPECT_THAT(refusal.output + refusal.errors, testing::HasSubstr("only the source has shop.orders"));
+        succeed(world, {"failover", "acme", "--to", "source"});
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Authority, ASourceThatLostRowsExpiresNoneOnTheTarget) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
