@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_restored_migration_gives_a_later_table_to_a_complete_tenant": (
+        908735,
+        "shared_tables",
+        "create_first:140526 follow_advice:657200 run:67184 create:876810 complete:565499 run:855931 "
+        "state_backup:440773 create_table:866304 edit:846807 create_table:76706 wait:830191 state_restore:402343 "
+        "run:93720 cleanup:523541",
+    ),
     "a_dry_run_announces_the_repair_that_the_command_waits_for": (
         1021012,
         "",

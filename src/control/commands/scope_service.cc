@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/checks/scope_rows.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 
@@ -298,13 +299,43 @@ Status ScopeService::check_removal(const Migration& migration) const {
                                                 migration.name, routing::to_string(migration.phase),
                                                 routing::can_cancel(migration.phase) ? ", so cancel it first" : ""));
     }
-    TRY(check_release(migration));
+    TRY(migration.sync.is_unconfirmed ? jobs_.check_no_cleanup(migration) : check_release(migration));
     if (const auto* rest = rest_after(migration, book_.all()); rest && rest->phase != Phase::source_only) {
         return fail(Errc::conflict, fmt::format("the --rest migration '{0}' has started without the rows of '{1}' "
                                                 "and cannot include them now; move them with `penumbra run {1}`",
                                                 rest->name, migration.name));
     }
     return ok();
+}
+
+Task<Result<std::vector<routing::ScopeId>>> ScopeService::check_next_owners(Migration migration) const {
+    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    if (!schema) co_return fail(Errc::unavailable, "the schema is not known yet; try again");
+    std::vector<routing::ScopeId> ids;
+    routing::Scope complete;
+    std::set<std::string> names;
+    for (const auto& [other, tables] : next_owners(*schema, migration, book_.all(), options_.tenant_column)) {
+        if (other->phase != Phase::target_only) {
+            ids.push_back(other->id);
+            continue;
+        }
+        std::ranges::copy(other->scope.tenants, std::back_inserter(complete.tenants));
+        complete.splits_partitions |= other->scope.splits_partitions;
+        for (const auto* table : tables) names.insert(table->keyspace + "." + table->name);
+    }
+    if (names.empty()) co_return ids;
+    for (const auto& name : names) {
+        CO_TRY(auto pattern, routing::TablePattern::parse(name));
+        complete.allow.push_back(std::move(pattern));
+    }
+    const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
+    auto looking = is_seen_empty(&surroundings_.source, std::move(complete), options_.tenant_column, by);
+    const bool has_left = co_await std::move(looking);
+    if (has_left) co_return ids;
+    co_return fail(Errc::conflict,
+                   fmt::format("the source may have rows of complete tenants in {}, and only '{}' can move them. Try "
+                               "again if the source is down; otherwise confirm the phase of the migration",
+                               fmt::join(names, ", "), migration.name));
 }
 
 Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
@@ -317,11 +348,20 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     CO_TRY(check_removal(migration));
     // Rows that may have moved since the backup stay closed without their migration.
     std::set<std::string> unconfirmed;
+    std::vector<routing::ScopeId> owners;
+    const auto close_rows = [&] {
+        book_.service.unconfirmed.insert(unconfirmed.begin(), unconfirmed.end());
+        const event::StateRestored restored{fmt::format("it got rows of the restored migration '{}'", migration.name),
+                                            false};
+        for (const auto id : owners) book_.note(id, restored);
+    };
     if (migration.sync.is_unconfirmed) {
+        auto checked = co_await check_next_owners(migration);
+        CO_TRY(owners, std::move(checked));
         for (const auto& [keyspace, table] : user_tables(surroundings_.schemas())) {
             if (migration.scope.covers_table(keyspace, table)) unconfirmed.insert(keyspace);
         }
-        book_.service.unconfirmed.insert(unconfirmed.begin(), unconfirmed.end());
+        close_rows();
         auto stored = co_await book_.flush();
         CO_TRY(std::move(stored));
     }
@@ -334,7 +374,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     if (removed) {
         book_.epoch = removed.value();
         book_.erase(migration.id);
-        book_.service.unconfirmed.merge(unconfirmed);  // RestoreCheck may have looked at the other rows meanwhile
+        close_rows();  // RestoreCheck may have looked at the other rows meanwhile
         co_await routes_.publish();
     }
     co_await surroundings_.data_plane.release(migration.id);

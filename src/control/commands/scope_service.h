@@ -61,6 +61,9 @@ class ScopeService {
                        const Migrations& others) const;
     /// Whether an edit or a deletion may give rows of the migration to another owner.
     Status check_release(const Migration& migration) const;
+    /// For the deletion of an unconfirmed migration: the migrations that get rows from it, and require a confirmation
+    /// in turn. A complete one cannot be corrected, so the source must have none of these rows.
+    Task<Result<std::vector<routing::ScopeId>>> check_next_owners(Migration migration) const;
     /// Checks the order against the other migrations. Stores nothing.
     Task<Result<Migration>> prepare(NewMigration order, const Migrations* migrations,
                                     std::optional<routing::ScopeId> edited = std::nullopt);

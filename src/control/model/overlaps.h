@@ -10,8 +10,8 @@ namespace penumbra::control {
 
 /// Gives each row one owner where the patterns of two migrations meet, also in tables that do not exist yet:
 /// - a rest leaves out the migrations before it, and all named tenants;
-/// - any other migration of whole tables leaves out those that it `follows`. No command changes what a complete
-///   migration owns, so even an old backup is right about it;
+/// - any other migration of whole tables leaves out those that it `follows`. No command takes rows from a complete
+///   migration, so it can be served from an old backup;
 /// - all other migrations of named tenants leave out the tables of such a migration.
 ///
 /// Returns Scope::except. Scopes with the same tables become one, so the result is as small as a migration of all their

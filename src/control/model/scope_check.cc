@@ -203,18 +203,26 @@ bool shares_tables_with_tenants(const cql::Schema& schema, const Migration& migr
     });
 }
 
+std::vector<NextOwner> next_owners(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                                   const routing::TenantColumns& tenant_column) {
+    std::vector<NextOwner> owners;
+    if (!migration.scope.all_tenants() || migration.scope.is_rest) return owners;
+    for (const auto& [id, other] : migrations) {
+        if (other.scope.all_tenants() || migration.follows.contains(id)) continue;
+        auto shared = shared_tables(schema, migration.scope, other.scope, tenant_column);
+        if (!shared.empty()) owners.push_back({&other, std::move(shared)});
+    }
+    return owners;
+}
+
 Status check_release(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
                      const routing::TenantColumns& tenant_column) {
-    if (!migration.scope.all_tenants() || migration.scope.is_rest) return ok();
-    for (const auto& [id, other] : migrations) {
-        if (other.phase == routing::Phase::source_only || other.scope.all_tenants() || migration.follows.contains(id))
-            continue;
-        const auto shared = shared_tables(schema, migration.scope, other.scope, tenant_column);
-        if (shared.empty()) continue;
+    for (const auto& [other, shared] : next_owners(schema, migration, migrations, tenant_column)) {
+        if (other->phase == routing::Phase::source_only) continue;
         return fail(Errc::conflict,
                     fmt::format("'{0}' has all rows of {1}, and '{2}' has started without them and cannot "
                                 "include them now; move them with `penumbra run {0}`",
-                                migration.name, shared.front()->cql_name(), other.name));
+                                migration.name, shared.front()->cql_name(), other->name));
     }
     return ok();
 }

@@ -25,6 +25,14 @@ using Migrations = std::map<routing::ScopeId, Migration>;
 bool shares_tables_with_tenants(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
                                 const routing::TenantColumns& tenant_column);
 
+/// A migration of named tenants that gets its rows in `tables` if a migration of whole tables gives them up.
+struct NextOwner {
+    const Migration* migration;
+    std::vector<const cql::Table*> tables;
+};
+std::vector<NextOwner> next_owners(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
+                                   const routing::TenantColumns& tenant_column);
+
 /// Errc::conflict if the migration must keep its rows, because another owner would serve them from the wrong cluster.
 Status check_release(const cql::Schema& schema, const Migration& migration, const Migrations& migrations,
                      const routing::TenantColumns& tenant_column);

@@ -63,6 +63,14 @@ Words creation_of(const MigrationView& migration) {
     return words;
 }
 
+/// Penumbra may have confirmed a tenant with its rows in a later table. The refusal then names the remedy.
+void create_again(World& world, MigrationView migration) {
+    const auto result = world.command(creation_of(migration));
+    if (result.succeeded()) return;
+    migration.is_rest |= result.errors.find("or use --rest") != std::string::npos;
+    insist(world, creation_of(migration));
+}
+
 /// Excludes from each unconfirmed migration of tenants the tables that a migration outside the backup took from it.
 void exclude_taken_tables(World& world, View& before) {
     for (auto& migration : before.migrations) {
@@ -94,7 +102,7 @@ void confirm_phases(World& world, View before) {
     }
     for (const auto& migration : before.migrations) {
         world.refresh();
-        if (!world.view.find(migration.name)) insist(world, creation_of(migration));
+        if (!world.view.find(migration.name)) create_again(world, migration);
         confirm(world, migration.name, migration.phase);
     }
     // The target may have rows of a cancelled migration, so Penumbra cannot tell by itself that no others have moved.
