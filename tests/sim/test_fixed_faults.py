@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_missing_table_is_the_first_advice": (
+        1030729,
+        "",
+        "create_first:231208 run:497324 cluster_rebuilt:5083 cluster_killed:578114 link_forgotten:331359 "
+        "rename_key:413917 link_outage:307897 link_outage:592747 adopt:106291 recreate_table:707872 verify:60451",
+    ),
     "a_restored_migration_gives_a_later_table_to_a_complete_tenant": (
         908735,
         "shared_tables",

@@ -196,16 +196,17 @@ bool Assessment::report_outage() {
 void Assessment::choose_next_step() {
     const auto phase = migration_.phase;
     const auto next = routing::next(phase);
-    if (facts_.job)
-        return facts_.job->is_paused ? advise("job_resume", "job resume") : advise("job_watch", "job watch");
-    if (facts_.at_risk_listed > 0) return advise("at_risk", "at-risk list");
-    if (!next || state_of(shadow_) == ClusterState::retired) return;
-    if (rejected() > 0) return advise("rejected", "rejected list");
+    // Jobs and rejected writes wait for the table.
     if (!facts_.missing_table.empty()) {
         health_.next_action = "schema_copy";
         health_.next_command = "penumbra schema copy";
         return;
     }
+    if (facts_.job)
+        return facts_.job->is_paused ? advise("job_resume", "job resume") : advise("job_watch", "job watch");
+    if (facts_.at_risk_listed > 0) return advise("at_risk", "at-risk list");
+    if (!next || state_of(shadow_) == ClusterState::retired) return;
+    if (rejected() > 0) return advise("rejected", "rejected list");
     if (health_.has_newer_values) return advise("discard_newer", "verify", " --discard-newer");
     if (health_.next_job == NextJob::copy) return advise("copy", "copy");
     if (health_.next_job == NextJob::repair && (routing::waits_for_shadow(phase) || !health_.is_copied))
