@@ -46,7 +46,7 @@ std::string cleanup_refusal(const ClientRequest& request, const routing::Router&
     };
     if (cleaned_at == 0 || std::ranges::none_of(request.pieces, is_hidden)) return {};
     return fmt::format(
-        "a cleanup deleted this tenant on the target at timestamp {}, and its tombstones would hide "
+        "a cleanup deleted rows of this migration on the target at timestamp {}, and its tombstones would hide "
         "this write. Write with a later timestamp. The write was not executed",
         cleaned_at);
 }

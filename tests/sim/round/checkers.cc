@@ -40,6 +40,15 @@ const Partition* partition_of(Tables& tables, const Change& change) {
     return nullptr;
 }
 
+/// Penumbra refuses old timestamps in all rows of a migration if a cleanup has covered some of them.
+bool is_refused_after_cleanup(const World& world, const Violation& violation, const Partition& partition) {
+    const auto says = [&](std::string_view phrase) { return violation.text.find(phrase) != std::string::npos; };
+    const auto* const owner = world.owner_of(partition);
+    return owner && says("USING TIMESTAMP") && says("a cleanup deleted rows of this migration") &&
+           std::ranges::any_of(world.application.cleaned,
+                               [&](const Partition* cleaned) { return world.owner_of(*cleaned) == owner; });
+}
+
 }  // namespace
 
 Checkers::Checkers(World& world) : world_(world) {
@@ -120,6 +129,7 @@ void Checkers::check_answers() {
         if (violation.text.find("neither cluster can prepare") != std::string::npos &&
             std::ranges::all_of(routing::kSides, lacks_a_table))
             continue;
+        if (is_refused_after_cleanup(world_, violation, *partitions.front())) continue;
         if (std::ranges::none_of(partitions, &Partition::is_excused) && std::ranges::none_of(partitions, is_explained))
             world_.history.violate(std::move(violation));
     }
