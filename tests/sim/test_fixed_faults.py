@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_failed_write_that_is_half_removed_is_at_risk": (
+        1044176,
+        "replicas from_5_0 automatic_failover collections statics views reads_over_tenants old_timestamps",
+        "create_first:650321 proxy_frozen:433361 link_forgotten:361859 proxy_power_loss:528990 "
+        "follow_advice:664569 create:22490 run:361664 reverse:404533 run:292844 writes_fail:465624 "
+        "cluster_rebuilt:746669 outage_swaps:7148",
+    ),
     "a_missing_table_is_the_first_advice": (
         1030729,
         "",

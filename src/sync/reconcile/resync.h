@@ -47,10 +47,13 @@ class Resync {
     Task<Status> ready(ShapePtr shape, OwedResync order, StopSignal& stop, SharedDrain* drain = nullptr);
     /// The rows of the scope that the order is about.
     Task<Result<Report>> run(ShapePtr shape, OwedResync order, StopSignal& stop);
+    /// Whether run() has failed in the middle of repairing a row or a partition.
+    bool is_half_done() const { return is_half_done_; }
 
   private:
     struct State;
     std::unique_ptr<State> state_;
+    bool is_half_done_ = false;
 };
 
 }  // namespace penumbra::sync

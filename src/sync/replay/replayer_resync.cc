@@ -96,6 +96,27 @@ Task<Outcome> Replayer::State::turn_round(const Job* job, const OwedResync* orde
     co_return durable ? Outcome::settled : Outcome::again;
 }
 
+Task<void> Replayer::State::mark_half_done(const Job* job, const OwedResync* order) {
+    const auto is_for_failed_write = [this](journal::EntryId id) {
+        const auto payload = journal.read(id);
+        if (!payload || !is_resync_payload(payload.value())) return false;
+        const auto effect = decode_effect(payload.value());
+        return effect && !effect.value();
+    };
+    const auto first = job->entries.front();
+    if (tries[first].is_half_done || std::ranges::none_of(job->entries, is_for_failed_write) ||
+        INJECT("sync.forget_half_resync"))
+        co_return;
+    Bytes request;
+    encode_owed_resync(*order, request);
+    Bytes payload;
+    encode_with_effect(request, {Effect::State::delivered, next_effect_sequence(), {{.row = *order}}}, payload);
+    const auto appended = co_await append_released(&journal, options.stream, job->scope.value(), std::move(payload));
+    tries[first].is_half_done = appended.has_value();
+    if (!appended)
+        log.warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});
+}
+
 bool Replayer::State::has_statements(routing::ScopeId scope) const {
     const auto pending = journal.owed_of(options.stream, scope.value());
     return pending.on_disk > pending.tagged(tag::kResync);
@@ -380,6 +401,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     auto done = co_await run_resync(job, &one, std::move(shape), order);
     const bool refused =
         done ? done.value().refused > 0 : !is_stopping(done.error()) && classify(done.error()) != Failure::passing;
+    if (!refused && !counts && one.is_half_done()) co_await mark_half_done(job, order);
     if (refused) {
         // Perhaps only in the words of a table that has changed meanwhile.
         auto seen_now = co_await Schemas::anew(other, owed);

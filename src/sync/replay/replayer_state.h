@@ -94,6 +94,7 @@ struct Replayer::State {
         std::int64_t lists_failed_at = 0;         ///< of a logged batch, in wall microseconds
         bool is_resynced = false;                 ///< a statement that is not sent any more
         bool is_delivered = false;                ///< a retried statement that only its resync keeps pending
+        bool is_half_done = false;                ///< see mark_half_done()
         bool stuck = false;                       ///< not taken: others go first
         SteadyTime not_before{};                  ///< others of its scope were taken meanwhile: it alone waits,
         Nanos pause{0};                           ///< each time longer
@@ -283,6 +284,9 @@ struct Replayer::State {
     Task<Result<Schemas>> schemas_as_of(SteadyTime when);
     /// Owes the order to the other cluster instead.
     Task<Outcome> turn_round(const Job* job, const OwedResync* order);
+    /// An interrupted resync may leave a part of a failed write on the shadow. This appends an entry that keeps the
+    /// rows at risk until a resync has finished.
+    Task<void> mark_half_done(const Job* job, const OwedResync* order);
     Outcome judge(const Job& job, const Error& error);
     bool fails_while_others_are_taken(const Job& job, const Error& error);
     /// A resync of a table that is not the same on both clusters: a schema change may be on its way.
