@@ -36,7 +36,8 @@ struct State {
 
     /// Equal keys mean equal futures. A text or a time matters only as present or absent.
     std::string key() const {
-        const auto& [id, name, scope, phase, epoch, created, since, copy, verify, last, sync, purpose] = migration;
+        const auto& [id, name, scope, phase, epoch, created, since, copy, verify, last, sync, purpose, follows] =
+            migration;
         const bool changed_in_doubt =
             last && last->at >= sync.doubt_since && routing::primary_of(last->from) != routing::primary_of(last->to);
         std::string key = fmt::format("{} {} {} {} ", fmt::underlying(phase), fmt::underlying(copy.state),
