@@ -318,8 +318,11 @@ Task<Status> Backlog::replace_by_resync(const BacklogItem* item, const Context* 
         }
     } else {
         // A reversed request saves what it removes.
+        const auto effect = sync::decode_effect(item->payload);
+        const bool has_failed = effect && sync::is_unacknowledged(write.value(), effect.value());
+        const auto failed_at = has_failed ? item->entry.appended_at : 0;
         for (const auto& row : rows_of(write.value())) {
-            replacements.push_back({Kind::pending, item->entry, sync::encode_reversed(row)});
+            replacements.push_back({Kind::pending, item->entry, sync::encode_reversed(row, failed_at)});
             replacements.back().entry.stream = static_cast<std::uint8_t>(routing::other(primary));
         }
     }

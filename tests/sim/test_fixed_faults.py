@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_part_of_a_write_that_timed_out_before_a_failover": (
+        1053680,
+        "collections counters cursors concurrent_clients",
+        "create_first:356230 rollout:641915 link_outage:920031 failover:784740 link_outage:785773 "
+        "link_outage:800823 failover:862359 verify:730831 undo_restore:979593",
+    ),
     "a_failed_write_that_is_half_removed_is_at_risk": (
         1044176,
         "replicas from_5_0 automatic_failover collections statics views reads_over_tenants old_timestamps",

@@ -88,11 +88,11 @@ void encode_with_effect(BytesView payload, const Effect& effect, Bytes& out) {
     }
 }
 
-Bytes encode_reversed(const OwedResync& request) {
+Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at) {
     Bytes inner;
     encode_owed_resync(request, inner);
     Bytes payload;
-    encode_with_effect(inner, {Effect::State::reversed}, payload);
+    encode_with_effect(inner, {Effect::State::reversed, failed_at}, payload);
     return payload;
 }
 
@@ -114,6 +114,12 @@ Result<std::optional<Effect>> decode_effect(BytesView payload) {
         effect.writes.push_back(std::move(write));
     }
     return std::optional(std::move(effect));
+}
+
+bool is_unacknowledged(const Owed& write, const std::optional<Effect>& effect) {
+    if (const auto* statement = std::get_if<OwedStatement>(&write)) return statement->for_both;
+    if (effect) return effect->state == Effect::State::reversed && effect->sequence != 0;
+    return !std::get<OwedResync>(write).partition_key.empty();
 }
 
 void tag_entries(journal::Options& options) {

@@ -42,10 +42,13 @@ std::int64_t next_effect_sequence();
 
 /// Appends `payload` with its effect. `payload` must not be a part of `out`.
 void encode_with_effect(BytesView payload, const Effect& effect, Bytes& out);
-/// A resync request for the former primary.
-Bytes encode_reversed(const OwedResync& request);
+/// A resync request for the former primary. `failed_at` becomes Effect::sequence: the time of an unacknowledged write
+/// of these rows, or 0 if there was none.
+Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at = 0);
 /// Nothing if the payload has no effect.
 Result<std::optional<Effect>> decode_effect(BytesView payload);
+/// Whether the entry is for a write that failed or timed out, and that either cluster may have applied.
+bool is_unacknowledged(const Owed& write, const std::optional<Effect>& effect);
 
 namespace tag {
 constexpr journal::Tags kResync = 1;  ///< a replay sends no statement

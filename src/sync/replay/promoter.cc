@@ -63,6 +63,7 @@ class Promoter::Pass {
     std::map<OwedResync, Deltas> deltas_;
     std::map<OwedResync, std::int64_t> delivered_;  ///< by row: the last list change that went to the shadow directly
     std::set<OwedResync> reversed_;
+    std::map<OwedResync, std::int64_t> failed_at_;  ///< by partition: the time of an unacknowledged write
     std::set<journal::EntryId> kept_;
     std::int64_t visible_until_ = 0;  ///< see send_pending()
 };
@@ -125,6 +126,10 @@ Task<Status> Promoter::Pass::apply_entry(const journal::EntryInfo* entry) {
     const auto& effect = decoded.value();
     const auto* statement = std::get_if<OwedStatement>(&pending.value());
     const auto rows = statement ? statement->rows : std::vector{std::get<OwedResync>(pending.value())};
+    for (const auto& row : rows) {
+        if (is_unacknowledged(pending.value(), effect))
+            failed_at_[{row.keyspace, row.table, row.partition_key}] = entry->appended_at;
+    }
     Status done = ok();
     if (effect) {
         reversed_.insert(rows.begin(), rows.end());
@@ -297,7 +302,9 @@ Task<Status> Promoter::Pass::list(const Owed* write, std::int64_t written_at, st
 }
 
 Task<Status> Promoter::Pass::reverse(const OwedResync* row) {
-    const auto entry = co_await append_released(&with_.journal, former_stream(), scope_.value(), encode_reversed(*row));
+    const auto failed = failed_at_.find({row->keyspace, row->table, row->partition_key});
+    auto payload = encode_reversed(*row, failed == failed_at_.end() ? 0 : failed->second);
+    const auto entry = co_await append_released(&with_.journal, former_stream(), scope_.value(), std::move(payload));
     if (entry) co_return ok();
     const OneShot<Status> durable;
     with_.ranges.order(former_stream(), scope_, row->keyspace, row->table, std::nullopt,

@@ -90,23 +90,24 @@ Task<bool> Replayer::State::append_to_ranges(routing::ScopeId scope, const OwedR
     co_return durable;
 }
 
+bool Replayer::State::has_unacknowledged(const Job& job) const {
+    return std::ranges::any_of(job.entries, [&](journal::EntryId id) {
+        const auto payload = journal.read(id);
+        if (!payload) return false;  // a cancel has removed it
+        const auto effect = decode_effect(payload.value());
+        return effect && is_unacknowledged(job.work, effect.value());
+    });
+}
+
 Task<Outcome> Replayer::State::turn_round(const Job* job, const OwedResync* order) {
-    const auto durable =
-        co_await append_released(&journal, options.stream ^ 1, job->scope.value(), encode_reversed(*order));
+    auto payload = encode_reversed(*order, has_unacknowledged(*job) ? job->appended_at : 0);
+    const auto durable = co_await append_released(&journal, options.stream ^ 1, job->scope.value(), std::move(payload));
     co_return durable ? Outcome::settled : Outcome::again;
 }
 
 Task<void> Replayer::State::mark_half_done(const Job* job, const OwedResync* order) {
-    const auto is_for_failed_write = [this](journal::EntryId id) {
-        const auto payload = journal.read(id);
-        if (!payload || !is_resync_payload(payload.value())) return false;
-        const auto effect = decode_effect(payload.value());
-        return effect && !effect.value();
-    };
     const auto first = job->entries.front();
-    if (tries[first].is_half_done || std::ranges::none_of(job->entries, is_for_failed_write) ||
-        INJECT("sync.forget_half_resync"))
-        co_return;
+    if (tries[first].is_half_done || !has_unacknowledged(*job) || INJECT("sync.forget_half_resync")) co_return;
     Bytes request;
     encode_owed_resync(*order, request);
     Bytes payload;
@@ -346,8 +347,10 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         };
     }
     if (counts) work.read_consistency = cql::Consistency::all;
-    work.includes_pending = [this, job, counts](const OwedResync& partition) {
-        return may_be_failed_write(job->work, job->tags) || (counts && lookup.has_effects(job->scope, partition));
+    const bool may_have_failed =
+        work.evidence.undo && (may_be_failed_write(job->work, job->tags) || has_unacknowledged(*job));
+    work.includes_pending = [this, job, counts, may_have_failed](const OwedResync& partition) {
+        return may_have_failed || (counts && lookup.has_effects(job->scope, partition));
     };
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {

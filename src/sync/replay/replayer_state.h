@@ -284,6 +284,8 @@ struct Replayer::State {
     Task<Result<Schemas>> schemas_as_of(SteadyTime when);
     /// Owes the order to the other cluster instead.
     Task<Outcome> turn_round(const Job* job, const OwedResync* order);
+    /// Whether is_unacknowledged() holds for an entry of the job.
+    bool has_unacknowledged(const Job& job) const;
     /// An interrupted resync may leave a part of a failed write on the shadow. This appends an entry that keeps the
     /// rows at risk until a resync has finished.
     Task<void> mark_half_done(const Job* job, const OwedResync* order);
