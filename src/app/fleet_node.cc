@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "member/closure_call.h"
 #include "member/fleet_report.h"
 #include "member/founding.h"
 #include "member/lease_codec.h"
@@ -117,13 +118,17 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     sender_.emplace(*membership_, *backlog_);
     context.on_message = [this](std::string body) { membership_->hear(std::move(body)); };
     context.on_call = [this](std::string body) { return membership_->answer_call(std::move(body)); };
+    context.await_closures = [this, &control = Shard::here()] {
+        return run_on<Status>(control, [this] { return await_closures(); });
+    };
     done = co_await membership_->start(by);
     co_return done;
 }
 
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
     if (!member::is_lease_order(call)) {
-        auto received = co_await receive(from, std::move(call));
+        auto receiving = member::is_closure_call(call) ? read_closures() : receive(from, std::move(call));
+        auto received = co_await std::move(receiving);
         CO_TRY(std::move(received));
         co_return std::string();
     }
@@ -235,6 +240,24 @@ routing::Closures FleetNode::closures() const {
     auto closed = control::disputed_tables(state().tables, schemas(), columns, stored);
     std::ranges::move(undecided_tables(), std::back_inserter(closed));
     return control::closures_of(state().service, std::move(closed), stored);
+}
+
+Task<Status> FleetNode::await_closures() {
+    const auto hold = watching_.try_hold();
+    if (!hold) co_return fail(Errc::shutting_down, "the leader is stopping");
+    auto closing = member::await_closures(membership_.get(), &store_, with_->context.owed_schema->closed_tables());
+    auto closed = co_await std::move(closing);
+    co_return closed;
+}
+
+Task<Status> FleetNode::read_closures() {
+    const auto hold = watching_.try_hold();
+    if (!hold) co_return fail(Errc::shutting_down, "a proxy is stopping");
+    auto read = co_await store_.refresh();
+    CO_TRY(std::move(read));
+    if (!followed_ || workflow_routes_) co_return fail(Errc::unavailable, "a proxy does not follow the leader yet");
+    co_await publish();
+    co_return ok();
 }
 
 Task<void> FleetNode::publish() {

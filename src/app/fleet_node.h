@@ -46,6 +46,9 @@ class FleetNode {
     Task<Result<std::string>> answer(fleet::MemberId from, Bytes call);
     Task<Status> receive(fleet::MemberId from, Bytes part);
     Task<Status> read_migrations();
+    /// The two ends of member::await_closures().
+    Task<Status> await_closures();
+    Task<Status> read_closures();
     control::Schemas schemas() const;
     std::vector<routing::ClosedTable> undecided_tables() const;
     routing::Closures closures() const;

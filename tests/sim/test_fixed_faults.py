@@ -5,6 +5,19 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_pending_change_is_not_acknowledged_while_etcd_fails": (
+        1070776,
+        "fleet key_only_tables statics shared_tables reads_over_tenants",
+        "create_first:991927 add_or_drop_column:297317 run:988157 cluster_killed:414169 outage_swaps:54066 "
+        "failover:614955 recreate_table:585916 wait:990004 undo_drop:652996 run:538249 cluster_killed:881124 "
+        "cluster_killed:999399 etcd_flaky:715073 add_or_drop_column:358256 outage_swaps:887289",
+    ),
+    "a_follower_closes_a_table_before_its_change_is_acknowledged": (
+        1060044,
+        "fleet distance prefixes shared_tables batches reads_over_tenants concurrent_clients",
+        "create_first:673464 run:312947 complete:135935 truncate:58328 link_reset:490996 link_reset:973836 "
+        "add_or_drop_column:451808",
+    ),
     "undo_restores_no_part_of_a_write_that_timed_out_before_a_failover": (
         1053680,
         "collections counters cursors concurrent_clients",

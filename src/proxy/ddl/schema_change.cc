@@ -124,6 +124,7 @@ struct Work {
     static Task<std::optional<Bytes>> follow(const Work* work, schema::OwedSchemaChange change);
     static Task<void> offer_to_source(const Work* work, std::string text);
     static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
+    static Task<std::optional<Bytes>> await_fleet(const Work* work);
     static Task<void> see_schemas(const Work* work);
 };
 
@@ -211,7 +212,11 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, schema::OwedSchemaChan
     } else {
         co_await work->context().owed_schema->settle(change.id);
     }
-    if (made.not_taken || made.is_made() || !(was_authority || work->is_authority_there())) co_return std::nullopt;
+    if (made.is_made() || !(was_authority || work->is_authority_there())) co_return std::nullopt;
+    if (made.not_taken) {
+        auto error = co_await await_fleet(work);
+        co_return error;
+    }
     co_return error_frame(
         work->client->version(), cql::ErrorCode::invalid,
         fmt::format("the {} applied this change, but the {} refused it and is the primary of some affected rows: {}. "
@@ -241,6 +246,19 @@ Task<void> Work::leave_pending(const Work* work, schema::OwedSchemaChange change
     if (!work->context().on_pending_schema) co_return;
     auto closing = work->context().on_pending_schema();
     co_await std::move(closing);
+}
+
+/// Returns the client's error if another proxy may still serve the subject from the cluster that lacks the change.
+Task<std::optional<Bytes>> Work::await_fleet(const Work* work) {
+    if (!work->context().await_closures) co_return std::nullopt;
+    auto closing = work->context().await_closures();
+    const auto closed = co_await std::move(closing);
+    if (closed) co_return std::nullopt;
+    co_return error_frame(
+        work->client->version(), cql::ErrorCode::invalid,
+        fmt::format("the {} applied this change, and it is pending for the {}, but not every proxy knows that: {}. Do "
+                    "not rely on it until `penumbra schema report` shows it as applied",
+                    routing::to_string(work->primary), routing::to_string(work->there()), closed.error().what));
 }
 
 /// Routing knows the new schema before the client does: its next write may be for the new table. And an application's

@@ -68,6 +68,8 @@ struct ProxyContext {
     std::shared_ptr<WholeShadows> whole_shadows = std::make_shared<WholeShadows>();
     /// Closes and opens tables by the pending schema changes. Any shard; empty if nothing follows them.
     std::function<Task<void>()> on_pending_schema = {};
+    /// Succeeds once the other proxies have closed these tables, too. Any shard; empty where there is no fleet.
+    std::function<Task<Status>()> await_closures = {};
     sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
     /// any shard; empty where there is no fleet.

@@ -54,6 +54,29 @@ TEST(PendingDdl, ASchemaChangeOutlivesTheLeadersDisk) {
     });
 }
 
+TEST(PendingDdl, AChangeIsAcknowledgedAfterAFollowerIsLostWithItsCluster) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        const auto& leader = lose_the_authority(scenario);
+        auto& proxies = scenario.deployment().proxies();
+        scenario.deployment().kill(&proxies.front() == &leader ? proxies.back() : proxies.front());
+        EXPECT_EQ(scenario.world().session.send_ddl("ALTER TABLE shop.orders ADD extra int"), Outcome::applied);
+    });
+}
+
+TEST(PendingDdl, AChangeThatEtcdLacksIsNotAcknowledgedButApplied) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        lose_the_authority(scenario);
+        scenario.deployment().etcd().process().kill();
+        const std::string change = "ALTER TABLE shop.orders ADD extra int";
+        EXPECT_EQ(scenario.world().session.send_ddl(change), Outcome::unknown);
+        scenario.partition("acme").table().change_schema(change);
+        scenario.deployment().etcd().start();
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(kSettled);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(PendingDdl, AReturningLeaderRepeatsNoDrop) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& former = lose_the_authority(scenario);

@@ -1,0 +1,61 @@
+#include "member/closure_call.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/inject.h"
+
+namespace penumbra::member {
+
+namespace {
+
+/// A part of a journal begins with its term, which never gets so high.
+constexpr std::string_view kClosureCall = "closures:";
+
+/// Longer than the silence after which a member is removed.
+constexpr Nanos kClosureTimeout = Seconds(7);
+
+Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by) {
+    while (membership->member().record().has(id)) {
+        Bytes call;
+        Writer(call).raw(kClosureCall);
+        auto called = co_await membership->links().call(id, std::move(call));
+        if (called || by.passed(Shard::here().clock().now())) co_return called;
+        co_await sleep(fleet::kBeat);  // between attempts
+    }
+    co_return ok();
+}
+
+}  // namespace
+
+Task<Status> await_closures(Membership* membership, StoreLink* store, std::vector<routing::ClosedTable> tables) {
+    if (tables.empty() || INJECT("member.forget_followers")) co_return ok();
+    const auto by = Deadline::in(Shard::here().clock(), kClosureTimeout);
+    auto read = co_await store->refresh();
+    CO_TRY(std::move(read));
+    const auto& view = store->view();
+    for (const auto& table : tables) {
+        if (std::ranges::count(view.state->service.unready, table) == 0)
+            co_return fail(Errc::unavailable, "the change is not stored in etcd");
+    }
+    if (!membership->member().is_leader()) co_return fail(Errc::unavailable, "another proxy leads the fleet");
+    const auto& record = membership->member().record();
+    std::vector<Task<Status>> calls;
+    for (const auto id : record.members) {
+        // A release without leased splits closes no table either.
+        const auto address = view.addresses.find(id);
+        const bool is_older = address != view.addresses.end() && address->second.lease_protocol == 0;
+        if (id != record.leader && !is_older) calls.push_back(call_member(membership, id, by));
+    }
+    const auto results = co_await when_all(std::move(calls));
+    for (const auto& result : results) {
+        CO_TRY(result);
+    }
+    co_return ok();
+}
+
+bool is_closure_call(BytesView call) {
+    return text_of(call) == kClosureCall;
+}
+
+}  // namespace penumbra::member
