@@ -200,6 +200,7 @@ Task<Status> Workflow::start() {
         return owed->is_changing(table.first, table.second);
     };
     surroundings.pending_ddl = context_.owed_schema;
+    surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     apply_settings();

@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "shadowing_begins_after_a_rename_in_flight": (
+        1084478,
+        "distance key_only_tables concurrent_clients",
+        "create_first:791142 rollout:751862 rename_key:988296",
+    ),
     "a_pending_change_is_not_acknowledged_while_etcd_fails": (
         1070776,
         "fleet key_only_tables statics shared_tables reads_over_tenants",

@@ -94,6 +94,14 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
         auto left = co_await others->leave(scope, move.to, Deadline::in(clock, 2 * options_.settle_timeout));
         CO_TRY(std::move(left));
     }
+    // A client may rename a tenant column only before shadowing begins, so the two must not overlap.
+    std::optional<schema::SchemaTurns::Turn> schema_turn;
+    if (move.begins_shadowing() && !force && !INJECT("control.begin_during_ddl")) {
+        schema_turn = co_await surroundings_.schema_turns->take(Deadline::in(clock, options_.settle_timeout));
+        if (!schema_turn && surroundings_.others) surroundings_.others->withdraw(scope);
+        if (!schema_turn)
+            co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");
+    }
     co_await drain_beforehand(scope, move);
     const auto by = Deadline::in(clock, options_.hold_timeout);
     auto held = co_await surroundings_.data_plane.hold(scope, by);

@@ -10,6 +10,7 @@
 #include "proxy/data_plane.h"
 #include "proxy/shard/whole_shadows.h"
 #include "schema/owed_schema.h"
+#include "schema/schema_turns.h"
 #include "sync/replay/promoter.h"
 
 namespace penumbra::control {
@@ -49,6 +50,7 @@ struct Surroundings {
     std::function<bool(const TableName&)> is_changing = {};
     std::shared_ptr<schema::OwedSchema> pending_ddl = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
+    std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
