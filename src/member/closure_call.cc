@@ -21,7 +21,8 @@ Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by
         Writer(call).raw(kClosureCall);
         auto called = co_await membership->links().call(id, std::move(call));
         if (called || by.passed(Shard::here().clock().now())) co_return called;
-        co_await sleep(fleet::kBeat);  // between attempts
+        // A member that is down fails at once. Its return or its removal shows with a beat.
+        co_await sleep(fleet::kBeat);
     }
     co_return ok();
 }
