@@ -17,6 +17,15 @@ constexpr std::size_t kRoomOfBlocked = 32 * 1024;
 constexpr std::size_t kLargeRequest = 64 * 1024;
 /// On the narrowest link that is allowed for: 100 kB a second.
 constexpr Nanos kByteTime = Micros(10);
+
+Error unrequested(const Endpoint& peer, const cql::FrameView& frame) {
+    if (frame.header.stream == 0 && frame.header.opcode == cql::Opcode::error) {
+        if (const auto error = cql::decode_error(frame))
+            return {Errc::closed, fmt::format("{} ended the connection: {}", to_string(peer), error.value().message)};
+    }
+    return {Errc::malformed, fmt::format("{} responded on stream {}, which has no request in flight", to_string(peer),
+                                         frame.header.stream)};
+}
 }  // namespace
 
 Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options, Owner* owner)
@@ -30,7 +39,6 @@ Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options
     reader_.ask(this);
     stream_->charge(Shard::here().memory());
     stream_->start(*this);
-    check_silence_soon();
 }
 
 Connection::~Connection() {
@@ -144,8 +152,7 @@ bool Connection::take_frame(const cql::FrameView& frame) {
     }
     const auto request = ids_.give_back(frame.header.stream);
     if (!request) {
-        close({Errc::malformed, fmt::format("{} responded on stream {}, which has no request in flight",
-                                            to_string(peer()), frame.header.stream)});
+        close(unrequested(peer(), frame));
         return false;
     }
     if (!*request || *request != probe_.get()) waiting_since_ = last_heard_;

@@ -99,6 +99,10 @@ Task<Status> Connection::start_up(Deadline by) {
         if (segments) reader_.agree(head.version, agreed);
         stream_->seal();
         writer_.agree(head.version, agreed);
+        // A node reports a corrupt frame on stream 0. A request on that stream would take the error for its refusal.
+        ids_.retire_zero();
+        // Heartbeats start here, because a v5 node reads a plain OPTIONS behind STARTUP as a corrupt segment.
+        if (open_) check_silence_soon();
     }
     switch (frame.header.opcode) {
         case cql::Opcode::ready:

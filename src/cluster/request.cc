@@ -21,6 +21,11 @@ void StreamIds::orphan(std::int16_t id) {
     ++orphans_;
 }
 
+void StreamIds::retire_zero() {
+    retired_ = std::erase(free_, 0);
+    limit_ += retired_;
+}
+
 void CallRequest::write_to(Bytes& out, std::int16_t stream) {
     cql::set_stream(frame_, stream);
     out.insert(out.end(), frame_.begin(), frame_.end());

@@ -75,7 +75,9 @@ class StreamIds {
     /// The request behind the id, null when it was cancelled; the id is free afterwards. Nothing for an id not taken.
     std::optional<Request*> give_back(std::int16_t id);
     void orphan(std::int16_t id);
-    std::size_t taken() const { return slots_.size() - free_.size(); }
+    /// Replaces id 0, which must have been given back, with one more id.
+    void retire_zero();
+    std::size_t taken() const { return slots_.size() - free_.size() - retired_; }
     std::size_t orphans() const { return orphans_; }
     /// Takes back every id, and tells `each` of the requests that still wait, one after another: what it does may
     /// cancel those to come.
@@ -96,6 +98,7 @@ class StreamIds {
     std::vector<Slot> slots_;
     std::vector<std::int16_t> free_;
     std::size_t orphans_ = 0;
+    std::size_t retired_ = 0;
 };
 
 inline std::optional<std::int16_t> StreamIds::take(Request& request) {

@@ -434,6 +434,30 @@ TEST_F(ConnectionTest, APeerSilentAtStartupIsGivenUpByTheDeadline) {
     EXPECT_EQ(opened.error().code, Errc::timeout);
 }
 
+TEST_F(ConnectionTest, NoHeartbeatFollowsAnUnansweredStartup) {
+    server->silent_at_startup = true;
+    ConnectionOptions options;
+    options.version = cql::ProtocolVersion::v5;
+    options.suspect_after = 10ms;
+    EXPECT_FALSE(try_open(options, 300ms));
+    loop.until([&] { return server->accepted == 1 && server->open_connections() == 0; });
+    EXPECT_EQ(server->options_asked, 1U);
+}
+
+TEST_F(ConnectionTest, AnErrorOnStreamZeroRefusesNoRequest) {
+    open();
+    server->on_request = [](auto asked) {
+        asked.stream = 0;
+        asked.server->error(asked, cql::ErrorCode::protocol_error);
+    };
+    Probe probe;
+    send(probe);
+    loop.until([&] { return probe.answers > 0; });
+    EXPECT_EQ(probe.applied, Applied::unknown);
+    ASSERT_TRUE(lost);
+    EXPECT_EQ(lost->code, Errc::closed);
+}
+
 TEST_F(ConnectionTest, ANodeThatAsksForAPasswordSaysWhatToConfigure) {
     server->authenticator = "org.apache.cassandra.auth.PasswordAuthenticator";
     const auto opened = try_open();
