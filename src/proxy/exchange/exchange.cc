@@ -244,7 +244,8 @@ void Exchange::send_legs() {
     if (!request_.subrequest || !request_.subrequest->sent) [[likely]] {
         primary_.send(request_.is_read() ? request_.page_side.value_or(primary) : primary);
         // The shadow must not get a write that surely did not reach the primary.
-        if (request_.flags.is_mirrored && request_.traits.mirroring == Mirroring::exact && primary_.is_in_flight())
+        if (request_.flags.is_mirrored && request_.traits.mirroring == Mirroring::exact && primary_.is_in_flight() &&
+            !write_.shadow().follows_primary())
             write_.shadow().send();
     } else if (const auto& sent = *request_.subrequest->sent; sent.side == primary) {
         primary_.adopt(sent);

@@ -52,6 +52,13 @@ void ShadowWrite::begin() {
     if (may_send_effect()) conditional_->date_before_paxos(routing::primary_of(request_.phase));
 }
 
+bool ShadowWrite::follows_primary() const {
+    // A crash must not leave this write on the source alone. sync::RowMarkers would take its copied rows for expired,
+    // and so apply only a part of it to the target.
+    return request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary &&
+           request_.traits.mirroring == Mirroring::exact && !INJECT("proxy.delete_on_source_first");
+}
+
 bool ShadowWrite::overwrites_lists_only() const {
     constexpr std::int64_t kRecent = Micros(Seconds(10)).count();
     const auto timestamp = request_.write_timestamp();
@@ -233,6 +240,7 @@ bool ShadowWrite::is_strict() const {
 void ShadowWrite::describe(MergeState& state) const {
     state.shadow = leg_.outcome();
     state.adds_to_lists = state_.compares_lists;
+    state.follows_primary = follows_primary();
     state.sends_result = state_.copies_row || direct_effect_;
     state.nothing_changed = state_.changed_nothing;
     state.shadow_refuses_text = leg_.is_text_refused();

@@ -43,6 +43,8 @@ class ShadowWrite {
     /// Chooses what the shadow gets of a write that depends on state. `response` is null after a failure.
     void on_primary_end(const cql::FrameView* response);
     void send();
+    /// Whether an idempotent write goes to the shadow only after the primary has applied it.
+    bool follows_primary() const;
     /// Tells the breaker and the operator how the leg has ended.
     void record_end(const cql::FrameView* frame, const Error* error);
 

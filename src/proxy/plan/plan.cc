@@ -142,6 +142,8 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         part.key_only = key_only_of(statement, finder, *table, part);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
         part.deletes_rows = statement.kind == cql::StatementKind::delete_ && statement.deletions.empty();
+        plan.deletes_rows |= part.deletes_rows;
+        plan.deletes_range |= part.deletes_rows && part.clustering.size() < table->clustering().size();
         part.json_statics = json_statics_of(statement, *table, finder);
         plan.has_json_statics |= part.json_statics != nullptr;
         add_observations(statement, finder, *table, plan);

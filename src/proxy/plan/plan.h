@@ -121,6 +121,8 @@ struct Plan {
     bool is_conditional = false;
     /// The order of list elements depends on when the write arrives. An overwrite at a current timestamp does not.
     bool orders_lists = false;
+    bool deletes_rows = false;   ///< see PlanPart
+    bool deletes_range = false;  ///< such a DELETE may cover several rows of a partition
     /// Another cluster may compute other values from it.
     bool is_volatile = false;
     /// A read of system_traces: the trace is on the cluster that ran the traced request.

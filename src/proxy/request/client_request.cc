@@ -94,6 +94,8 @@ void ClientRequest::plan(const routing::RouterPtr& router, TextCache& texts) {
         traits.needs_screening |= one.needs_screening;
         traits.has_json_condition |= one.has_json_condition;
         traits.has_unparsed_piece |= one.not_understood;
+        if (one.deletes_rows)
+            traits.deletes_atomically |= one.deletes_range || one.parts.size() > 1 || pieces.size() > 1;
         traits.mirroring = std::max(traits.mirroring, one.mirroring);
         // A batch that also writes to a system table is still a write: its other rows belong on both clusters.
         if (one.kind == Plan::Kind::write) traits.kind = Plan::Kind::write;

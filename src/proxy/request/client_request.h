@@ -53,6 +53,7 @@ struct ClientRequest {
         bool binds_json = false;          ///< a statement has JSON that may hold a timestamp or a static column
         bool has_json_condition = false;  ///< a statement is an INSERT JSON with a condition
         bool has_observations = false;
+        bool deletes_atomically = false;  ///< it deletes a row and may change others, as a range or in a batch
         bool needs_screening = false;
     };
     /// The decisions about this request. reset() replaces them.

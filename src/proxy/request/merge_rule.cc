@@ -7,7 +7,8 @@ namespace {
 MergeStep after_success(const MergeState& write) {
     // What counts or appends goes to the shadow when the primary has taken it: the shadow must not count what the
     // primary then refuses. A counter that was deleted, so as to take that back, loses the increments that come later.
-    if ((write.mirroring == Mirroring::once || write.sends_result) && write.shadow == LegOutcome::unused)
+    if ((write.mirroring == Mirroring::once || write.sends_result || write.follows_primary) &&
+        write.shadow == LegOutcome::unused)
         return MergeStep::send_to_shadow;
 
     const bool shadow_has_it = write.shadow == LegOutcome::ok && !write.adds_to_lists;

@@ -31,6 +31,7 @@ struct MergeState {
     bool sends_result = false;         ///< the shadow gets its cells or its effect before the answer
     bool is_refused_for_good = false;  ///< the client will take it that the write has no effect
     bool is_logged = false;            ///< a part of a batch that the replay completes on both clusters
+    bool follows_primary = false;      ///< see ShadowWrite::follows_primary()
 };
 
 enum class MergeStep : std::uint8_t {
