@@ -122,7 +122,8 @@ Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKe
                  .keyspace = table.keyspace,
                  .table = table.name,
                  .partition = key.partition,
-                 .is_counter = table.is_counter}};
+                 .is_counter = table.is_counter,
+                 .table_id = to_string(table.id)}};
     TRY(row.set_key(key));
     for (const auto& difference : differences) {
         if (difference.kind == DifferenceKind::extra) {

@@ -18,11 +18,14 @@ CREATE INDEX IF NOT EXISTS entries_by_scope ON entries (scope, id);
 CREATE INDEX IF NOT EXISTS entries_by_age ON entries (saved_at);
 PRAGMA user_version = 1;
 )sql";
-/// The entries with UndoEntry::includes_pending. Earlier releases ignore this table, but not a new column.
-constexpr const char* kWithPendingSchema = R"sql(
+/// UndoEntry::includes_pending and UndoEntry::table_id. Earlier releases ignore these tables, but not a new column.
+constexpr const char* kUndoDetailsSchema = R"sql(
 CREATE TABLE IF NOT EXISTS with_pending (id INTEGER PRIMARY KEY) STRICT;
 CREATE TRIGGER IF NOT EXISTS entry_deleted AFTER DELETE ON entries
     BEGIN DELETE FROM with_pending WHERE id = old.id; END;
+CREATE TABLE IF NOT EXISTS table_ids (id INTEGER PRIMARY KEY, table_id TEXT NOT NULL) STRICT;
+CREATE TRIGGER IF NOT EXISTS table_id_deleted AFTER DELETE ON entries
+    BEGIN DELETE FROM table_ids WHERE id = old.id; END;
 )sql";
 
 Result<std::int64_t> select_number(storage::Database& db, std::string_view sql) {
@@ -52,7 +55,7 @@ Result<std::unique_ptr<UndoLog>> UndoLog::open(const std::filesystem::path& dire
     if (format == 0) {
         TRY(db.execute(kUndoSchema));
     }
-    TRY(db.execute(kWithPendingSchema));
+    TRY(db.execute(kUndoDetailsSchema));
     return std::unique_ptr<UndoLog>(new UndoLog(std::move(db), limits));
 }
 
@@ -72,6 +75,7 @@ Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& ent
         query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
         query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
         TRY(query.bind(std::int64_t{entry.is_counter}).run());
+        TRY(db_.query("INSERT INTO table_ids VALUES (last_insert_rowid(), ?)").bind(entry.table_id).run());
         if (entry.includes_pending) {
             TRY(db_.query("INSERT INTO with_pending VALUES (last_insert_rowid())").run());
         }
@@ -90,7 +94,8 @@ Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int6
     TRY(expire());
     auto query = db_.query(
         "SELECT id, saved_at, cluster, keyspace, tbl, partition_key, before_using, after_using, written, expires, "
-        "is_counter, id IN with_pending FROM entries WHERE scope = ? AND id > ? ORDER BY id");
+        "is_counter, id IN with_pending, coalesce(table_id, '') FROM entries LEFT JOIN table_ids USING (id) "
+        "WHERE scope = ? AND id > ? ORDER BY id");
     query.bind(std::int64_t{scope.value()}).bind(after);
     constexpr std::size_t kMaxPageBytes = 4 << 20;
     std::vector<UndoEntry> entries;
@@ -101,8 +106,8 @@ Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int6
         TRY(auto partition, cql::from_literal(*cql::scalar(cql::TypeKind::blob), query.text(5)));
         entries.push_back({query.integer(0), query.integer(1), static_cast<routing::Side>(query.integer(2)),
                            query.text(3), query.text(4), std::move(partition), query.text(6), query.text(7),
-                           query.optional_integer(8), query.integer(9), query.integer(10) != 0,
-                           query.integer(11) != 0});
+                           query.optional_integer(8), query.integer(9), query.integer(10) != 0, query.integer(11) != 0,
+                           query.text(12)});
     }
     return entries;
 }

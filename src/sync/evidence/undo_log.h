@@ -30,6 +30,7 @@ struct UndoEntry {
     /// A pending write may account for the value: an update that the shadow's counter lacked, or a failed write that
     /// only the shadow applied.
     bool includes_pending = false;
+    std::string table_id = {};  ///< on the cluster that was the primary; empty in entries of earlier releases
 
     /// The statement with the remaining TTL. Empty if the value has expired.
     std::string statement(std::int64_t write_time, std::int64_t now_seconds) const;
