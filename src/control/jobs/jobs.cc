@@ -140,7 +140,7 @@ sync::PaceOrder PaceChange::after(sync::PaceOrder order) const {
 }
 
 Jobs::Jobs(Book& book, Shard& background, MakeMover make_mover, routing::TenantColumns tenant_column,
-           std::function<void()> on_copied, const OwedWrites& owed, const Others* others)
+           std::function<void()> on_copied, OwedWrites& owed, const Others* others)
     : book_(book),
       background_(background),
       make_mover_(std::move(make_mover)),
@@ -423,6 +423,13 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
         report = co_await run_on<Result<sync::Report>>(self->background_, std::move(work));
     } else {
         report = fail(prepared.error());
+    }
+    // A copy carries the cells of a write that the primary applied late, but not its tombstones.
+    if (report && job->record.kind == JobKind::copy && !INJECT("control.copy_half_a_write")) {
+        const auto pending = co_await self->owed_.resync_uncertain(job->record.scope);
+        if (!pending)
+            self->book_.note(job->record.scope,
+                             event::WritesLost{"a resync after the copy failed: " + pending.error().what});
     }
     if (report && report.value().unknown_fate > 0)
         self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.late_window();

@@ -53,7 +53,7 @@ class Jobs {
   public:
     /// `on_copied` is called when a copy has ended, before the job is seen to be done.
     Jobs(Book& book, Shard& background, MakeMover make_mover, routing::TenantColumns tenant_column,
-         std::function<void()> on_copied, const OwedWrites& owed, const Others* others);
+         std::function<void()> on_copied, OwedWrites& owed, const Others* others);
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
@@ -114,7 +114,7 @@ class Jobs {
     MakeMover make_mover_;
     routing::TenantColumns tenant_column_;
     std::function<void()> on_copied_;
-    const OwedWrites& owed_;
+    OwedWrites& owed_;
     const Others* const others_;  ///< null without a fleet
     Log log_{"jobs"};
     Gate gate_;

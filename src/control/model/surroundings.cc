@@ -28,6 +28,20 @@ std::uint64_t JournalOwed::bytes() const {
 std::optional<Nanos> JournalOwed::uncertain_for(routing::ScopeId scope) const {
     return late_->uncertain_for(scope, Clock::system().now());
 }
+Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
+    std::vector<Task<Result<journal::EntryId>>> appends;
+    for (const auto& look : late_->all()) {
+        if (look.scope != scope || look.order.partition_key.empty()) continue;
+        Bytes payload;
+        sync::encode_owed_resync(look.order, payload);
+        appends.push_back(sync::append_released(&journal_, look.stream, scope.value(), std::move(payload)));
+    }
+    auto appended = co_await when_all(std::move(appends));
+    for (auto& one : appended) {
+        CO_TRY(std::move(one));
+    }
+    co_return ok();
+}
 Nanos JournalOwed::late_window() const {
     return late_->window();
 }

@@ -126,6 +126,8 @@ class OwedWrites {
     /// How long rows of the scope may still change on the primary by a write that it did not confirm, at least;
     /// nothing: none may. Until then no verify is the last word.
     virtual std::optional<Nanos> uncertain_for(routing::ScopeId) const { return std::nullopt; }
+    /// Makes a resync pending now for each partition of such a write.
+    virtual Task<Status> resync_uncertain(routing::ScopeId) { co_return ok(); }
     /// How long a cluster may take to apply a write that it did not confirm.
     virtual Nanos late_window() const { return Nanos(0); }
     /// See sync::LateWrites::unshadowed_for().
@@ -152,6 +154,7 @@ class JournalOwed final : public OwedWrites {
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
+    Task<Status> resync_uncertain(routing::ScopeId scope) override;
     Nanos late_window() const override;
     Nanos unshadowed_for(routing::ScopeId scope) const override;
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
