@@ -88,6 +88,10 @@ std::vector<std::string> SchemaAdjuster::conflicts(const Migration& migration, M
 AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
     auto facts = settings_;
     facts.schemas = {surroundings_.source.schema(), surroundings_.target.schema()};
+    // The target may be the primary of rows whose phase is not confirmed since a restore.
+    const auto is_unconfirmed = [](const auto& one) { return one.second.sync.is_unconfirmed; };
+    facts.defer_indexes =
+        facts.defer_indexes && book_.service.unconfirmed.empty() && std::ranges::none_of(book_.all(), is_unconfirmed);
     facts.uses = [this, intent] {
         auto uses = scope_uses(book_.all());
         for (const auto* other : intents_) {

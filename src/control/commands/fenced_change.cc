@@ -40,6 +40,9 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
 Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool force, ChangeReport* report) {
     const bool may_fail_over = force && move.changes_primary();
     if (!may_fail_over || surroundings_.cluster(routing::primary_of(move.from)).is_up()) {
+        // --force passes the gate `indexes_built`, and an unfinished view would miss rows.
+        if (may_fail_over && !INJECT("control.force_unbuilt_views"))
+            co_await failover_.close_unbuilt(scope, routing::primary_of(move.to));
         const bool is_failing_over = replay_scopes_.is_failing_over(scope);
         auto done = co_await change_alone(scope, move, force, report);
         if (done || !may_fail_over || move.ends_shadowing() || (done.error().code != Errc::timeout && !is_failing_over))

@@ -191,6 +191,13 @@ Task<Status> Failover::confirm(Scopes scopes, Side primary, AuditEntry audit) {
     co_return ok();
 }
 
+Task<void> Failover::close_unbuilt(ScopeId scope, Side to) {
+    const Scopes one{scope};
+    const auto before = book_.service.unready;
+    co_await routes_.prepare(to, one);
+    if (book_.service.unready != before) co_await routes_.publish();
+}
+
 Task<Status> Failover::force(ScopeId scope, Side to) {
     const Scopes one{scope};
     auto moved = co_await move(one, to, std::nullopt);

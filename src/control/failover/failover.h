@@ -71,6 +71,8 @@ class Failover {
     Task<Result<FailoverReport>> run(FailoverOrder order);
     /// For a forced change of the primary, which has an audit entry of its own and may go to a partial copy.
     Task<Status> force(routing::ScopeId scope, routing::Side to);
+    /// Closes what `to` cannot serve yet to this migration, as a failover does.
+    Task<void> close_unbuilt(routing::ScopeId scope, routing::Side to);
     /// Fails over the migrations that are in step once their primary has been down for `after`. 0 is never.
     Task<void> poll(Nanos after);
 

@@ -208,6 +208,16 @@ TEST(Authority, AViewIsRefusedUntilTheSurvivorHasBuiltIt) {
     });
 }
 
+TEST(Authority, AForcedSwitchServesNoUnbuiltView) {
+    Scenario::play({"views", "deferred_indexes"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::target).cluster().set_build_time(Seconds(20));
+        scenario.begin("acme", Phase::shadow_sync);
+        succeed(world, {"switch", "acme", "--to", "target_primary", "--force", "--reason", "cannot wait"});
+        scenario.expect_right_or_refused();
+    });
+}
+
 TEST(Authority, AClusterServesNoTableBeforeItHasItsSchemaChanges) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
