@@ -1,7 +1,9 @@
 #include "control/checks/restore_check.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/inject.h"
 #include "control/checks/scope_rows.h"
 #include "control/model/overlaps.h"
 
@@ -9,6 +11,25 @@ namespace penumbra::control {
 
 Task<bool> RestoreCheck::is_absent(routing::Scope scope, Deadline by) {
     return is_seen_empty(&surroundings_.target, std::move(scope), options_.tenant_column, by);
+}
+
+void RestoreCheck::confirm_keyspaces() {
+    const auto has_migration = [this](const std::string& keyspace) {
+        const routing::Scope all{.allow = {routing::TablePattern::parse(keyspace + ".*").value()}};
+        return std::ranges::any_of(book_.all(), [&](const auto& one) { return one.second.scope.overlaps(all); });
+    };
+    auto& keyspaces = book_.service.unconfirmed;
+    const auto source = surroundings_.source.schema();
+    std::vector<std::string> suspects;
+    std::ranges::copy_if(keyspaces, std::back_inserter(suspects), [&](const std::string& keyspace) {
+        return !absent_.contains(keyspace) && (!source || source->has_keyspace(keyspace)) &&
+               !INJECT("control.confirm_keyspace_alone");
+    });
+    if (std::ranges::any_of(suspects, has_migration)) return;
+    // The keyspaces of other applications on a shared target must not close those that are being migrated.
+    for (const auto& keyspace : absent_) {
+        if (suspects.empty() || has_migration(keyspace)) keyspaces.erase(keyspace);
+    }
 }
 
 Task<bool> RestoreCheck::poll() {
@@ -23,6 +44,7 @@ Task<bool> RestoreCheck::poll() {
     if (keyspaces.erase("") > 0) {
         for (const auto& table : user_tables({nullptr, schema})) keyspaces.insert(table.first);
     }
+    if (std::exchange(absent_in_, book_.epoch) != book_.epoch) absent_.clear();
     std::vector<std::variant<routing::ScopeId, std::string>> open(keyspaces.begin(), keyspaces.end());
     for (const auto& [id, migration] : book_.all()) {
         if (migration.sync.is_unconfirmed && migration.phase == routing::Phase::source_only) open.emplace_back(id);
@@ -39,13 +61,15 @@ Task<bool> RestoreCheck::poll() {
             routing::Scope rest{.allow = {routing::TablePattern::parse(*keyspace + ".*").value()}, .is_rest = true};
             rest.except = left_out_by(rest, std::nullopt, book_.all());
             const bool is_confirmed = co_await is_absent(std::move(rest), by);
-            if (is_confirmed && epoch == book_.epoch) keyspaces.erase(*keyspace);
+            if (is_confirmed) absent_.insert(*keyspace);
         } else if (const auto* migration = book_.find(std::get<routing::ScopeId>(one))) {
             const bool is_confirmed = co_await is_absent(migration->scope, by);
             if (is_confirmed && epoch == book_.epoch)
                 book_.note(std::get<routing::ScopeId>(one), event::PhaseConfirmed{});
         }
     }
+    if (absent_in_ == book_.epoch) confirm_keyspaces();
+    std::erase_if(absent_, [&](const std::string& keyspace) { return !keyspaces.contains(keyspace); });
     next_look_ = clock.now() + kInterval;
     co_return keyspaces != before;
 }

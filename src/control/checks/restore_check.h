@@ -18,12 +18,16 @@ class RestoreCheck {
 
   private:
     Task<bool> is_absent(routing::Scope scope, Deadline by);
+    /// A tenant that has moved may have no row in some keyspaces, so each keyspace also waits for the others.
+    void confirm_keyspaces();
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;
     SteadyTime next_look_{};
     std::size_t looks_ = 0;
+    std::set<std::string> absent_;  ///< unconfirmed keyspaces in which the target has no row outside migrations
+    routing::Epoch absent_in_{0};   ///< another epoch may have other migrations
 };
 
 }  // namespace penumbra::control
