@@ -5,6 +5,17 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_stray_row_outlasts_a_rename": (
+        1097920,
+        "key_only_tables views",
+        "create_first:702224 rollout:740601 rollout_pause:416253 bypass:824836 rollout:186766 cancel:509968 "
+        "rename_key:749090 run:9652 undo_restore:949394",
+    ),
+    "a_copy_reads_a_late_write": (
+        1095583,
+        "key_only_tables collections counters",
+        "create_first:541611 follow_advice:703917 writes_fail:17144 follow_advice:699467",
+    ),
     "shadowing_begins_after_a_rename_in_flight": (
         1084478,
         "distance key_only_tables concurrent_clients",

@@ -50,6 +50,11 @@ void rename_key(World& world, Dice& /*dice*/, AppTable& table) {
     const std::string name(gets_tenants ? kTenantColumn : "customer");
     const auto statement = fmt::format("ALTER TABLE {} RENAME {} TO {}", table.full_name(), table.key_columns[0], name);
     if (!world.session.change_schema(table, statement)) return;
+    for (auto& stray : world.strays) {
+        auto& text = stray.mutation.text;
+        if (&stray.partition->table() == &table)
+            text.replace(text.find(table.key_columns[0]), table.key_columns[0].size(), name);
+    }
     table.key_columns[0] = name;
     table.key_form = gets_tenants ? KeyForm::tenant : KeyForm::other_name;
 }

@@ -1,0 +1,128 @@
+// Stories of a proxy that has lost its memory or its disk.
+
+#include <thread>
+
+#include <gmock/gmock.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
+#include "sim/os/simulation.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+using ::testing::HasSubstr;
+
+void run_state_command(World& world, const char* verb, const char* file_flag) {
+    succeed(world, {"state", verb, "--state", Deployment::directory_of(world.deployment.proxies().front()), file_flag,
+                    Host::current().directory() / "state.backup"});
+}
+
+void take_backup(World& world) {
+    run_state_command(world, "backup", "--to");
+}
+
+void restore_on_new_disk(World& world) {
+    auto& proxy = world.deployment.proxies().front();
+    world.deployment.kill(proxy);
+    proxy.host.lose_disk();
+    run_state_command(world, "restore", "--from");
+    world.deployment.start_all();
+    std::this_thread::sleep_for(Seconds(4));  // Penumbra confirms what the target lacks.
+}
+
+TEST(Recovery, ACrashLeavesNoRangeDeletionOnTheSourceAlone) {
+    Scenario::play({"key_only_tables"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        auto& partition = scenario.partition("acme", Columns::none);
+        Dice dice(1);
+        ASSERT_TRUE(world.session.write(partition, insertion(partition.table(), kRows, dice), dice));
+        world.disturbances.mark();
+        scenario.set_links(Side::target, network::blackhole);
+        ASSERT_FALSE(world.session.write(partition, partition_deletion(partition.table()), dice));
+        world.deployment.kill(world.deployment.proxies().front());
+        EXPECT_TRUE(world.rows_on(Side::source, partition).contains(kRows));
+    });
+}
+
+TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedBeforeARestart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        auto& table = partition.table();
+        fill(world, partition);
+        world.write_directly(Side::source, partition, deletion(table, 0));
+        succeed(world, {"verify", "acme", "--repair", "--discard-newer"});
+        ASSERT_EQ(world.session.send_ddl("DROP TABLE " + table.full_name()), Outcome::applied);
+        table.is_in_use = false;
+        const auto& again = world.application.tables.add(table.keyspace, table.name, table.columns, table.key_form);
+        ASSERT_EQ(world.session.send_ddl(again.definition), Outcome::applied);
+        ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
+        world.deployment.start_all();
+        world.disturbances.mark();
+        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).empty());
+    });
+}
+
+TEST(Recovery, NoViewIsDeferredWhileAPhaseIsUnconfirmed) {
+    Scenario::play({"views", "deferred_indexes"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"migration", "create", "birch", "--tenant", "birch"});
+        take_backup(world);
+        scenario.begin("acme", Phase::target_primary);
+        restore_on_new_disk(world);
+        succeed(world, {"switch", "birch", "--to", "shadow_async"});
+        EXPECT_TRUE(world.site(Side::target).cluster().catalog().table("shop", "orders_by_n"));
+    });
+}
+
+TEST(Recovery, AKeyspaceStaysClosedWhileAnotherShowsAnUnknownMove) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& table = world.application.tables.add("ref", "later", Columns::plain, KeyForm::tenant);
+        ASSERT_EQ(world.session.send_ddl(table.definition), Outcome::applied);
+        for (auto& partition : table.partitions) fill(world, partition);
+        succeed(world, {"schema", "copy"});
+        succeed(world, {"migration", "create", "birch", "--tenant", "birch"});
+        take_backup(world);
+        scenario.begin("acme", Phase::target_primary);
+        succeed(world, {"complete", "acme"});
+        Dice dice(1);
+        for (auto& partition : table.partitions)
+            ASSERT_TRUE(world.session.write(partition, partition_deletion(table), dice));
+        restore_on_new_disk(world);
+        world.disturbances.mark();
+        for (auto* partition : world.application.tables.partitions()) world.session.read(*partition, dice);
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+        succeed(world, {"switch", "acme", "--to", "target_only", "--force", "--reason", "restored"});
+        std::this_thread::sleep_for(Seconds(4));  // Penumbra confirms the keyspaces.
+        for (auto& partition : table.partitions) EXPECT_TRUE(world.session.read(partition, dice));
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Recovery, AnUnconfirmedMigrationKeepsTheRowsOfACompleteTenant) {
+    Scenario::play({"shared_tables"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        succeed(world, {"migration", "create", "shared", "--table", "ref.*"});
+        succeed(world, {"complete", "acme"});
+        take_backup(world);
+        succeed(world, {"run", "shared", "--until", "shadow_sync"});
+        auto& table = world.application.tables.add("ref", "later", Columns::plain, KeyForm::tenant);
+        ASSERT_EQ(world.session.send_ddl(table.definition), Outcome::applied);
+        for (auto& partition : table.partitions) fill(world, partition);
+        restore_on_new_disk(world);
+        EXPECT_THAT(world.command({"migration", "delete", "shared"}).errors, HasSubstr("rows of complete tenants"));
+        scenario.expect_right_or_refused();
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
