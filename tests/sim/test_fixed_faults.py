@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_sample_is_not_blamed_for_a_late_write": (
+        1112283,
+        "collections counters shared_tables ttls batches",
+        "create_first:516969 reverse:375411 create_table:30392 rollout:829936 writes_fail:691253",
+    ),
     "a_stray_row_outlasts_a_rename": (
         1097920,
         "key_only_tables views",
