@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_postdated_write_is_not_replayed_into_a_new_table": (
+        1121097,
+        "conditions ttls future_timestamps",
+        "create_first:781384 run:446790 link_outage:455312 link_outage:537139 proxy_killed:656658 "
+        "recreate_table:940094 recreate_table:741662 run:604369",
+    ),
     "a_sample_is_not_blamed_for_a_late_write": (
         1112283,
         "collections counters shared_tables ttls batches",

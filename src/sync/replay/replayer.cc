@@ -642,7 +642,8 @@ Task<Status> Replayer::State::send_without_elements(const Job* job, const Job::T
     CO_TRY(const auto emptied, std::move(made));
     times->merge(emptied.times);
     times->otherwise(write->appended_at);
-    if (!emptied.complete || outlives_tombstones(write->statement, write->appended_at, options.request_timeout))
+    if (!emptied.complete || is_overtaken(write->statement, write->appended_at) ||
+        outlives_tombstones(write->statement, write->appended_at, options.request_timeout))
         co_return ok();
     auto sent = co_await send_emptied(job, &emptied, write->appended_at);
     if (sent || is_stopping(sent.error()) || is_unclear(sent.error()) || classify(sent.error()) == Failure::passing)
