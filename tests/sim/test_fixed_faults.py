@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "an_unshadowed_deletion_arrives_after_a_resync": (
+        1112577,
+        "shared_tables conditions cursors reads_over_tenants old_timestamps concurrent_clients",
+        "create_first:956176 link_outage:496444 cluster_killed:439140 cluster_killed:964384 outage_swaps:465015 "
+        "replace_column:705658 writes_fail:326245 run:912249",
+    ),
     "a_postdated_write_is_not_replayed_into_a_new_table": (
         1121097,
         "conditions ttls future_timestamps",

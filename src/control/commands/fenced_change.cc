@@ -111,6 +111,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
     if (!held) co_return fail(std::move(held).error().in("requests in flight did not finish in time; nothing changed"));
     options_.step("held");
+    change.has_late_writes = move.begins_shadowing() && awaits_unshadowed_write(*book_.find(scope), surroundings_.owed);
     const auto done = co_await inside_fence(scope, move, force, change, by, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);

@@ -45,18 +45,6 @@ bool may_resume_verify(const Migration& migration, WallMicros now) {
            (!migration.last_switch || verify.started_at >= migration.last_switch->at);
 }
 
-/// Whether a cluster may still apply a write that timed out before shadowing began.
-bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
-    if (!routing::is_shadowed(migration.phase) || INJECT("control.forget_unshadowed_write")) return false;
-    const auto is_recent = [&](routing::ScopeId scope, WallMicros left_at) {
-        return Micros(Shard::here().clock().wall_micros() - left_at) < owed.late_window() &&
-               owed.unshadowed_for(scope) > Nanos(0);
-    };
-    // The rows were in the default scope until the migration was created.
-    return is_recent(migration.id, migration.shadow_since.value_or(0)) ||
-           is_recent(routing::kDefaultScope, migration.created_at);
-}
-
 /// Whether a cluster may still apply a write that a dead process had sent. A clock that steps back does not extend it
 /// beyond twice the window.
 bool awaits_crashed_write(const Migration& migration, const OwedWrites& owed) {
@@ -360,7 +348,8 @@ std::string_view Jobs::awaited_writes(const MoverOrder& order) const {
     // A repair would add the same difference again, and a verify would not see that write coming.
     if (unsettled_until_.contains(scope) && Shard::here().now() < unsettled_until_.at(scope))
         return "for writes of the previous job that the shadow did not confirm";
-    if (awaits_unshadowed_write(order.migration, owed_)) return "for writes that timed out before shadowing began";
+    if (routing::is_shadowed(order.migration.phase) && awaits_unshadowed_write(order.migration, owed_))
+        return "for writes that timed out before shadowing began";
     // A new leader notes the loss of its predecessor after it has resumed the jobs.
     const auto* present = book_.find(scope);
     if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_))

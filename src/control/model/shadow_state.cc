@@ -25,6 +25,9 @@ class Transition {
         sync_.is_promoting = false;
         if (!was_shadowed && is_shadowed()) {
             begin_shadowing(change.cleaned_at);
+            // Such a write can delete what a resync has already written to the target, and a copy deletes nothing.
+            if (change.has_late_writes && !INJECT("control.trust_copy_after_timeout"))
+                doubt("a write timed out shortly before shadowing began", Cause::other);
             if (!change.shadow_was_empty && !INJECT("control.trust_every_copy"))
                 doubt("the target was not seen to be empty before the copy", Cause::other);
         } else if (was_shadowed && !is_shadowed()) {

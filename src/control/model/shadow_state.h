@@ -22,9 +22,10 @@ namespace event {
 
 struct PhaseChanged {
     routing::Phase to = routing::Phase::source_only;
-    /// These two matter where shadowing begins.
+    /// These matter where shadowing begins.
     bool shadow_was_empty = false;
     WallMicros cleaned_at = 0;
+    bool has_late_writes = false;  ///< the source may still apply a write that was not shadowed
 };
 
 struct HoldMeasured {

@@ -3,6 +3,7 @@
 #include <limits>
 #include <optional>
 
+#include "base/inject.h"
 #include "control/model/shadow_state.h"
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
@@ -113,6 +114,17 @@ class VerifyMover final : public Mover {
 };
 
 }  // namespace
+
+bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
+    if (INJECT("control.forget_unshadowed_write")) return false;
+    const auto now = Shard::here().clock().wall_micros();
+    const auto is_recent = [&](routing::ScopeId scope, WallMicros left_at) {
+        return Micros(now - left_at) < owed.late_window() && owed.unshadowed_for(scope) > Nanos(0);
+    };
+    // The rows were in the default scope until the migration was created.
+    return is_recent(migration.id, migration.shadow_since.value_or(now)) ||
+           is_recent(routing::kDefaultScope, migration.created_at);
+}
 
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
     options.oldest_owed = [&owed, shadow, scope] { return owed.of(shadow, scope).oldest_waiting_at; };

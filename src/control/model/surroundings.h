@@ -170,6 +170,9 @@ class JournalOwed final : public OwedWrites {
     std::shared_ptr<sync::LateWrites> late_;
 };
 
+/// Whether a cluster may still apply a write of the migration that timed out while it was not shadowed.
+bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed);
+
 /// The number of a side's stream in the journal.
 constexpr std::uint8_t stream_of(routing::Side side) {
     return side == routing::Side::source ? 0 : 1;
