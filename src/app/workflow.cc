@@ -344,10 +344,8 @@ void Workflow::start_audit() {
         });
     };
     audit.resync = [this](const sync::WriteSample& sample) {
-        Bytes order;
-        sync::encode_owed_resync(sample.row, order);
-        return sync::append_released(context_.journal, control::stream_of(routing::other(sample.primary)),
-                                     sample.scope.value(), std::move(order));
+        return sync::append_resync(context_.journal, control::stream_of(routing::other(sample.primary)),
+                                   sample.scope.value(), sample.row);
     };
     audit.budget = budget_;
     const sync::WatchedClusters clusters{*sessions_[0].source, *sessions_[0].target, with_.proxy, work_->range_lock};

@@ -118,7 +118,7 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
     const auto before_paxos = [&] { return timestamps.next() - elapsed; };
     for (const auto& piece : request_.pieces) {
         std::vector<sync::EffectWrite> plain;  // by part, without the condition
-        if (std::ranges::any_of(piece.plan->parts, &PlanPart::deletes_rows) && !INJECT("proxy.forget_deletion"))
+        if (piece.plan->deletes_rows && !INJECT("proxy.forget_deletion"))
             append_effect_writes(piece, before_paxos(), plain);
         for (std::size_t i = 0; i < piece.plan->parts.size(); ++i) {
             const auto& part = piece.plan->parts[i];

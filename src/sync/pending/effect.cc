@@ -140,6 +140,13 @@ Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::u
     co_return entry;
 }
 
+Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
+                                             const OwedResync& request) {
+    Bytes payload;
+    encode_owed_resync(request, payload);
+    return append_released(journal, stream, scope, std::move(payload));
+}
+
 Task<void> flush(journal::Journal* journal) {
     const OneShot<Unit> flushed;
     journal->flush([flushed] { flushed.set(Unit{}); });

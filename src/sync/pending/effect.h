@@ -65,6 +65,9 @@ void tag_entries(journal::Options& options);
 /// Appends an entry and offers it for replay.
 Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
                                                Bytes payload);
+/// As append_released(), for a resync request.
+Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
+                                             const OwedResync& request);
 /// See Journal::flush().
 Task<void> flush(journal::Journal* journal);
 

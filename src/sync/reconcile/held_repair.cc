@@ -29,13 +29,6 @@ std::vector<cql::Token> partitions_of(const std::vector<Suspect>& suspects) {
     return partitions;
 }
 
-OwedResync covered_row(const TableShape& shape, const RowKey& key) {
-    return {.keyspace = shape.table().keyspace,
-            .table = shape.table().name,
-            .partition_key = key.partition,
-            .clustering = key.clustering};
-}
-
 /// Returns false if `earlier` lacks the expiries of one of the lists.
 bool take_expiries(const RowImage& earlier, RowImage& row) {
     for (auto& list : row.wholes) {
@@ -128,7 +121,7 @@ Task<Status> HeldRepair::cover(ShapePtr shape, Suspects suspects, Task<Status> w
     auto* coverage = work_.options.evidence.coverage;
     Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
     if (coverage && coverage->is_needed(rows.shadow, rows.scope)) {
-        for (const auto& suspect : *suspects) rows.rows.push_back(covered_row(*shape, suspect.key));
+        for (const auto& suspect : *suspects) rows.rows.push_back(resync_of(*shape, suspect.key));
         co_await coverage->begin(rows);
     }
     auto written = co_await std::move(writing);
@@ -141,7 +134,7 @@ void HeldRepair::cover_equal(const TableShape& shape, const std::vector<Suspect>
     Coverage::Rows rows{routing::other(work_.pair.primary), work_.pair.scope_id, held_at_};
     if (!coverage || !coverage->is_needed(rows.shadow, rows.scope)) return;
     for (const auto& suspect : suspects) {
-        if (rows_.differences_of(shape, suspect).empty()) rows.rows.push_back(covered_row(shape, suspect.key));
+        if (rows_.differences_of(shape, suspect).empty()) rows.rows.push_back(resync_of(shape, suspect.key));
     }
     coverage->done(rows);
 }

@@ -13,10 +13,6 @@ namespace {
 /// The last ones go above whatever cannot be seen.
 constexpr int kListAttempts = 5;
 
-OwedResync resync_of(const TableShape& shape, const RowKey& key) {
-    return {shape.table().keyspace, shape.table().name, key.partition, {}, {}, key.clustering};
-}
-
 /// Lists that the shadow does not have at all, as almost all of a first copy: a few requests bring them together. What
 /// does not do is left to copy_lists_of_row().
 Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects) {

@@ -25,6 +25,13 @@ const RowImage& image_or_nothing(const std::optional<RowImage>& image) {
     return image ? *image : nothing;
 }
 
+OwedResync resync_of(const TableShape& shape, const RowKey& key) {
+    return {.keyspace = shape.table().keyspace,
+            .table = shape.table().name,
+            .partition_key = key.partition,
+            .clustering = key.clustering};
+}
+
 const WholeImage* whole_of(const RowImage& row, std::size_t column) {
     const auto found = std::ranges::find(row.wholes, column, &WholeImage::column);
     return found == row.wholes.end() ? nullptr : &*found;

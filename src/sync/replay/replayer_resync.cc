@@ -163,9 +163,7 @@ Task<bool> Replayer::State::append_somewhere(routing::ScopeId scope, const OwedR
     // Any other range would become an order for the whole table there.
     if (options.range_orders == nullptr || !order->partition_key.empty() ||
         (order->range && !slice_at(*order->range))) {
-        Bytes payload;
-        encode_owed_resync(*order, payload);
-        const auto appended = co_await append_released(&journal, options.stream, scope.value(), std::move(payload));
+        const auto appended = co_await append_resync(&journal, options.stream, scope.value(), *order);
         if (appended || options.range_orders == nullptr) co_return appended.has_value();
     }
     const bool durable = co_await append_to_ranges(scope, order);
