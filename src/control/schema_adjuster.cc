@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
+
 namespace penumbra::control {
 
 using routing::Side;
@@ -90,8 +92,8 @@ AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
     facts.schemas = {surroundings_.source.schema(), surroundings_.target.schema()};
     // The target may be the primary of rows whose phase is not confirmed since a restore.
     const auto is_unconfirmed = [](const auto& one) { return one.second.sync.is_unconfirmed; };
-    facts.defer_indexes =
-        facts.defer_indexes && book_.service.unconfirmed.empty() && std::ranges::none_of(book_.all(), is_unconfirmed);
+    const bool is_restoring = !book_.service.unconfirmed.empty() || std::ranges::any_of(book_.all(), is_unconfirmed);
+    if (is_restoring && !INJECT("control.defer_while_unconfirmed")) facts.defer_indexes = false;
     facts.uses = [this, intent] {
         auto uses = scope_uses(book_.all());
         for (const auto* other : intents_) {

@@ -107,6 +107,23 @@ TEST(Recovery, AKeyspaceStaysClosedWhileAnotherShowsAnUnknownMove) {
     });
 }
 
+TEST(Recovery, AKeyspaceOutsideAllMigrationsClosesOnlyItself) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& table = world.application.tables.add("ref", "later", Columns::plain, KeyForm::tenant);
+        ASSERT_EQ(world.session.send_ddl(table.definition), Outcome::applied);
+        succeed(world, {"schema", "copy"});
+        Dice dice(1);
+        world.write_directly(Side::target, table.partitions.front(), insertion(table, 0, dice));
+        succeed(world, {"migration", "create", "birch", "--tenant", "birch", "--table", "shop.*"});
+        take_backup(world);
+        restore_on_new_disk(world);
+        world.disturbances.mark();
+        for (auto* partition : world.application.tables.partitions())
+            EXPECT_EQ(world.session.read(*partition, dice), partition->table().keyspace == "shop");
+    });
+}
+
 TEST(Recovery, AnUnconfirmedMigrationKeepsTheRowsOfACompleteTenant) {
     Scenario::play({"shared_tables"}, [](Scenario& scenario) {
         auto& world = scenario.world();

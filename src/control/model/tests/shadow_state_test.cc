@@ -68,6 +68,7 @@ std::vector<Letter> alphabet(WallMicros now) {
     const auto epoch = routing::Epoch(static_cast<std::uint64_t>(now));
     std::vector<Letter> letters{
         {"async_into_empty", event::PhaseChanged{Phase::shadow_async, true}},
+        {"async_after_timeout", event::PhaseChanged{Phase::shadow_async, true, 0, true}},
         {"hold", event::HoldMeasured{}},
         {"failover", event::FailedOver{Side::target, epoch}},
         {"failback_in_fleet", event::FailedOver{Side::source, epoch, true, true}},
@@ -119,8 +120,10 @@ State after(State state, const Letter& letter, WallMicros now) {
     const bool was_shadowed = routing::is_shadowed(state.migration.phase);
     apply(state.migration, letter.event, now);
     letter.effect(state.truth);
-    if (was_shadowed != routing::is_shadowed(state.migration.phase))
-        state.truth = {.may_differ = !std::get<event::PhaseChanged>(letter.event).shadow_was_empty};
+    if (was_shadowed != routing::is_shadowed(state.migration.phase)) {
+        const auto& change = std::get<event::PhaseChanged>(letter.event);
+        state.truth = {.may_differ = !change.shadow_was_empty || change.has_late_writes};
+    }
     state.path += " " + letter.name;
     return state;
 }
