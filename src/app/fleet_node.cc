@@ -8,6 +8,7 @@
 #include "member/closure_call.h"
 #include "member/fleet_report.h"
 #include "member/founding.h"
+#include "member/late_write_call.h"
 #include "member/lease_codec.h"
 
 namespace penumbra::app {
@@ -114,6 +115,9 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
     process.pending = [this] { return pending(); };
     process.called = [this](fleet::MemberId from, Bytes call) { return answer(from, std::move(call)); };
+    process.collect_late_writes = [this] {
+        return member::collect_late_writes(membership_.get(), with_->context.late_writes.get());
+    };
     membership_ = std::make_unique<member::Membership>(std::move(of_member), store_, with_->proxy, std::move(process));
     sender_.emplace(*membership_, *backlog_);
     context.on_message = [this](std::string body) { membership_->hear(std::move(body)); };
@@ -145,6 +149,7 @@ void FleetNode::collect(metrics::MetricWriter& out) const {
 
 Task<Status> FleetNode::receive(fleet::MemberId from, Bytes part) {
     if (member::is_usage_call(part)) co_return member::receive_usage(part, *with_->context.usage);
+    if (member::is_late_write_call(part)) co_return member::answer_late_write_call(*with_->context.late_writes);
     if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
     auto received = co_await receiver_->receive(from, std::move(part));
     co_return received;

@@ -40,14 +40,8 @@ Task<Status> await_closures(Membership* membership, StoreLink* store, std::vecto
             co_return fail(Errc::unavailable, "the change is not stored in etcd");
     }
     if (!membership->member().is_leader()) co_return fail(Errc::unavailable, "another proxy leads the fleet");
-    const auto& record = membership->member().record();
     std::vector<Task<Status>> calls;
-    for (const auto id : record.members) {
-        // A release without leased splits closes no table either.
-        const auto address = view.addresses.find(id);
-        const bool is_older = address != view.addresses.end() && address->second.lease_protocol == 0;
-        if (id != record.leader && !is_older) calls.push_back(call_member(membership, id, by));
-    }
+    for (const auto id : membership->callable_followers()) calls.push_back(call_member(membership, id, by));
     const auto results = co_await when_all(std::move(calls));
     for (const auto& result : results) {
         CO_TRY(result);

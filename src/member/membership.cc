@@ -383,6 +383,16 @@ void Membership::carry_out(const fleet::Hold& hold) {
     if (found->second.is_quiet) member_.quiet(hold.scope, lease_clock());
 }
 
+std::vector<fleet::MemberId> Membership::callable_followers() const {
+    std::vector<fleet::MemberId> followers;
+    for (const auto id : member_.record().members) {
+        const auto address = addresses().find(id);
+        const bool is_older = address != addresses().end() && address->second.lease_protocol == 0;
+        if (id != member_.record().leader && !is_older) followers.push_back(id);
+    }
+    return followers;
+}
+
 Task<Status> Membership::leave(ScopeId scope, Phase to, Deadline by) {
     // A proxy that restarts is back within this time. Other commands wait behind this one.
     constexpr Nanos kRestart = 8s;
@@ -408,6 +418,8 @@ Task<Status> Membership::leave(ScopeId scope, Phase to, Deadline by) {
     auto left = co_await may_hold;
     control_.cancel(timer);
     if (!left) withdraw(scope);
+    if (left && member_.record().scope(scope).phase == Phase::source_only && routing::is_shadowed(to))
+        co_await process_.collect_late_writes();
     co_return left;
 }
 

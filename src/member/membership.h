@@ -36,6 +36,8 @@ struct MemberProcess {
     std::function<fleet::Scopes()> pending;
     /// Carries out a Links::call() of another proxy.
     std::function<Task<Result<std::string>>(fleet::MemberId, Bytes)> called;
+    /// See collect_late_writes().
+    std::function<Task<void>()> collect_late_writes;
 };
 
 /// This proxy in its fleet: carries out what fleet::Member decides. Lives on the control shard.
@@ -76,6 +78,8 @@ class Membership final : public control::Others {
     /// From start() on.
     Links& links() { return *links_; }
     const Addresses& addresses() const { return store_.view().addresses; }
+    /// Without members of earlier releases, which answer no call of a leader.
+    std::vector<fleet::MemberId> callable_followers() const;
     const std::shared_ptr<proxy::Standing>& standing() const { return standing_; }
     const MembershipOptions& options() const { return options_; }
     bool has_given_up() const { return gave_up_; }

@@ -33,9 +33,7 @@ Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
     std::vector<Task<Result<journal::EntryId>>> appends;
     for (const auto& look : late_->all()) {
         if (look.scope != scope || look.order.partition_key.empty()) continue;
-        Bytes payload;
-        sync::encode_owed_resync(look.order, payload);
-        appends.push_back(sync::append_released(&journal_, look.stream, scope.value(), std::move(payload)));
+        appends.push_back(sync::append_resync(&journal_, look.stream, scope.value(), look.order));
     }
     auto appended = co_await when_all(std::move(appends));
     for (auto& one : appended) {
@@ -46,8 +44,8 @@ Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
 Nanos JournalOwed::late_window() const {
     return late_->window();
 }
-Nanos JournalOwed::unshadowed_for(routing::ScopeId scope) const {
-    return late_->unshadowed_for(scope, Clock::system().now());
+bool JournalOwed::has_unshadowed() const {
+    return late_->has_unshadowed(Clock::system().now());
 }
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
@@ -71,7 +69,7 @@ void JournalOwed::forget(routing::ScopeId scope) {
     const auto pending = of(routing::Side::target, scope);
     const bool has_statements = pending.on_disk > pending.tagged(sync::tag::kResync) + pending.set_aside;
     if (has_statements || pending.tagged(sync::tag::kAtRisk) > 0 || uncertain_for(scope))
-        late_->expect_unshadowed(scope, Clock::system().now());
+        late_->expect_unshadowed(Clock::system().now());
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
     journal_.forget_scope(scope.value());
@@ -118,12 +116,7 @@ class VerifyMover final : public Mover {
 bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
     if (INJECT("control.forget_unshadowed_write")) return false;
     const auto now = Shard::here().clock().wall_micros();
-    const auto is_recent = [&](routing::ScopeId scope, WallMicros left_at) {
-        return Micros(now - left_at) < owed.late_window() && owed.unshadowed_for(scope) > Nanos(0);
-    };
-    // The rows were in the default scope until the migration was created.
-    return is_recent(migration.id, migration.shadow_since.value_or(now)) ||
-           is_recent(routing::kDefaultScope, migration.created_at);
+    return Micros(now - migration.shadow_since.value_or(now)) < owed.late_window() && owed.has_unshadowed();
 }
 
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {

@@ -130,8 +130,8 @@ class OwedWrites {
     virtual Task<Status> resync_uncertain(routing::ScopeId) { co_return ok(); }
     /// How long a cluster may take to apply a write that it did not confirm.
     virtual Nanos late_window() const { return Nanos(0); }
-    /// See sync::LateWrites::unshadowed_for().
-    virtual Nanos unshadowed_for(routing::ScopeId) const { return Nanos(0); }
+    /// See sync::LateWrites::has_unshadowed().
+    virtual bool has_unshadowed() const { return false; }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// See sync::WorkOptions::late_list_write. Any thread.
@@ -156,7 +156,7 @@ class JournalOwed final : public OwedWrites {
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
     Task<Status> resync_uncertain(routing::ScopeId scope) override;
     Nanos late_window() const override;
-    Nanos unshadowed_for(routing::ScopeId scope) const override;
+    bool has_unshadowed() const override;
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;

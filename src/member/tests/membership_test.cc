@@ -111,6 +111,7 @@ class FleetTest : public ::testing::Test {
         ASSERT_TRUE(world_.loop.run<Status>([&] { return one.store->refresh(); }));
         ASSERT_TRUE(world_.loop.run<Status>([&] { return one.store->require_record(fleet::Record()); }));
         MemberProcess process;
+        process.collect_late_writes = []() -> Task<void> { co_return; };
         process.pending = [] { return fleet::Scopes(); };
         process.follow = [this, &one](std::shared_ptr<const fleet::Record> record) {
             return follow(this, &one, std::move(record));

@@ -418,8 +418,9 @@ void Exchange::finish() {
     const bool has_write = request_.flags.is_mirrored || request_.traits.mirroring != Mirroring::exact;
     if (has_write) write_.end();
     if (primary_.outcome() == LegOutcome::unknown && !request_.flags.is_mirrored && request_.is_write()) [[unlikely]] {
-        for (const auto scope : request_.scopes)
-            shard_.context().late_writes->expect_unshadowed(scope, Shard::here().now());
+        // Rows that only the target serves are never shadowed again.
+        if (primary_.side() == routing::Side::source)
+            shard_.context().late_writes->expect_unshadowed(Shard::here().now());
     }
     primary_.reset();
     gates_.reset();

@@ -63,15 +63,14 @@ void LateWrites::await_replica(const Look& look, SteadyTime now) {
     if (expected_.size() < kMostRows) expected_.try_emplace(look, Expected{now, now + window_, false, true});
 }
 
-void LateWrites::expect_unshadowed(routing::ScopeId scope, SteadyTime now) {
+void LateWrites::expect_unshadowed(SteadyTime now) {
     const std::lock_guard lock(mutex_);
-    unshadowed_until_[scope] = now + window_;
+    unshadowed_until_ = now + window_;
 }
 
-Nanos LateWrites::unshadowed_for(routing::ScopeId scope, SteadyTime now) const {
+bool LateWrites::has_unshadowed(SteadyTime now) const {
     const std::lock_guard lock(mutex_);
-    const auto found = unshadowed_until_.find(scope);
-    return found == unshadowed_until_.end() ? Nanos(0) : std::max(found->second - now, Nanos(0));
+    return now < unshadowed_until_;
 }
 
 std::vector<LateWrites::Look> LateWrites::due(std::uint8_t stream, SteadyTime now) {

@@ -55,10 +55,11 @@ class LateWrites {
     /// The rows were resynced without a replica, which may have a write of its own.
     void await_replica(const Look& look, SteadyTime now);
 
-    /// A cluster did not confirm a write, and no resync follows because its scope is not shadowed.
-    void expect_unshadowed(routing::ScopeId scope, SteadyTime now);
-    /// For how long a cluster may still apply such a write.
-    Nanos unshadowed_for(routing::ScopeId scope, SteadyTime now) const;
+    /// A cluster did not confirm a write, and no resync follows because its rows are not shadowed. It counts for every
+    /// scope, because a create, an edit or a deletion of a migration can give these rows to another.
+    void expect_unshadowed(SteadyTime now);
+    /// Whether a cluster may still apply such a write.
+    bool has_unshadowed(SteadyTime now) const;
 
     /// Those whose time has come. The caller owes their orders now.
     std::vector<Look> due(std::uint8_t stream, SteadyTime now);
@@ -88,7 +89,7 @@ class LateWrites {
     const Nanos window_;
     mutable std::mutex mutex_;  // guards the rest
     std::map<Look, Expected> expected_;
-    std::map<routing::ScopeId, SteadyTime> unshadowed_until_;
+    SteadyTime unshadowed_until_{};
 };
 
 }  // namespace penumbra::sync

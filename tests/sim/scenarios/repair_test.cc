@@ -157,24 +157,42 @@ TEST(Repair, AShadowIsUnknownFromTheFirstDifferenceOfAVerify) {
     });
 }
 
+/// A write of acme times out, and the source applies it late. `commands` begin to shadow it meanwhile.
+void copy_after_timeout(Scenario& scenario, const std::vector<Words>& commands) {
+    auto& world = scenario.world();
+    succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+    succeed(world, {"migration", "create", "birch", "--tenant", "birch"});
+    auto& partition = scenario.partition("acme");
+    std::this_thread::sleep_for(kLateWrites);  // The age of a migration must not matter.
+    world.disturbances.mark();
+    world.site(Side::source).cluster().time_out_writes(1, Seconds(4));
+    Dice dice(1);
+    ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), kRows, dice), dice));
+    for (const auto& command : commands) succeed(world, command);
+    std::this_thread::sleep_for(kLateWrites);
+    for (const auto side : routing::kSides) EXPECT_TRUE(world.rows_on(side, partition).contains(kRows));
+}
+
+Words shadow(const std::string& migration) {
+    return {"run", migration, "--until", "shadow_sync"};
+}
+
 TEST(Repair, ACopyWaitsForAWriteThatTimedOutBeforeShadowing) {
-    for (const bool has_migration : {true, false}) {
-        Scenario::play({}, [has_migration](Scenario& scenario) {
-            auto& world = scenario.world();
-            const Words create{"migration", "create", "acme", "--tenant", "acme"};
-            succeed(world, create);
-            auto& partition = scenario.partition("acme");
-            if (!has_migration) succeed(world, {"migration", "delete", "acme"});
-            world.disturbances.mark();
-            world.site(Side::source).cluster().time_out_writes(1, Seconds(4));
-            Dice dice(1);
-            ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), kRows, dice), dice));
-            if (!has_migration) succeed(world, create);
-            succeed(world, {"run", "acme", "--until", "shadow_sync"});
-            std::this_thread::sleep_for(kLateWrites);
-            for (const auto side : routing::kSides) EXPECT_TRUE(world.rows_on(side, partition).contains(kRows));
-        });
-    }
+    const Words remove{"migration", "delete", "acme"};
+    const std::vector<std::vector<Words>> runbooks{
+        {shadow("acme")},
+        {remove, {"migration", "create", "acme", "--tenant", "acme"}, shadow("acme")},
+        {remove, {"migration", "edit", "birch", "--add-tenant", "acme"}, shadow("birch")},
+    };
+    for (const auto& commands : runbooks)
+        Scenario::play({}, [&commands](Scenario& scenario) { copy_after_timeout(scenario, commands); });
+}
+
+TEST(Repair, ACopyWaitsForAWriteThatTimedOutOnAFollower) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        scenario.avoid(scenario.leader());
+        copy_after_timeout(scenario, {shadow("acme")});
+    });
 }
 
 TEST(Repair, ACopyKeepsTheMarkerOfAnInsertPastTheQuota) {
