@@ -5,6 +5,17 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_write_is_in_flight_for_longer_than_its_ttl": (
+        1145335,
+        "ttls batches concurrent_clients",
+        "create_first:767380 proxy_frozen:328594",
+    ),
+    "a_failed_write_that_is_resynced_without_its_list_is_at_risk": (
+        1142604,
+        "fleet key_only_tables collections shared_tables conditions batches cursors",
+        "schema_copy:229610 create_first:504260 run:382815 reverse:727744 writes_fail:420788 outage_swaps:817455 "
+        "run:566229 proxy_power_loss:991496 outage_swaps:403915 failover:426165",
+    ),
     "an_unshadowed_deletion_arrives_after_a_resync": (
         1112577,
         "shared_tables conditions cursors reads_over_tenants old_timestamps concurrent_clients",

@@ -112,6 +112,9 @@ void Partition::change_schema(const std::string& statement) {
 }
 
 bool Partition::may_expire(Nanos since) const {
+    // A frozen proxy can keep a write in flight for longer than its TTL.
+    if (write_ && write_->mutation.ttl && write_->began + *write_->mutation.ttl - kExpiresEarly <= elapsed())
+        return true;
     return std::ranges::any_of(expiries_,
                                [since](const Expiry& one) { return one.earliest <= elapsed() && since <= one.latest; });
 }
