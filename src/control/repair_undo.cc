@@ -119,7 +119,9 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     const auto* table = schema->table(entry->keyspace, entry->table);
     if (table == nullptr) co_return false;
     if (chosen == Chosen::with_all) {
-        const bool is_recreated = !entry->table_id.empty() && entry->table_id != to_string(table->id);
+        // The id is that of the table on the cluster that the repair read.
+        const bool is_recreated =
+            entry->cluster != side && !entry->table_id.empty() && entry->table_id != to_string(table->id);
         if (is_recreated && !INJECT("control.undo_into_new_table")) co_return false;
         auto asked = co_await was_emptied(primary, entry);
         CO_TRY(const bool is_deleted, std::move(asked));
