@@ -35,6 +35,11 @@ def answers(address: str, text: str) -> bool:
     return True
 
 
+def has_one_schema(address: str) -> bool:
+    queries = [f"SELECT schema_version FROM system.{table}" for table in ("local", "peers")]
+    return len({row[0] for query in queries for row in execute(address, query)}) == 1
+
+
 @contextlib.contextmanager
 def keyspace_on_both(stage: Stage, keyspace: str, tables: list[Table], replicas: int) -> Iterator[None]:
     def create(address: str) -> None:
@@ -46,6 +51,8 @@ def keyspace_on_both(stage: Stage, keyspace: str, tables: list[Table], replicas:
         for table in tables:
             for text in table.definitions():
                 execute(address, text.replace(FLUSH_OFTEN, FLUSH_ON_SCYLLA) if is_scylla else text)
+        if replicas > 1:
+            eventually(lambda: has_one_schema(address), "every node has the tables", 60)
         probes = [f"SELECT v FROM {table.name} WHERE v = 0" for table in tables if table.index]
         eventually(lambda: all(answers(address, probe) for probe in probes), "the indexes are built", 60)
 
