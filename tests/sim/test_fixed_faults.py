@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_cursor_waits_while_a_rejected_write_is_resynced": (
+        1150648,
+        "shared_tables cursors",
+        "create:481162 rollout:367671 writes_refused:140168 rejected_resync:644403",
+    ),
     "a_write_is_in_flight_for_longer_than_its_ttl": (
         1145335,
         "ttls batches concurrent_clients",
