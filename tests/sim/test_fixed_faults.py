@@ -5,7 +5,7 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
-    "a_cursor_waits_while_a_rejected_write_is_resynced": (
+    "a_cursor_reads_no_shadow_with_a_rejected_write": (
         1150648,
         "shared_tables cursors",
         "create:481162 rollout:367671 writes_refused:140168 rejected_resync:644403",

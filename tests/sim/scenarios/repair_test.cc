@@ -158,11 +158,12 @@ TEST(Repair, AShadowIsUnknownFromTheFirstDifferenceOfAVerify) {
 }
 
 /// A write of acme times out, and the source applies it late. `commands` begin to shadow it meanwhile.
-void copy_after_timeout(Scenario& scenario, const std::vector<Words>& commands) {
+void copy_after_timeout(Scenario& scenario, const std::vector<Words>& commands, bool has_migration = true) {
     auto& world = scenario.world();
     succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
     succeed(world, {"migration", "create", "birch", "--tenant", "birch"});
     auto& partition = scenario.partition("acme");
+    if (!has_migration) succeed(world, {"migration", "delete", "acme"});
     std::this_thread::sleep_for(kLateWrites);  // The age of a migration must not matter.
     world.disturbances.mark();
     world.site(Side::source).cluster().time_out_writes(1, Seconds(4));
@@ -186,6 +187,9 @@ TEST(Repair, ACopyWaitsForAWriteThatTimedOutBeforeShadowing) {
     };
     for (const auto& commands : runbooks)
         Scenario::play({}, [&commands](Scenario& scenario) { copy_after_timeout(scenario, commands); });
+    Scenario::play({}, [](Scenario& scenario) {
+        copy_after_timeout(scenario, {{"migration", "create", "acme", "--tenant", "acme"}, shadow("acme")}, false);
+    });
 }
 
 TEST(Repair, ACopyWaitsForAWriteThatTimedOutOnAFollower) {
