@@ -310,7 +310,10 @@ class Penumbra:
 
     def settled(self, within: float = 60.0) -> None:
         """Waits until nothing is owed to the shadow."""
-        eventually(lambda: self.status()["journal"]["owed"] == 0, "the journal is drained", within)
+        try:
+            eventually(lambda: self.status()["journal"]["owed"] == 0, "the journal is drained", within)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; rejected: {self.http('GET', '/v1/set-aside?limit=3')[1]}") from None
 
 
 def _decoded(response: Any) -> Any:

@@ -1,8 +1,6 @@
 #include "proxy/client/usage_report.h"
 
 #include <algorithm>
-#include <array>
-#include <cctype>
 #include <string>
 #include <vector>
 
@@ -10,6 +8,7 @@
 #include "cql/language/lexer.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "cql/protocol/error_phrases.h"
 #include "proxy/plan/shape_hash.h"
 #include "proxy/plan/without_literals.h"
 
@@ -60,14 +59,8 @@ std::vector<UsedPermission> required_permissions(const cql::Statement& statement
 }
 
 /// The words of Cassandra 3.0 to 5.0 and of ScyllaDB. Any other refusal counts.
-bool is_passing(std::string message) {
-    constexpr auto kWords = std::to_array<std::string_view>(
-        {"unconfigured table", "does not exist", "doesn't exist", "can't find a keyspace", "undefined column",
-         "undefined name", "unknown identifier", "unknown field", "unknown function", "unrecognized name",
-         "unrecognized column", "might involve data filtering", "disk usage"});
-    for (auto& c : message) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return std::ranges::any_of(kWords,
-                               [&](std::string_view words) { return message.find(words) != std::string::npos; });
+bool is_passing(std::string_view message) {
+    return cql::reports_unknown_name(message) || cql::mentions(message, {"might involve data filtering", "disk usage"});
 }
 
 }  // namespace

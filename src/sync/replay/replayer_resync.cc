@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "cql/protocol/error_phrases.h"
 #include "cql/types/token.h"
 #include "sync/io/requester.h"
 #include "sync/pending/at_risk_log.h"
@@ -46,6 +47,11 @@ Outcome Replayer::State::wait_for_schema(const Job& job, const OwedResync& order
                  {kv("error", to_string(error)), kv("dropped", dropped)});
     }
     return Outcome::again;
+}
+
+Outcome Replayer::State::judge_resync(const Job& job, const OwedResync& order, const Error& error) {
+    const bool lacks_schema = error.code == Errc::server && cql::reports_unknown_name(error.what);
+    return lacks_schema && !job.stop->requested() ? wait_for_schema(job, order, error) : judge(job, error);
 }
 
 std::optional<Checkpoint::Tables> Replayer::State::progress_of(journal::EntryId id) const {
@@ -239,7 +245,7 @@ Task<Outcome> Replayer::State::quiet(const Job* job, const OwedResync* order, co
         }
         if (answered) continue;
         if (is_stopping(answered.error()) || classify(answered.error()) != Failure::passing)
-            co_return judge(*job, answered.error());
+            co_return judge_resync(*job, *order, answered.error());
         settling.unanswered(row, Shard::here().now());
         co_return Outcome::waits;
     }
@@ -395,7 +401,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     mismatched_since.erase({order->keyspace, order->table});
     auto shape = std::move(made.value());
     auto ready = co_await one.ready(shape, *order, *job->stop, drain);
-    if (!ready) co_return judge(*job, ready.error());
+    if (!ready) co_return judge_resync(*job, *order, ready.error());
     if (job->stop->requested()) co_return Outcome::kept;
     // Counters and lists have no deletions that are not sent.
     if (!counts && job->lists.empty() && awaits_statements(*job, *order)) co_return Outcome::waits;
@@ -410,7 +416,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
         if (!seen_now.value().same_table(schemas, order->keyspace, order->table)) co_return Outcome::again;
     }
     if (counts) settling.ended(counter_row(job->scope, *order));
-    if (!done) co_return judge(*job, done.error());
+    if (!done) co_return judge_resync(*job, *order, done.error());
     const auto& report = done.value();
     rows_read += report.rows;
     // What was added may be there or not. Its order stays, and the counters are read again when it cannot come any
@@ -423,6 +429,7 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
             why += ": " + (sample.source.empty() ? sample.target : sample.source);
             break;
         }
+        if (cql::reports_unknown_name(why)) co_return wait_for_schema(*job, *order, Error(Errc::conflict, why));
         for (const auto id : job->entries) put_aside(id, why);
         co_return Outcome::set_aside;
     }

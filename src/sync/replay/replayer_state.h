@@ -293,6 +293,9 @@ struct Replayer::State {
     bool fails_while_others_are_taken(const Job& job, const Error& error);
     /// A resync of a table that is not the same on both clusters: a schema change may be on its way.
     Outcome wait_for_schema(const Job& job, const OwedResync& order, const Error& error);
+    /// As judge(), but waits for a node that does not know the table or a column. Cassandra lists a new table in
+    /// system_schema before it serves the table, so a loaded schema does not prove that the refusal is final.
+    Outcome judge_resync(const Job& job, const OwedResync& order, const Error& error);
 };
 
 }  // namespace penumbra::sync

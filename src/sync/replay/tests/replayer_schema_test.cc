@@ -104,6 +104,38 @@ TEST_F(ReplayerSchemaTest, ATableThatWasMadeAgainMeanwhileIsReadAgain) {
     EXPECT_EQ(replayer->counts().set_aside, 0U);
 }
 
+TEST_F(ReplayerSchemaTest, AResyncWaitsForANodeThatListsATableBeforeItServesIt) {
+    both_have(schema_with({"v"}));
+    auto refusal = server_says(ErrorCode::invalid);
+    std::size_t refusals_left = 0;
+    target.answer = [&](const auto&) -> Result<cql::Rows> {
+        if (refusals_left == 0) return cql::Rows();
+        --refusals_left;
+        return fail(Error(refusal));
+    };
+    start();
+    for (const auto* message : {"table rows does not exist", "unconfigured table rows", "Undefined column name v"}) {
+        refusal.what = message;
+        refusals_left = options.attempts_when_unclear + 1;
+        owe(order);
+        loop.until([this] { return paid() || replayer->counts().set_aside > 0; });
+        ASSERT_EQ(replayer->counts().set_aside, 0U) << message;
+        EXPECT_EQ(refusals_left, 0U) << message;
+    }
+}
+
+TEST_F(ReplayerSchemaTest, AResyncIsRejectedIfTheNodeNeverServesItsTable) {
+    options.schema_patience = 30ms;
+    both_have(schema_with({"v"}));
+    auto refusal = server_says(ErrorCode::invalid);
+    refusal.what = "table rows does not exist";
+    target.answer = [refusal](const auto&) -> Result<cql::Rows> { return fail(Error(refusal)); };
+    owe(order);
+    start();
+    loop.until([this] { return replayer->counts().set_aside == 1; });
+    EXPECT_NE(journal->set_aside_entries({}, 1).at(0).reason.find(refusal.what), std::string::npos);
+}
+
 TEST_F(ReplayerSchemaTest, ARefusalThatNoSchemaChangeExplainsIsForGood) {
     both_have(schema_with({"v"}));
     source.answer = [](const auto&) -> Result<cql::Rows> { return fail(server_says(ErrorCode::invalid)); };
