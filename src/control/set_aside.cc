@@ -88,17 +88,9 @@ Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
         // A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
         sync::OwedResync order{row.keyspace, row.table, {}, row.first_read, row.range};
         if (!row.partition_key.empty()) order.range = sync::TokenRange::of(cql::murmur3_token(row.partition_key));
-        Bytes payload;
-        sync::encode_owed_resync(order, payload);
-        const OneShot<Status> written;
-        journal_.append(entry.entry.stream, entry.entry.scope, payload,
-                        [&journal = journal_, written](Result<journal::EntryId> added) {
-                            if (added) journal.release(added.value());
-                            written.set(added ? ok() : Status(fail(added.error())));
-                        });
-        auto durable = co_await written;
+        auto durable = co_await sync::append_resync(&journal_, entry.entry.stream, entry.entry.scope, order);
         // What was ordered before it stays: a resync more does no harm.
-        if (!durable) co_return durable;
+        CO_TRY(std::move(durable));
     }
     // Only now: in between both are owed.
     if (!journal_.drop_set_aside(id)) co_return fail(Errc::not_found, "it is no longer among the rejected writes");

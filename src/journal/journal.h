@@ -25,7 +25,7 @@ using EntryId = Strong<std::uint64_t, struct EntryIdTag>;
 
 /// The caller's classes of an entry, one bit each. The journal keeps them in memory and counts entries by them.
 using Tags = std::uint8_t;
-constexpr std::size_t kTagBits = 6;
+constexpr std::size_t kTagBits = 7;
 
 struct Options {
     std::filesystem::path directory;

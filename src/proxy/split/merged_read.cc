@@ -12,6 +12,7 @@
 #include "proxy/shard/shard_services.h"
 #include "proxy/split/merge_cursor.h"
 #include "proxy/split/merge_query.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::proxy {
 
@@ -73,9 +74,9 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
             if (!request->shard.context().whole_shadows->contains(route.scope)) co_return false;
             const auto pending =
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
-            // A rejected write waits for an operator, whose resync replaces it with an entry newer than this read.
-            if (pending.set_aside > 0) co_return false;
-            if (pending.entries == 0 || pending.oldest_appended_at > started) break;
+            if (pending.set_aside > 0) co_return false;  // A rejected write waits for an operator.
+            const bool are_all_newer = pending.oldest_appended_at > started && pending.tagged(sync::tag::kRange) == 0;
+            if (pending.entries == 0 || are_all_newer) break;
             if (by.passed(clock.now())) co_return false;
             // A switch waits for this read, and the replay may wait for that switch.
             request->starts_over = request->shard.gate(route.scope).is_held();

@@ -41,7 +41,7 @@ Result<journal::Tags> read_tags(BytesView payload) {
     // A range stands for writes that the journal had no room for.
     TRY(const auto request, decode_owed(payload));
     const bool is_range = std::get<OwedResync>(request).partition_key.empty();
-    return static_cast<journal::Tags>(tag::kResync | (is_range ? tag::kAtRisk : tag::kCompares));
+    return static_cast<journal::Tags>(tag::kResync | (is_range ? tag::kAtRisk | tag::kRange : tag::kCompares));
 }
 
 Result<EffectWrite> read_effect_write(Reader& in) {

@@ -57,6 +57,7 @@ constexpr journal::Tags kDelta = 4;   ///< one of these must not be applied twic
 constexpr journal::Tags kAtRisk = 8;  ///< a failover cannot apply it exactly
 constexpr journal::Tags kReversed = 16;
 constexpr journal::Tags kCompares = 32;  ///< it stands for no acknowledged write that the shadow lacks
+constexpr journal::Tags kRange = 64;     ///< resyncs a token range or a table, and may have replaced older entries
 }  // namespace tag
 
 /// Makes a journal count its entries by these tags.

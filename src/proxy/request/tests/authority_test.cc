@@ -3,6 +3,7 @@
 
 #include "proxy/client/paging.h"
 #include "proxy/tests/support/world.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::proxy::testing {
 namespace {
@@ -74,6 +75,25 @@ TEST_F(AuthorityTest, AnOldCursorRequiresAWholeShadowInAWaitingPhase) {
     EXPECT_EQ(error_of_next_page(kAcmeRead, Side::source), ErrorCode::invalid);
     EXPECT_EQ(error_of_next_page("SELECT v FROM app.rows", Side::source), ErrorCode::invalid);
     EXPECT_EQ(error_of_next_page(kAcmeRead, Side::target), std::nullopt);
+}
+
+TEST_F(AuthorityTest, AReadOfAShadowWaitsForANewerRangeButNotForANewerRow) {
+    world.set_phase(Phase::target_primary);
+    world.context().whole_shadows->set({kAcme});
+    const auto append = [this](const Bytes& partition) {
+        const sync::OwedResync request{"app", "rows", partition};
+        const auto appending = [&] { return sync::append_resync(world.journal.get(), 0, kAcme.value(), request); };
+        return world.loop.run<Result<journal::EntryId>>(appending).value();
+    };
+    for (const Bytes& partition : {Bytes{'a'}, Bytes()}) {
+        const auto older = append({'b'});
+        const auto read = client->query(kSum);
+        ASSERT_EQ(error_of(kAcmeRead), std::nullopt);  // The earlier read is waiting by now.
+        const auto newer = append(partition);
+        world.journal->settle(older);
+        EXPECT_EQ(Client::is_result(client->wait(read)), !partition.empty());
+        world.journal->settle(newer);
+    }
 }
 
 TEST_F(AuthorityTest, AnAggregateRequiresAWholeShadowOrTheSetting) {
