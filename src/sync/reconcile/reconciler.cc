@@ -127,7 +127,6 @@ Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
         if (!is_behind) co_return false;
         if (std::ranges::any_of(differences, [](const auto& one) { return !one.is_whole(); })) {
             auto written = co_await cells_.repair_gently(shape, row);
-            if (!written) ++work_.report.differences;  // the shadow may have applied a part
             CO_TRY(std::move(written));
             if (work_.outlived_tombstones(*shape, read_at)) co_return false;
             auto read_again = co_await rows_.read_shadow(shape, row);

@@ -198,8 +198,8 @@ Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& s
     const bool is_row = order.clustering.size() == shape->clustering().size();
     auto resyncing = is_row ? State::row(&work, shape, order) : State::partition(&work, shape, order.partition_key);
     auto done = co_await std::move(resyncing);
-    // Reconciler::follow() writes without reporting a difference.
-    is_half_done_ = !done && (work.report.differences > 0 || work.report.statements > 0);
+    // RowWriter counts a repair's statement before it sends it.
+    is_half_done_ = !done && work.report.statements > 0;
     CO_TRY(std::move(done));
     co_return std::move(work.report);
 }
