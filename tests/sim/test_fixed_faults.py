@@ -5,6 +5,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_resync_after_a_truncate_hides_no_later_write": (
+        1164497,
+        "key_only_tables collections statics conditions reads_over_tenants future_timestamps concurrent_clients",
+        "create_first:666614 wait:3095 run:955300 create:118072 link_outage:351603 undo_restore:535780 "
+        "link_outage:355549 truncate:792215 undo_restore:770387 truncate:118880 run:927839 disk_stall:370624 "
+        "link_outage:220989 failover:34702",
+    ),
     "a_cursor_reads_no_shadow_with_a_rejected_write": (
         1150648,
         "shared_tables cursors",

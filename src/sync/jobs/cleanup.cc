@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cql/types/scalars.h"
+#include "sync/reconcile/future_cells.h"
 #include "sync/rows/row_writes.h"
 #include "sync/rows/schema_check.h"
 #include "sync/scan/scan.h"
@@ -83,8 +84,7 @@ Task<Status> DeletePass::reset_counters(const RowItem* row) {
 
 /// A tenant may return to the target, where a tombstone from the future would hide its row.
 bool DeletePass::must_keep(const RowItem& row) const {
-    constexpr std::int64_t kAhead = Micros(Seconds(10)).count();
-    return work_.pair.primary == routing::Side::target && row.image.newest() > work_.wall_micros() + kAhead;
+    return work_.pair.primary == routing::Side::target && row.image.newest() > work_.wall_micros() + kMaxClockLead;
 }
 
 void DeletePass::add(const RowItem& row) {

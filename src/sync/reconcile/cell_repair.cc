@@ -3,9 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "base/inject.h"
 #include "base/log.h"
 #include "sync/evidence/shadow_values.h"
 #include "sync/reconcile/element_expiry.h"
+#include "sync/reconcile/future_cells.h"
 #include "sync/reconcile/list_repair.h"
 
 namespace penumbra::sync {
@@ -24,6 +28,20 @@ std::vector<const CellImage*> all_cells(const RowImage& row) {
 WriteTimes CellRepair::times(const TableShape& shape, const RowKey& key) const {
     const auto& expires = work_.options.key_only_expires;
     return {work_.wall_seconds(), work_.pair.unknown_timestamp, {}, expires ? expires(shape, key) : 0};
+}
+
+bool CellRepair::may_delete_at(std::optional<std::int64_t> timestamp) const {
+    return timestamp <= work_.wall_micros() + kMaxClockLead || INJECT("sync.delete_in_the_future");
+}
+
+void CellRepair::refuse_deletion(const TableShape& shape, const RowKey& key, const CellImage& cell) {
+    ++work_.report.refused;
+    Difference sample{shape.cql_name(), shape.key_text(key), shape.cell_name(cell), DifferenceKind::refused, "", ""};
+    (work_.pair.primary == routing::Side::source ? sample.target : sample.source) = fmt::format(
+        "only the shadow has a cell from the future, and its tombstone would hide later writes; `penumbra verify` "
+        "shows the row or cell; delete it through the proxy with USING TIMESTAMP {}, or retry after that time",
+        cell.written.value_or(0));
+    work_.report.add_sample(std::move(sample));
 }
 
 Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
@@ -100,7 +118,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
                         add(std::move(one));
                     break;
                 case DifferenceKind::extra:
-                    if (key.is_static) {
+                    if (key.is_static || !may_delete_at(suspect.shadow->newest())) {
                         remove = all_cells(*suspect.shadow);
                     } else {
                         // At the newest time that is seen: it takes the row marker, whose own time nobody can see, and
@@ -129,6 +147,11 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         if (!write.empty()) {
             for (auto& one : plan_writes(*shape, key, write, Marker::none, own_times).writes) add(std::move(one));
         }
+        const auto kept =
+            std::ranges::stable_partition(remove, [this](const auto* cell) { return may_delete_at(cell->written); });
+        // A row that still differs comes back under a hold, so it is counted once.
+        if (!kept.empty() && work_.options.under_hold) refuse_deletion(*shape, key, *kept.front());
+        remove.erase(kept.begin(), kept.end());
         for (auto& one : plan_deletes(*shape, key, remove, own_times)) add(std::move(one));
     }
     auto done = co_await work_.to.write_all(std::move(writes));
@@ -143,8 +166,7 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
         if (*row) known = std::max(known, (*row)->newest());
     }
     // Another cell's time in the future would hide every later write of these cells.
-    constexpr std::int64_t kMaxLead = Micros(Seconds(10)).count();
-    if (known && *known < work_.wall_micros() + kMaxLead) {
+    if (known && *known < work_.wall_micros() + kMaxClockLead) {
         auto forced = co_await force_at(shape, suspect, *known);
         CO_TRY(std::move(forced));
         auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);

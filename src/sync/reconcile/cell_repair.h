@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "sync/reconcile/row_comparer.h"
 
@@ -12,13 +13,17 @@ class CellRepair {
     explicit CellRepair(RowComparer& rows) : rows_(rows), work_(rows.work) {}
 
     /// Writes at the primary's timestamps and deletes at the shadow's, which is safe while clients write. It saves what
-    /// it removes for undo, and leaves lists and counters.
+    /// it removes for undo, and leaves lists, counters and cells from the future.
     Task<Status> repair_gently(ShapePtr shape, Suspects suspects);
     /// Requires a hold. Writes above the timestamps that stand in the way, and repairs the row's lists.
     Task<Status> force(ShapePtr shape, Suspect* suspect);
 
   private:
     WriteTimes times(const TableShape& shape, const RowKey& key) const;
+    /// The primary may lack a cell without having a tombstone, as after a TRUNCATE. A tombstone from the future would
+    /// then hide later writes on the shadow alone, and no comparison can see a tombstone.
+    bool may_delete_at(std::optional<std::int64_t> timestamp) const;
+    void refuse_deletion(const TableShape& shape, const RowKey& key, const CellImage& cell);
     Task<Status> save_for_undo(ShapePtr shape, Suspects suspects);
     /// Calls find_element_expiries() for the rows whose collections are about to be written.
     Task<Status> find_expiries(ShapePtr shape, Suspects suspects);

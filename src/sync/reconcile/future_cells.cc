@@ -5,9 +5,8 @@
 namespace penumbra::sync {
 
 void note_future_cells(Work& work, const TableShape& shape, const RowImage& row, std::int64_t now_seconds) {
-    constexpr std::int64_t kLeadSeconds = 10;
     if (!work.is_job()) return;
-    const auto limit = (now_seconds + kLeadSeconds) * 1'000'000;
+    const auto limit = now_seconds * 1'000'000 + kMaxClockLead;
     auto latest = limit;
     const auto see = [&](std::int64_t written) {
         if (written <= limit) return;

@@ -4,8 +4,11 @@
 
 namespace penumbra::sync {
 
-/// Counts the cells of a primary's row whose timestamp is over 10 s after `now_seconds`, and records their table for
-/// the gate clocks_agree. Only jobs count.
+/// A timestamp is from the future if it is further ahead of the clock than this, in microseconds.
+constexpr std::int64_t kMaxClockLead = Micros(Seconds(10)).count();
+
+/// Counts the cells of a primary's row that are from the future, and records their table for the gate clocks_agree.
+/// Only jobs count.
 void note_future_cells(Work& work, const TableShape& shape, const RowImage& row, std::int64_t now_seconds);
 
 }  // namespace penumbra::sync

@@ -7,6 +7,7 @@
 #include "cql/types/value.h"
 #include "sync/evidence/shadow_values.h"
 #include "sync/io/neighbours.h"
+#include "sync/reconcile/future_cells.h"
 
 namespace penumbra::sync {
 
@@ -136,10 +137,9 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     // A verify ignores a cell that is about to expire. A resync must not: the cell may be a lock that was just taken or
     // released. It ignores only cells that have expired.
     const bool is_verify = fix != Fix::repair || work.options.newer_since;
-    constexpr std::int64_t kClockLeadSeconds = 10;
     return compare_rows(shape, primary, shadow,
-                        {is_verify ? now : now - tolerance.count(), tolerance.count(),
-                         (now + kClockLeadSeconds) * 1'000'000, work.options.switched_at, &work.report.ignored_until});
+                        {is_verify ? now : now - tolerance.count(), tolerance.count(), now * 1'000'000 + kMaxClockLead,
+                         work.options.switched_at, &work.report.ignored_until});
 }
 
 std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {

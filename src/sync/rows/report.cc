@@ -61,7 +61,12 @@ void Report::add(Report other) {
 }
 
 void Report::add_sample(Difference difference) {
-    if (samples.size() < kMaxSamples) samples.push_back(std::move(difference));
+    if (samples.size() < kMaxSamples) {
+        samples.push_back(std::move(difference));
+    } else if (difference.kind == DifferenceKind::refused) {
+        // The reason of a rejected resync comes from this sample.
+        samples.back() = std::move(difference);
+    }
 }
 
 void Report::count_difference(DifferenceKind kind) {

@@ -6,6 +6,7 @@
 
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
 namespace penumbra::sim::rounds {
@@ -51,6 +52,38 @@ TEST(Repair, ARetriedWriteRestoresNoDeletedRow) {
         succeed(scenario.world(), {"rejected", "retry", "acme"});
         await_replay(scenario);
         EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Repair, AResyncLeavesNoTombstoneInTheFuture) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        const auto tomorrow = fmt::format("USING TIMESTAMP {}", (kEpoch + std::chrono::hours(24)) / Micros(1));
+        const auto send_dated = [&](std::string_view before, std::string_view after) {
+            for (const int row : {0, 1}) {
+                acknowledge(world, partition,
+                            {fmt::format("{} {} {} WHERE tenant_id = ? AND id = {}", before, tomorrow, after, row)});
+            }
+        };
+        send_dated("UPDATE shop.orders", "SET n = 1");
+        scenario.set_links(Side::target, network::cut);
+        ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
+        // The primary lacks row 0, and only one cell of row 1.
+        acknowledge(world, partition, {"UPDATE shop.orders SET item = 'new' WHERE tenant_id = ? AND id = 1"});
+        scenario.set_links(Side::target, network::open);
+        await_replay(scenario);
+        EXPECT_NE(scenario.migration("acme").sync, "in_step");
+        EXPECT_THAT(world.command({"rejected", "list", "-o", "json"}).output,
+                    ::testing::AllOf(::testing::HasSubstr("2 values refused"), ::testing::HasSubstr(tomorrow)));
+
+        send_dated("DELETE n FROM shop.orders", "");
+        succeed(world, {"rejected", "retry", "acme"});
+        await_replay(scenario);
+        fill(world, partition);
+        succeed(world, {"run", "acme", "--until", "target_primary"});
         scenario.expect_nothing_lost("acme");
     });
 }
