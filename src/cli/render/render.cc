@@ -112,6 +112,12 @@ std::string render_samples(const json::value& job) {
     if (all > kSamplesShown) {
         out += fmt::format("and {} more; -o json shows the first {}\n", grouped(all - kSamplesShown), samples.size());
     }
+    // The table cuts a reason, and with it the remedy.
+    const auto refused = std::ranges::find_if(samples, [](const auto& one) { return text(one, "kind") == "refused"; });
+    for (const std::string_view side : {"source", "target"}) {
+        if (refused != samples.end() && text(*refused, side).size() > kValueWidth)
+            out += fmt::format("Not written to the {}: {}\n", side, text(*refused, side));
+    }
     return out;
 }
 

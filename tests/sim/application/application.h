@@ -46,6 +46,7 @@ struct Application {
     /// These have a Mutation::is_invisible.
     std::vector<Partition*> with_future_tombstones = {};
     std::set<const Partition*> with_future_cells = {};
+    std::set<const Partition*> with_truncated_future_cells = {};
     /// A write of these was refused. A shadow may have applied it, so the undo log may have its values.
     std::set<const Partition*> with_refused_writes = {};
     bool has_unanswered_rename = false;

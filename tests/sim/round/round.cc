@@ -216,6 +216,10 @@ void Round::finish_move(const std::string& name) {
         // A tombstone from the future hides a write on one cluster only, which looks like a fault of its statement.
         if (!future.empty() && last_answer.find("store different rows") != std::string::npos) return;
         if (count == kMostAdvice || repeats > kMostRepeats) {
+            // A shadow that missed the TRUNCATE keeps such a cell until the operator deletes it at its timestamp.
+            if (migration.sync != "in_step" &&
+                std::ranges::any_of(world_.application.with_truncated_future_cells, is_own))
+                return;
             const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
                                           migration.sync, migration.next_command, one_line(last_answer));
             return world_.history.violate({"advice_ends_nowhere", text});

@@ -65,6 +65,8 @@ void truncate(World& world, Dice& /*dice*/, AppTable& table) {
     world.session.change_schema(table, "TRUNCATE " + table.full_name());
     for (auto& partition : table.partitions) {
         world.only_copies.erase(&partition);
+        if (world.application.with_future_cells.contains(&partition))
+            world.application.with_truncated_future_cells.insert(&partition);
         if (has_late_writes) world.excuse(partition, "a replica may apply an earlier write after the TRUNCATE");
     }
 }
