@@ -73,6 +73,9 @@ class Backlog {
   private:
     /// Reads the payloads of the first megabyte, and drops the items behind it.
     Task<Result<BacklogItems>> load(BacklogItems items);
+    /// Replaces each statement for a primary with resyncs if its table was emptied since. The next leader does not know
+    /// of that TRUNCATE or DROP, and would restore the rows.
+    Task<Result<BacklogItems>> without_overtaken(Task<Result<BacklogItems>> loading) const;
     /// Adds the entries anew and deletes them. Without a context they stay as they are.
     Task<Status> move_to_end(std::vector<journal::EntryInfo> entries, const Context* context);
     Task<Status> add_one(const BacklogItem* item, const Context* context);

@@ -86,7 +86,10 @@ Task<Status> OwedSchema::load() {
     if (ledger_ == nullptr || std::exchange(is_loaded_, true)) co_return ok();
     auto loaded = co_await ledger_->changes();
     CO_TRY(auto changes, std::move(loaded));
+    auto stored = co_await ledger_->removals();
+    CO_TRY(const auto removals, std::move(stored));
     const std::lock_guard lock(mutex_);
+    for (const auto& [object, at] : removals) emptied_.note(object.keyspace, object.name, at);
     changes_ = std::move(changes);
     for (const auto& change : changes_) note_removal(cql::parse(change.statement), change.keyspace, change.at);
     count_ = changes_.size();
@@ -239,7 +242,16 @@ OwedSchema::Announcement::Announcement(OwedSchema& owed, const cql::Statement& s
     : owed_(owed) {
     const std::lock_guard lock(owed_.mutex_);
     subject_ = owed_.announced_.insert(owed_.announced_.end(), subject_of(statement, keyspace, nullptr));
-    owed_.note_removal(statement, keyspace, at);
+    removal_ = owed_.note_removal(statement, keyspace, at);
+}
+
+Task<void> OwedSchema::Announcement::store() const {
+    if (!removal_ || owed_.ledger_ == nullptr || INJECT("schema.forget_removal")) co_return;
+    const auto stored = co_await owed_.ledger_->put_removal(*removal_);
+    if (!stored) {
+        owed_.log_.error("cannot store the time of a TRUNCATE or DROP; a restart could replay older writes over it",
+                         {kv("error", stored.error().what)});
+    }
 }
 
 OwedSchema::Announcement::~Announcement() {
@@ -255,12 +267,14 @@ bool OwedSchema::is_changing(std::string_view keyspace, std::string_view table) 
                                [&](const auto& one) { return one.in_flight && object_behind(one).meets(object); });
 }
 
-void OwedSchema::note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at) {
+std::optional<Removal> OwedSchema::note_removal(const cql::Statement& statement, std::string_view keyspace,
+                                                std::int64_t at) {
     // A server drops no type that a table uses.
     const bool is_of_type = statement.schema && statement.schema->object == cql::SchemaStatement::Object::type;
-    if (is_of_type || !cql::ddl::removes_data(statement)) return;
+    if (is_of_type || !cql::ddl::removes_data(statement)) return std::nullopt;
     auto object = object_of(statement, keyspace);
-    emptied_.note(std::move(object.keyspace), std::move(object.name), at);
+    emptied_.note(object.keyspace, object.name, at);
+    return Removal{std::move(object), at};
 }
 
 bool OwedSchema::was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const {

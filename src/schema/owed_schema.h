@@ -48,6 +48,12 @@ struct SeenTable {
     std::string identity;  ///< empty: it is gone
 };
 
+/// A statement that removes data of a table or keyspace: see EmptiedTables.
+struct Removal {
+    SchemaObject object;
+    std::int64_t at = 0;
+};
+
 /// Where that outlives the process. Called on any shard; each call is on disk when it returns.
 class SchemaLedger {
   public:
@@ -58,6 +64,9 @@ class SchemaLedger {
     virtual Task<Status> remove(std::uint64_t id) = 0;
     virtual Task<Result<std::vector<SeenTable>>> tables() = 0;
     virtual Task<Status> put_tables(std::vector<SeenTable> tables) = 0;
+    /// The latest one of each object.
+    virtual Task<Result<std::vector<Removal>>> removals() = 0;
+    virtual Task<Status> put_removal(Removal removal) = 0;
 };
 
 /// The schema changes that clusters are owed, in the order in which they have to be made there. SchemaKeeper makes
@@ -71,10 +80,13 @@ class OwedSchema {
         Announcement(OwedSchema& owed, const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
         ~Announcement();
         Announcement(const Announcement&) = delete;
+        /// Makes was_emptied_since() know of the statement after a restart. A disk error is logged.
+        Task<void> store() const;
 
       private:
         OwedSchema& owed_;
         std::list<SchemaObject>::iterator subject_;
+        std::optional<Removal> removal_;
     };
 
     /// Null: what is owed is forgotten with the process.
@@ -121,7 +133,7 @@ class OwedSchema {
     /// Ends the begin() of a former leader's change, and moves the younger ones behind it.
     Task<void> put_in_order(OwedSchemaChange change);
     /// Requires the lock.
-    void note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
+    std::optional<Removal> note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
 
     SchemaLedger* const ledger_;
     Log log_{"schema"};

@@ -98,6 +98,34 @@ Status write_tables(storage::Database& db, const std::vector<SeenTable>& tables)
     return transaction.commit();
 }
 
+Result<std::vector<Removal>> read_removals(storage::Database& db) {
+    std::vector<Removal> all;
+    auto table = db.query("SELECT 1 FROM sqlite_master WHERE name = 'removals'");
+    TRY(const bool exists, table.step());
+    if (!exists) return all;
+    auto query = db.query("SELECT keyspace, name, at FROM removals");
+    for (;;) {
+        TRY(const bool row, query.step());
+        if (!row) return all;
+        all.push_back({{std::string(query.text(0)), std::string(query.text(1))}, query.integer(2)});
+    }
+}
+
+Status write_removal(storage::Database& db, const Removal& removal) {
+    TRY(auto transaction, db.begin());
+    // The table is optional in format 1, so an earlier release still opens the file.
+    TRY(db.execute(
+        "CREATE TABLE IF NOT EXISTS removals (keyspace TEXT NOT NULL, name TEXT NOT NULL, at INTEGER NOT NULL, "
+        "PRIMARY KEY (keyspace, name))"));
+    auto insert = db.query(
+        "INSERT INTO removals VALUES (?, ?, ?) ON CONFLICT (keyspace, name) DO UPDATE SET at = max(at, excluded.at)");
+    TRY(insert.bind(removal.object.keyspace).bind(removal.object.name).bind(removal.at).run());
+    // One row more than EmptiedTables keeps tells it up to which time it has forgotten.
+    auto trim = db.query("DELETE FROM removals WHERE at < (SELECT at FROM removals ORDER BY at DESC LIMIT 1 OFFSET ?)");
+    TRY(trim.bind(static_cast<std::int64_t>(EmptiedTables::kKept)).run());
+    return transaction.commit();
+}
+
 }  // namespace
 
 struct SqliteSchemaLedger::State {
@@ -153,6 +181,14 @@ Task<Result<std::vector<SeenTable>>> SqliteSchemaLedger::tables() {
 
 Task<Status> SqliteSchemaLedger::put_tables(std::vector<SeenTable> tables) {
     return state_->worker.run([db = &state_->db, tables = std::move(tables)] { return write_tables(*db, tables); });
+}
+
+Task<Result<std::vector<Removal>>> SqliteSchemaLedger::removals() {
+    return state_->worker.run([db = &state_->db] { return read_removals(*db); });
+}
+
+Task<Status> SqliteSchemaLedger::put_removal(Removal removal) {
+    return state_->worker.run([db = &state_->db, removal = std::move(removal)] { return write_removal(*db, removal); });
 }
 
 }  // namespace penumbra::schema

@@ -21,6 +21,8 @@ class SqliteSchemaLedger final : public SchemaLedger {
     Task<Status> remove(std::uint64_t id) override;
     Task<Result<std::vector<SeenTable>>> tables() override;
     Task<Status> put_tables(std::vector<SeenTable> tables) override;
+    Task<Result<std::vector<Removal>>> removals() override;
+    Task<Status> put_removal(Removal removal) override;
 
   private:
     struct State;

@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_restart_remembers_a_truncate": (
+        145,
+        "key_only_tables",
+        "create_first:214670 run:45129 link_outage:567871 writes_fail:710984 truncate:458589 proxy_restart:710836",
+    ),
     "a_resync_after_a_truncate_hides_no_later_write": (
         1164497,
         "key_only_tables collections statics conditions reads_over_tenants future_timestamps concurrent_clients",

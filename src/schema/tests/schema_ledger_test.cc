@@ -26,6 +26,8 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
             if (change.id == 1) loop.run_void([&] { return owed.update(change); });
             if (change.id == 3) loop.run_void([&] { return owed.settle(change.id); });
         }
+        for (const std::int64_t at : {200, 100})
+            EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_removal({{"ks", "v"}, at}); }));
         const std::vector<SeenTable> seen{{routing::Side::target, "ks", "t", "1 v@2"},
                                           {routing::Side::target, "ks", "u", "2"}};
         EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_tables(seen); }));
@@ -34,6 +36,8 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     const auto ledger = SqliteSchemaLedger::open(directory).value();
     OwedSchema owed(ledger.get());
     EXPECT_TRUE(loop.run<Status>([&] { return owed.load(); }));
+    EXPECT_TRUE(owed.was_emptied_since("ks", "v", 200));
+    EXPECT_FALSE(owed.was_emptied_since("ks", "v", 201));
     const auto left = owed.list(routing::Side::target);
     ASSERT_EQ(left.size(), 2U);
     EXPECT_EQ(left[0].state, OwedSchemaChange::State::refused);

@@ -41,6 +41,48 @@ void lose_disk(Scenario& scenario, Deployment::Proxy& leader) {
     scenario.avoid(leader);
 }
 
+/// Leaves a write of unknown outcome pending, and truncates its table.
+void truncate_over_a_pending_write(Scenario& scenario) {
+    auto& world = scenario.world();
+    auto& partition = scenario.partition("acme");
+    scenario.set_links(Side::target, network::cut);
+    auto& source = world.site(Side::source).cluster();
+    source.time_out_writes(1000, std::nullopt);
+    Dice dice(1);
+    EXPECT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
+    EXPECT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
+    std::this_thread::sleep_for(Seconds(5));  // A replay that began before the TRUNCATE has failed.
+    source.heal();
+}
+
+void expect_no_row_returns(Scenario& scenario) {
+    scenario.deployment().start_all();
+    scenario.set_links(Side::target, network::open);
+    std::this_thread::sleep_for(kSettled);
+    EXPECT_EQ(scenario.migration("acme").pending, 0);
+    scenario.expect_nothing_lost("acme");
+}
+
+TEST(PendingDdl, ARestartReplaysNoWriteOverATruncate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        truncate_over_a_pending_write(scenario);
+        scenario.deployment().kill(scenario.deployment().proxies().front());
+        expect_no_row_returns(scenario);
+    });
+}
+
+TEST(PendingDdl, TheNextLeaderReplaysNoWriteOverATruncate) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        auto& former = scenario.leader();
+        truncate_over_a_pending_write(scenario);
+        scenario.deployment().kill(former);
+        EXPECT_NE(&scenario.leader(), &former);
+        expect_no_row_returns(scenario);
+    });
+}
+
 TEST(PendingDdl, ASchemaChangeOutlivesTheLeadersDisk) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& former = lose_the_authority(scenario);
