@@ -108,8 +108,9 @@ void Assessment::assess_shadow() {
         health_.unknown_reason = sync_.doubt;
         health_.unknown_since = sync_.doubt_since;
     } else if (!sync_.proven_at) {
-        health_.unknown_reason = sync_.differences;
-        health_.unknown_since = migration_.verify.finished_at;
+        const bool differs = !sync_.differences.empty();
+        health_.unknown_reason = differs ? sync_.differences : sync_.doubt;
+        health_.unknown_since = differs ? migration_.verify.finished_at : sync_.doubt_since;
     } else if (facts_.job && facts_.job->has_differences && !INJECT("control.trust_running_verify")) {
         health_.unknown_reason = "the running verify has found differences";
     } else if (!facts_.missing_table.empty()) {

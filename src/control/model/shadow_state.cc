@@ -69,7 +69,8 @@ class Transition {
         if (!job.is_exact) doubt("a write of the copy had an unknown outcome", Cause::other);
         if (job.state != CopyState::done || !is_shadowed() || !std::exchange(sync_.is_partial, false)) return;
         sync_.is_rebuilt = false;
-        if (!lacks_proof()) sync_.proven_at = now_;
+        // A request in flight may have deleted rows on the primary alone, of which the shadow has only the newer cells.
+        if (sync_.doubt.empty() && sync_.differences.empty()) sync_.proven_at = now_;
     }
 
     void operator()(const event::VerifyBegan& job) {

@@ -100,7 +100,7 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"verify_failed", event::VerifyEnded{VerifyState::failed}, [](Truth& truth) { truth.is_verifying = false; }},
         {"sample_differs", event::DifferencesSeen{"why"}, damage},
         {"table_changed", event::TableChanged{"why"}, damage},
-        {"writer_died", event::WriterDied{"why"}},
+        {"writer_died", event::WriterDied{"why"}, [](Truth& truth) { truth.may_differ |= !truth.has_all_rows; }},
         {"journal_lost", event::JournalLost{}, damage},
         {"writes_lost", event::WritesLost{"why"}, damage},
         {"restored", event::StateRestored{"why", false}, stop_jobs},
