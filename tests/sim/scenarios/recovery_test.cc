@@ -49,8 +49,8 @@ TEST(Recovery, ACrashLeavesNoRangeDeletionOnTheSourceAlone) {
     });
 }
 
-TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedBeforeARestart) {
-    Scenario::play({}, [](Scenario& scenario) {
+void expect_no_undo_into_a_new_table(void (*send_ddl)(World&, const std::string&)) {
+    Scenario::play({}, [send_ddl](Scenario& scenario) {
         auto& world = scenario.world();
         scenario.begin("acme", Phase::shadow_sync);
         auto& partition = scenario.partition("acme");
@@ -58,15 +58,27 @@ TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedBeforeARestart) {
         fill(world, partition);
         world.write_directly(Side::source, partition, deletion(table, 0));
         succeed(world, {"verify", "acme", "--repair", "--discard-newer"});
-        ASSERT_EQ(world.session.send_ddl("DROP TABLE " + table.full_name()), Outcome::applied);
+        send_ddl(world, "DROP TABLE " + table.full_name());
         table.is_in_use = false;
         const auto& again = world.application.tables.add(table.keyspace, table.name, table.columns, table.key_form);
-        ASSERT_EQ(world.session.send_ddl(again.definition), Outcome::applied);
+        send_ddl(world, again.definition);
         ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
         world.deployment.start_all();
         world.disturbances.mark();
         succeed(world, {"undo", "restore", "acme", "--all"});
         EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).empty());
+    });
+}
+
+TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedBeforeARestart) {
+    expect_no_undo_into_a_new_table([](World& world, const std::string& statement) {
+        EXPECT_EQ(world.session.send_ddl(statement), Outcome::applied);
+    });
+}
+
+TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedByHand) {
+    expect_no_undo_into_a_new_table([](World& world, const std::string& statement) {
+        for (const auto side : routing::kSides) world.site(side).execute(statement);
     });
 }
 
