@@ -269,6 +269,9 @@ void Workflow::start_replay() {
         return owed->concerns(to, keyspace, table);
     };
     replay.was_emptied_since = was_emptied_since(context_.owed_schema);
+    replay.delay_removals = [owed = context_.owed_schema](const sync::OwedResync& rows, std::int64_t appended_at) {
+        return owed->delay_removals({rows.keyspace, rows.table}, appended_at);
+    };
     replay.stream = control::stream_of(routing::Side::target);
     work_->to_target = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].target, *sessions_[0].source,
                                                         with_.proxy, work_->range_lock, replay);

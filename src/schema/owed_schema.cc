@@ -8,6 +8,7 @@
 #include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
+#include "runtime/async.h"
 
 namespace penumbra::schema {
 
@@ -245,8 +246,11 @@ OwedSchema::Announcement::Announcement(OwedSchema& owed, const cql::Statement& s
     removal_ = owed_.note_removal(statement, keyspace, at);
 }
 
-Task<void> OwedSchema::Announcement::store() const {
-    if (!removal_ || owed_.ledger_ == nullptr || INJECT("schema.forget_removal")) co_return;
+Task<void> OwedSchema::Announcement::prepare() const {
+    if (!removal_) co_return;
+    // Replays run on another shard, and end with their request timeout.
+    while (owed_.is_delayed(*removal_) && !INJECT("schema.overtake_replay")) co_await sleep(Millis(2));
+    if (owed_.ledger_ == nullptr || INJECT("schema.forget_removal")) co_return;
     const auto stored = co_await owed_.ledger_->put_removal(*removal_);
     if (!stored) {
         owed_.log_.error("cannot store the time of a TRUNCATE or DROP; a restart could replay older writes over it",
@@ -280,6 +284,24 @@ std::optional<Removal> OwedSchema::note_removal(const cql::Statement& statement,
 bool OwedSchema::was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const {
     const std::lock_guard lock(mutex_);
     return emptied_.since(keyspace, table, wall_micros);
+}
+
+std::shared_ptr<void> OwedSchema::delay_removals(SchemaObject table, std::int64_t written_at) {
+    const std::lock_guard lock(mutex_);
+    const auto replay = replays_.emplace(replays_.end(), std::move(table), written_at);
+    const auto end_replay = [replay](OwedSchema* self) {
+        const std::lock_guard ending(self->mutex_);
+        self->replays_.erase(replay);
+    };
+    return {this, end_replay};
+}
+
+bool OwedSchema::is_delayed(const Removal& removal) const {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::any_of(replays_, [&](const auto& replay) {
+        const auto& [table, written_at] = replay;
+        return written_at <= removal.at && table.meets(removal.object);
+    });
 }
 
 std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope) const {

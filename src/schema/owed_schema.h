@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -80,8 +81,9 @@ class OwedSchema {
         Announcement(OwedSchema& owed, const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
         ~Announcement();
         Announcement(const Announcement&) = delete;
-        /// Makes was_emptied_since() know of the statement after a restart. A disk error is logged.
-        Task<void> store() const;
+        /// If the statement removes data, this waits for the replays of older writes, and stores its time for the next
+        /// process. A disk error is logged.
+        Task<void> prepare() const;
 
       private:
         OwedSchema& owed_;
@@ -125,8 +127,12 @@ class OwedSchema {
     bool is_changing(std::string_view keyspace, std::string_view table) const;
     /// Whether a TRUNCATE or a change that removes data of the table began at or after that time. See EmptiedTables.
     bool was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const;
+    /// Makes such a statement wait until the result is destroyed. A replay to a primary calls this before
+    /// was_emptied_since(), so that its write cannot arrive after the statement.
+    std::shared_ptr<void> delay_removals(SchemaObject table, std::int64_t written_at);
 
   private:
+    bool is_delayed(const Removal& removal) const;
     void tell(const Status& how) const;
     /// Returns the pending change that has the same origin.
     std::optional<OwedSchemaChange> find_same(const OwedSchemaChange& change) const;
@@ -142,6 +148,7 @@ class OwedSchema {
     std::vector<OwedSchemaChange> changes_;
     std::list<SchemaObject> announced_;
     EmptiedTables emptied_;
+    std::list<std::pair<SchemaObject, std::int64_t>> replays_;  ///< see delay_removals()
     std::uint64_t last_ = 0;
     bool is_loaded_ = false;
     std::function<void()> listener_;

@@ -5,6 +5,17 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_truncate_waits_for_a_replay_to_the_primary": (
+        1179893,
+        "distance small_quota counters statics shared_tables reads_over_tenants",
+        "create_first:397684 state_backup:784360 rollout:266172 wait:265693 wait:334549 state_restore:180249 "
+        "link_outage:188330 large_values:350634 truncate:332407",
+    ),
+    "a_copy_after_a_crash_proves_nothing": (
+        1173739,
+        "batches concurrent_clients",
+        "create_first:551780 create:694849 follow_advice:836822 proxy_killed:948998 proxy_killed:371752",
+    ),
     "a_restart_remembers_a_truncate": (
         145,
         "key_only_tables",

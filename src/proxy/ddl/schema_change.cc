@@ -314,7 +314,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     auto& owed = *shard->context().owed_schema;
     auto change = work.note();
     const schema::OwedSchema::Announcement announcement(owed, *work.statement, work.keyspace, change.at);
-    co_await announcement.store();
+    co_await announcement.prepare();
     if (work.wanted_there) change = co_await owed.begin(std::move(change));
     const bool in_passing = reply.has_value();
     if (!in_passing) reply = co_await work.ask();

@@ -62,7 +62,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
     auto& owed_schema = *shard->context().owed_schema;
     const schema::OwedSchema::Announcement announcement(owed_schema, statement, keyspace,
                                                         Shard::here().clock().wall_micros());
-    co_await announcement.store();
+    co_await announcement.prepare();
     schema::OwedSchemaChange change;
     if (shadowed) {
         // Should we end before the orders below are on disk, the next process gives them.

@@ -526,6 +526,16 @@ bool Replayer::State::is_overtaken(const OwedStatement& statement, std::int64_t 
     });
 }
 
+std::optional<std::vector<std::shared_ptr<void>>> Replayer::State::delay_removals(const OwedStatement& statement,
+                                                                                  std::int64_t appended_at) const {
+    std::vector<std::shared_ptr<void>> delays;
+    for (const auto& row : statement.rows) {
+        if (options.delay_removals) delays.push_back(options.delay_removals(row, appended_at));
+    }
+    if (is_overtaken(statement, appended_at)) return std::nullopt;
+    return delays;
+}
+
 bool Replayer::State::is_for_primary(const Job& job) const {
     const auto scope = options.scope_of ? options.scope_of(job.scope) : std::nullopt;
     return scope && scope->primary == static_cast<routing::Side>(options.stream);
@@ -584,7 +594,8 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
                   "the logged batch is older than gc_grace_seconds, so a replay could restore deleted data");
         co_return Outcome::set_aside;
     }
-    if (is_overtaken(*batch, job->appended_at)) {
+    const auto delay = delay_removals(*batch, job->appended_at);
+    if (!delay) {
         const auto outcome = co_await resync_rows(job, batch);
         if (outcome == Outcome::settled) journal.discard(job->entries.front());
         co_return outcome;
@@ -673,11 +684,14 @@ Task<Outcome> Replayer::State::send_to_lists(const Job* job) {
 /// To the primary first: until it is known to have the write, an order for its rows would delete them on the shadow.
 Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement* statement) {
     // An expired value would show on the primary for a second.
-    if (is_overtaken(*statement, job->appended_at) || has_expired(*statement, job->appended_at, other.schema())) {
+    const bool is_expired = has_expired(*statement, job->appended_at, other.schema());
+    auto delay = is_expired ? std::nullopt : delay_removals(*statement, job->appended_at);
+    if (!delay) {
         const auto outcome = co_await resync_rows(job, statement);
         co_return outcome;
     }
     auto sent = co_await send(&other, statement, job->appended_at);
+    delay.reset();
     if (sent) {
         sent = co_await send(&owed, statement, job->appended_at);
         const auto outcome = co_await after_sending(job, statement, std::move(sent));

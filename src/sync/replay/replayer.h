@@ -79,6 +79,8 @@ struct ReplayOptions {
     /// unknown outcome is then not sent again, since it could bring removed data back. May be empty.
     std::function<bool(const std::string& keyspace, const std::string& table, std::int64_t appended_at)>
         was_emptied_since;
+    /// Such a statement waits until the result is destroyed. May be empty.
+    std::function<std::shared_ptr<void>(const OwedResync& rows, std::int64_t appended_at)> delay_removals;
     /// Nothing: the scope is gone, its entries are forgotten.
     std::function<std::optional<ReplayScope>(routing::ScopeId)> scope_of;
     /// While this holds, the entries of the scope belong to the Promoter. May be empty.

@@ -252,6 +252,9 @@ struct Replayer::State {
     bool stands_for_missing_write(const Job& job);
     /// See ReplayOptions::was_emptied_since.
     bool is_overtaken(const OwedStatement& statement, std::int64_t appended_at) const;
+    /// Keeps a statement for a primary from being overtaken while the result lives. Nothing if it is overtaken already.
+    std::optional<std::vector<std::shared_ptr<void>>> delay_removals(const OwedStatement& statement,
+                                                                     std::int64_t appended_at) const;
     Task<Status> send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at);
     Task<Status> send_without_elements(const Job* job, const Job::ToLists* write, ListTimes* times);
     Task<Outcome> replace_by_resync(const Job* job, const OwedStatement* statement);

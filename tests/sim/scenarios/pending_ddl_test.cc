@@ -51,7 +51,6 @@ void truncate_over_a_pending_write(Scenario& scenario) {
     Dice dice(1);
     EXPECT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
     EXPECT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
-    std::this_thread::sleep_for(Seconds(5));  // A replay that began before the TRUNCATE has failed.
     source.heal();
 }
 
