@@ -192,7 +192,7 @@ Task<void> Exchange::run_split(Exchange* self) {
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     auto running = run(&request);
     const auto response = co_await std::move(running);
-    if (request.starts_over) {
+    if (request.starts_over && !self->response_.is_answered()) {
         self->flags_.is_split = false;
         self->gates_.leave();
         self->start();

@@ -42,6 +42,8 @@ class ScopeGate {
     bool is_held() const { return held_; }
     bool is_paused() const { return paused_; }
     bool is_closed() const { return held_ || paused_; }
+    /// Whether a switch, a failover or a repair waits for requests in flight.
+    bool is_draining() const { return is_closed() || settling_; }
     /// Whether this request has to wait here.
     bool stops(const Waiter& request) const {
         return is_closed() || (!places_.empty() && writes_to_place(request, false));

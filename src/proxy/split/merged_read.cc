@@ -23,7 +23,7 @@ namespace {
 constexpr std::uint64_t kMinFetchRows = 64;
 constexpr std::uint64_t kMaxFetchRows = 5000;
 constexpr std::string_view kInvalidPagingState = "Invalid value for the paging state";
-constexpr Nanos kReplayPollInterval = Millis(5);
+constexpr Nanos kReplayPollInterval = Millis(2);
 
 const PlanPart& read_part(const SplitRequest& request) {
     return request.pieces.front().plan->parts.front();
@@ -57,6 +57,9 @@ std::string read_refusal(const SplitRequest& request, std::string_view why) {
 
 /// Waits until `side` has every acknowledged write of the read's scopes. Returns false if it does not get them in time,
 /// or if it is a shadow that is not proven whole.
+///
+/// A resync waits for the requests that were in flight before it. So the read sees no part of a newer resync, but has
+/// to start over to let an older one run.
 Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto& clock = Shard::here().clock();
     const auto started = clock.wall_micros();
@@ -64,13 +67,17 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto& options = request->shard.options();
     const bool is_up = request->shard.context().cluster(side).is_connected();
     const auto patience = std::max<Nanos>(options.shadow_timeout, is_up ? options.request_timeout / 2 : Nanos(0));
-    const auto by = Deadline::in(clock, patience).or_sooner(request->by);
+    const auto arrived = request->by.at - options.request_timeout;
+    const auto by = Deadline{arrived + patience}.or_sooner(request->by);
     if (INJECT("proxy.read_unproven_shadow")) co_return true;
     const auto routes = read_routes(*request);
+    const auto is_awaited = [request](const routing::Route& route) {
+        return request->shard.gate(route.scope).is_draining() && !INJECT("proxy.read_blocks_resync");
+    };
     for (const auto& route : routes) {
         if (routing::primary_of(route.phase) == side) continue;
         if (!routing::waits_for_shadow(route.phase) || lacks_schema_change(*request, side)) co_return false;
-        for (;;) {
+        for (bool has_waited = false;; has_waited = true) {
             if (!request->shard.context().whole_shadows->contains(route.scope)) co_return false;
             const auto pending =
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
@@ -78,8 +85,7 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
             const bool are_all_newer = pending.oldest_appended_at > started && pending.tagged(sync::tag::kRange) == 0;
             if (pending.entries == 0 || are_all_newer) break;
             if (by.passed(clock.now())) co_return false;
-            // A switch waits for this read, and the replay may wait for that switch.
-            request->starts_over = request->shard.gate(route.scope).is_held();
+            request->starts_over = has_waited && std::ranges::any_of(routes, is_awaited);
             if (request->starts_over) co_return false;
             co_await sleep(kReplayPollInterval);
         }

@@ -357,6 +357,22 @@ TEST(Authority, ABackdatedWriteRevivesNoRowOnTheShadow) {
     });
 }
 
+TEST(Authority, AReadOfAShadowLetsTheResyncRunThatItWaitsFor) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::target_primary);
+        Client client(scenario.deployment().contact_points());
+        const Request sum{"SELECT sum(n) FROM shop.orders"};
+        for (int round = 0; round < 5; ++round) {
+            scenario.write("acme");
+            const auto began = elapsed();
+            const auto result = client.execute(sum);
+            ASSERT_TRUE(result) << result.error().what;
+            EXPECT_LT(elapsed() - began, Millis(200));
+        }
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Authority, ATenantWithACellFromTheFutureMovesAgainAfterACleanup) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
