@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_shadow_with_a_pending_schema_change_is_behind": (
+        1188061,
+        "distance prefixes counters shared_tables conditions",
+        "create_first:739872 run:79868 link_reset:630627 replace_column:705046",
+    ),
     "a_truncate_waits_for_a_replay_to_the_primary": (
         1179893,
         "distance small_quota counters statics shared_tables reads_over_tenants",

@@ -38,7 +38,7 @@ struct HealthFacts {
     bool awaits_journal = false;
     bool is_deposed = false;            ///< this proxy may no longer lead its fleet
     std::string missing_table = {};     ///< one of the migration that the shadow lacks
-    bool awaits_table = false;          ///< the shadow gets one by a pending schema change
+    bool awaits_table = false;          ///< a schema change of one is pending for the shadow
     std::uint64_t soaking_rollout = 0;  ///< the id of the rollout that watches it, or 0
 };
 

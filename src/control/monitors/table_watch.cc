@@ -72,20 +72,22 @@ void TableWatch::end_proofs(const TableName& name, const TableRecord& before, co
 
 TableWatch::Missing TableWatch::missing(const Migration& migration) const {
     const auto shadow = routing::other(routing::primary_of(migration.phase));
-    Missing found;
+    const auto lacks_change = [&](const routing::ClosedTable& closed) {
+        if (closed.rows != routing::ClosedTable::rows_on(shadow) || !closed.indexed_column.empty()) return false;
+        if (closed.table.empty()) return migration.scope.covers_keyspace(closed.keyspace);
+        const auto* table = table_on(routing::other(shadow), schemas_, {closed.keyspace, closed.table});
+        return table && !table->is_view && migration.scope.moves(*table, columns_);
+    };
     for (const auto* table : missing_[static_cast<std::size_t>(shadow)]) {
         if (!migration.scope.moves(*table, columns_)) continue;
         const auto awaits_change = [&](const routing::ClosedTable& closed) {
             return closed.rows == routing::ClosedTable::rows_on(shadow) && closed.keyspace == table->keyspace &&
                    (closed.table.empty() || closed.table == table->name);
         };
-        if (std::ranges::any_of(book_.service.unready, awaits_change)) {
-            found.is_pending = true;
-        } else if (!is_changing_ || !is_changing_({table->keyspace, table->name})) {
-            return {table->cql_name()};
-        }
+        if (std::ranges::any_of(book_.service.unready, awaits_change)) continue;
+        if (!is_changing_ || !is_changing_({table->keyspace, table->name})) return {table->cql_name()};
     }
-    return found;
+    return {{}, std::ranges::any_of(book_.service.unready, lacks_change) && !INJECT("control.in_step_without_ddl")};
 }
 
 }  // namespace penumbra::control

@@ -26,7 +26,7 @@ class TableWatch {
     const std::vector<routing::ClosedTable>& disputed() const { return disputed_; }
     struct Missing {
         std::string table;        ///< one that no change will bring, or an empty text
-        bool is_pending = false;  ///< a pending schema change will bring one
+        bool is_pending = false;  ///< a pending schema change will create, alter or truncate a table
     };
     /// The tables of the migration that its primary has and its shadow lacks.
     Missing missing(const Migration& migration) const;
