@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_resync_after_a_crash_copies_no_half_of_a_write": (
+        1181945,
+        "distance key_only_tables collections statics conditions concurrent_clients",
+        "create_first:862246 run:793887 create_table:702929 create:728190 run:889302 proxy_killed:936981",
+    ),
     "a_shadow_with_a_pending_schema_change_is_behind": (
         1188061,
         "distance prefixes counters shared_tables conditions",

@@ -22,6 +22,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.source_known_until = source_known_until(migration);
     scope.switched_at = migration.sync.switched_at;
     scope.has_unexplained_values = has_unexplained_values(migration.sync);
+    scope.crashed_at = migration.sync.writer_died_at;
 }
 
 }  // namespace
@@ -117,7 +118,8 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
 
 void Book::change(Migration& migration, const Event& event, WallMicros at) {
     const auto proof = [&phase = migration.phase, &sync = migration.sync] {
-        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync));
+        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync),
+                          sync.writer_died_at);
     };
     const auto before = proof();
     control::apply(migration, event, at);

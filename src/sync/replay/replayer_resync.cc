@@ -124,6 +124,18 @@ Task<void> Replayer::State::mark_half_done(const Job* job, const OwedResync* ord
         log.warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});
 }
 
+Task<void> Replayer::State::follow_with_partition(routing::ScopeId scope, std::int64_t crashed_at,
+                                                  const OwedResync* row) {
+    constexpr std::size_t kMaxRemembered = 20'000;
+    if (crashed_at == 0 || row->clustering.empty() || INJECT("sync.copy_half_a_crashed_write")) co_return;
+    if (followed_partitions.size() >= kMaxRemembered) followed_partitions.clear();
+    const OwedResync partition{row->keyspace, row->table, row->partition_key};
+    if (!followed_partitions.emplace(scope, crashed_at, partition).second) co_return;
+    const auto appended = co_await append_resync(&journal, options.stream, scope.value(), partition);
+    // With a full journal, the next row or the verify after the crash repairs the partition.
+    if (!appended) followed_partitions.erase({scope, crashed_at, partition});
+}
+
 bool Replayer::State::has_statements(routing::ScopeId scope) const {
     const auto pending = journal.owed_of(options.stream, scope.value());
     return pending.on_disk > pending.tagged(tag::kResync);
@@ -409,6 +421,8 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     const bool refused =
         done ? done.value().refused > 0 : !is_stopping(done.error()) && classify(done.error()) != Failure::passing;
     if (!refused && !counts && one.is_half_done()) co_await mark_half_done(job, order);
+    if (!counts && (one.is_half_done() || (done && done.value().statements > 0)))
+        co_await follow_with_partition(job->scope, scope->crashed_at, order);
     if (refused) {
         // Perhaps only in the words of a table that has changed meanwhile.
         auto seen_now = co_await Schemas::anew(other, owed);

@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -292,6 +293,10 @@ struct Replayer::State {
     /// An interrupted resync may leave a part of a failed write on the shadow. This appends an entry that keeps the
     /// rows at risk until a resync has finished.
     Task<void> mark_half_done(const Job* job, const OwedResync* order);
+    /// A crash can leave a write of several rows on one cluster, and the resync of one row then copies a part of it.
+    /// So its partition is resynced too, once for each crash.
+    Task<void> follow_with_partition(routing::ScopeId scope, std::int64_t crashed_at, const OwedResync* row);
+    std::set<std::tuple<routing::ScopeId, std::int64_t, OwedResync>> followed_partitions;
     Outcome judge(const Job& job, const Error& error);
     bool fails_while_others_are_taken(const Job& job, const Error& error);
     /// A resync of a table that is not the same on both clusters: a schema change may be on its way.
