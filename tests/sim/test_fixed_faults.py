@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "the_older_of_two_rests_owns_their_common_tables": (
+        1186374,
+        "key_only_tables",
+        "create_first:999305 rollout:841929 edit:836263 create:692294",
+    ),
     "a_resync_after_a_crash_copies_no_half_of_a_write": (
         1181945,
         "distance key_only_tables collections statics conditions concurrent_clients",

@@ -55,6 +55,14 @@ std::optional<View> View::fetch(Deployment& deployment) {
     for (const auto& migration : cli::list(*overview, "migrations")) view.migrations.push_back(migration_of(migration));
     // The names are numbered in the order of creation.
     std::ranges::sort(view.migrations, {}, [](const auto& one) { return std::pair(one.name.size(), one.name); });
+    // The name that a rollout gives to the rest has no number, and the older of two rests owns their common tables.
+    if (std::ranges::count(view.migrations, true, &MigrationView::is_rest) > 1) {
+        const auto by_age = deployment.get("/v1/migrations");
+        if (!by_age) return std::nullopt;
+        Words names;
+        for (const auto& migration : cli::list(*by_age, "migrations")) names.push_back(cli::text(migration, "name"));
+        std::ranges::sort(view.migrations, {}, [&](const auto& one) { return std::ranges::find(names, one.name); });
+    }
     for (const auto& rollout : cli::list(*overview, "rollouts"))
         view.rollouts.push_back({cli::text(rollout, "id"), cli::text(rollout, "state")});
     view.cluster_states = {cli::text(*overview, "status/clusters/source/state"),
