@@ -216,9 +216,15 @@ void Round::finish_move(const std::string& name) {
         // A tombstone from the future hides a write on one cluster only, which looks like a fault of its statement.
         if (!future.empty() && last_answer.find("store different rows") != std::string::npos) return;
         if (count == kMostAdvice || repeats > kMostRepeats) {
-            // A shadow that missed the TRUNCATE keeps such a cell until the operator deletes it at its timestamp.
+            // A shadow that missed a TRUNCATE, or alone applied a failed write, keeps such a cell until the operator
+            // deletes it at its timestamp.
+            const bool names_remedy = last_answer.find("only the shadow has a cell") != std::string::npos;
+            const auto has_cell_alone = [&](const Partition* partition) {
+                return is_own(partition) && (world_.application.with_truncated_future_cells.contains(partition) ||
+                                             (names_remedy && partition->has_unknown_write()));
+            };
             if (migration.sync != "in_step" &&
-                std::ranges::any_of(world_.application.with_truncated_future_cells, is_own))
+                std::ranges::any_of(world_.application.with_future_cells, has_cell_alone))
                 return;
             const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
                                           migration.sync, migration.next_command, one_line(last_answer));
