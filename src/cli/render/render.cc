@@ -123,6 +123,7 @@ std::string render_samples(const json::value& job) {
 
 std::string render_newer_advice(const json::value& job) {
     if (count(job, "result/newer_on_shadow") == 0 || differences_left(job) == 0) return {};
+    if (count(job, "result/rejected") > 0) return {};  // the refusal names its own remedy
     return fmt::format(
         "Some values are newer on the shadow: a writer bypassed Penumbra, or a write was lost in a crash.\n"
         "--repair leaves them. `penumbra verify {0} --discard-newer` moves them to the undo log, and\n"

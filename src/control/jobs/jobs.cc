@@ -32,6 +32,14 @@ std::string why_incomplete(const JobRecord& record) {
                        on_source ? unread->source : unread->target, others);
 }
 
+/// Why a repair could not write some values. It names no key, because the status and the log show it.
+std::string refusal_of(const sync::Report& report) {
+    if (report.refused == 0) return {};
+    const auto first = std::ranges::find(report.samples, sync::DifferenceKind::refused, &sync::Difference::kind);
+    if (first == report.samples.end()) return fmt::format("the last repair could not write {} values", report.refused);
+    return fmt::format("the last repair could not write to {}: {}{}", first->table, first->source, first->target);
+}
+
 bool is_complete_result(JobKind kind, const Result<sync::Report>& result) {
     return result && (kind == JobKind::verify || (result.value().unread == 0 && result.value().refused == 0));
 }
@@ -80,8 +88,14 @@ std::optional<Event> event_of(const JobRecord& record) {
     const auto state = !is_done ? VerifyState::failed : left == 0 ? VerifyState::clean : VerifyState::differences;
     const bool is_only_unread = report.unread > 0 && report.repaired >= report.differences;
     auto error = is_only_unread ? why_incomplete(record) : record.error;
-    return event::VerifyEnded{
-        state, report.rows, left, std::move(error), record.repair, report.newer_on_shadow, report.skips_shadow_table};
+    return event::VerifyEnded{.state = state,
+                              .rows = report.rows,
+                              .differences = left,
+                              .error = std::move(error),
+                              .repaired = record.repair,
+                              .newer_on_shadow = report.newer_on_shadow,
+                              .skips_shadow_table = report.skips_shadow_table,
+                              .refusal = refusal_of(report)};
 }
 
 }  // namespace

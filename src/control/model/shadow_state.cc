@@ -84,10 +84,13 @@ class Transition {
         if (verify_.state != VerifyState::running) return;
         verify_ = {job.state, job.rows, job.differences, verify_.started_at, now_, verify_.outdated, job.error};
         sync_.repair_has_run = job.repaired;
+        // No flag of a repair removes a refusal, so the operator has to see the refusal first.
         sync_.has_newer_values = job.state == VerifyState::differences && job.newer_on_shadow > 0 &&
-                                 (job.repaired || job.newer_on_shadow >= job.differences);
+                                 job.refusal.empty() && (job.repaired || job.newer_on_shadow >= job.differences);
         if (!is_shadowed()) return;
-        if (job.state == VerifyState::differences && !job.error.empty()) {
+        if (job.state == VerifyState::differences && !job.refusal.empty()) {
+            see_differences(job.refusal);
+        } else if (job.state == VerifyState::differences && !job.error.empty()) {
             see_differences("the last verify could not read all rows");
         } else if (job.state == VerifyState::differences) {
             see_differences(

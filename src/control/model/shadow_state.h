@@ -71,6 +71,7 @@ struct VerifyEnded {
     bool repaired = false;
     std::uint64_t newer_on_shadow = 0;  ///< of the differences that it found
     bool skips_shadow_table = false;    ///< the primary lacks a table, so its rows were not compared
+    std::string refusal = {};           ///< why the repair could not write some values
 };
 
 /// A sample or the continuous verify has found differences.
