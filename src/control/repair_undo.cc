@@ -152,7 +152,9 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
 }
 
 Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry) {
-    const auto written_at = entry->timestamp.value_or(0);
+    // A timestamp from the future does not tell when its value was written.
+    const bool is_postdated = entry->timestamp > entry->saved_at && !INJECT("control.undo_postdated");
+    const auto written_at = is_postdated ? 0 : entry->timestamp.value_or(0);
     if (changes_.was_emptied_since(entry->keyspace, entry->table, written_at)) co_return true;
     const sync::SelectOnNode select = [primary](std::string text, std::vector<cql::Cell> values) {
         cluster::QueryOptions options;

@@ -365,8 +365,12 @@ Task<Outcome> Replayer::State::resync(const Job* job, const OwedResync* order, L
     if (counts) work.read_consistency = cql::Consistency::all;
     const bool may_have_failed =
         work.evidence.undo && (may_be_failed_write(job->work, job->tags) || has_unacknowledged(*job));
-    work.includes_pending = [this, job, counts, may_have_failed](const OwedResync& partition) {
-        return may_have_failed || (counts && lookup.has_effects(job->scope, partition));
+    // A TRUNCATE also removes values with a later timestamp, and reaches a shadow that missed it as this resync.
+    const bool may_be_truncate = order->partition_key.empty() && !order->range && options.was_emptied_since &&
+                                 options.was_emptied_since(order->keyspace, order->table, 0) &&
+                                 !INJECT("sync.undo_truncate");
+    work.includes_pending = [this, job, counts, may_have_failed, may_be_truncate](const OwedResync& partition) {
+        return may_have_failed || may_be_truncate || (counts && lookup.has_effects(job->scope, partition));
     };
     bool has_undecided = false;
     work.is_undecided = [&](const OwedResync& partition) {

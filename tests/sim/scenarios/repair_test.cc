@@ -89,6 +89,69 @@ TEST(Repair, AResyncLeavesNoTombstoneInTheFuture) {
     });
 }
 
+Mutation postdated_update(Micros timestamp) {
+    return {fmt::format("UPDATE shop.orders USING TIMESTAMP {} SET n = 1 WHERE tenant_id = ? AND id = {}",
+                        timestamp.count(), kRows)};
+}
+
+/// Only the target has a cell of tomorrow. A repair saves it for undo, and refuses to delete it.
+CommandResult repair_a_future_cell(Scenario& scenario) {
+    scenario.begin("acme", Phase::shadow_sync);
+    auto& world = scenario.world();
+    world.write_directly(Side::target, scenario.partition("acme"), postdated_update(kEpoch + std::chrono::hours(24)));
+    return world.command({"verify", "acme", "--discard-newer"});
+}
+
+TEST(Repair, TheStatusNamesTheRemedyOfARefusedRepair) {
+    Scenario::play({}, [](Scenario& scenario) {
+        using ::testing::HasSubstr;
+        auto& world = scenario.world();
+        const auto repair = repair_a_future_cell(scenario);
+        EXPECT_EQ(repair.status, 1);
+        EXPECT_THAT(repair.output + repair.errors, ::testing::Not(HasSubstr("--discard-newer")));
+        const auto tomorrow = fmt::format("USING TIMESTAMP {}", (kEpoch + std::chrono::hours(24)) / Micros(1));
+        EXPECT_THAT(world.command({"migration", "show", "acme"}).output, HasSubstr(tomorrow));
+        EXPECT_EQ(scenario.migration("acme").next_command, "penumbra verify acme --repair");
+
+        acknowledge(world, scenario.partition("acme"),
+                    {fmt::format("DELETE n FROM shop.orders {} WHERE tenant_id = ? AND id = {}", tomorrow, kRows)});
+        follow_advice(world, scenario.migration("acme"));
+        EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+void expect_undo_restores_no_row(Scenario& scenario) {
+    auto& world = scenario.world();
+    ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("SET n = 1"));
+    succeed(world, {"undo", "restore", "acme", "--all"});
+    EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).empty());
+}
+
+TEST(Repair, UndoRestoresNoFutureCellOverATruncate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        repair_a_future_cell(scenario);
+        ASSERT_TRUE(scenario.world().session.change_schema(scenario.partition("acme").table(), "TRUNCATE shop.orders"));
+        await_replay(scenario);
+        expect_undo_restores_no_row(scenario);
+    });
+}
+
+TEST(Repair, UndoRestoresNoCellOfAFastClockThatATruncateRemoved) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        acknowledge(world, partition, postdated_update(Micros(Clock::system().wall_micros()) + Seconds(20)));
+        scenario.set_links(Side::target, network::cut);
+        ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
+        std::this_thread::sleep_for(Seconds(21));  // The resync sees a timestamp in the past.
+        scenario.set_links(Side::target, network::open);
+        await_replay(scenario);
+        expect_undo_restores_no_row(scenario);
+    });
+}
+
 TEST(Repair, ARetryOutlivesACrash) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& deployment = scenario.deployment();
