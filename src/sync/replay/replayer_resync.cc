@@ -132,8 +132,13 @@ Task<void> Replayer::State::follow_with_partition(routing::ScopeId scope, std::i
     const OwedResync partition{row->keyspace, row->table, row->partition_key};
     if (!followed_partitions.emplace(scope, crashed_at, partition).second) co_return;
     const auto appended = co_await append_resync(&journal, options.stream, scope.value(), partition);
-    // With a full journal, the next row or the verify after the crash repairs the partition.
-    if (!appended) followed_partitions.erase({scope, crashed_at, partition});
+    if (appended) co_return;
+    followed_partitions.erase({scope, crashed_at, partition});
+    std::uint64_t dropped = 0;
+    if (refusal_limit.pass(Shard::here().now(), dropped)) {
+        log.warn("cannot request the resync of a partition; the verify after the crash repairs it",
+                 {kv("error", appended.error()), kv("dropped", dropped)});
+    }
 }
 
 bool Replayer::State::has_statements(routing::ScopeId scope) const {
