@@ -5,6 +5,18 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "undo_restores_no_future_cell_over_a_truncate": (
+        1198949,
+        "counters shared_tables future_timestamps",
+        "create_first:810628 follow_advice:945352 verify:745842 rollout:4277 link_outage:818379 "
+        "cluster_killed:576078 truncate:438556 writes_fail:94157 undo_restore:60851",
+    ),
+    "the_operator_confirms_the_rest_beside_that_of_a_rollout": (
+        1198242,
+        "fleet uuid_tenants shared_tables conditions concurrent_clients",
+        "create_first:834481 rollout:447685 wait:931536 cancel:126245 delete:116124 etcd_flaky:486257 "
+        "create_first:913420 run:280488 rollout:437535 state_backup:219204 edit:460271 state_restore:943784",
+    ),
     "the_older_of_two_rests_owns_their_common_tables": (
         1186374,
         "key_only_tables",

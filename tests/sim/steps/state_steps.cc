@@ -108,9 +108,10 @@ void confirm_phases(World& world, View before) {
     // The target may have rows of a cancelled migration, so Penumbra cannot tell by itself that no others have moved.
     std::this_thread::sleep_for(Seconds(4));
     if (world.command({"check"}).output.find("--rest") == std::string::npos) return;
-    if (!world.command({"migration", "create", "others", "--rest"}).succeeded()) return;
-    confirm(world, "others", routing::Phase::source_only);
-    insist(world, {"migration", "delete", "others"});
+    // A rollout may have taken the name `others`.
+    if (!world.command({"migration", "create", "unmoved", "--rest"}).succeeded()) return;
+    confirm(world, "unmoved", routing::Phase::source_only);
+    insist(world, {"migration", "delete", "unmoved"});
 }
 
 void lose_all_and_restore(World& world, Dice& dice) {
