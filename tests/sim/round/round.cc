@@ -1,11 +1,13 @@
 #include "sim/round/round.h"
 
 #include <algorithm>
+#include <set>
 #include <thread>
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
+#include "cql/types/scalars.h"
 #include "sim/application/mutations.h"
 #include "sim/os/simulation.h"
 
@@ -35,6 +37,35 @@ const Step* draw_step(World& world, const std::vector<const Step*>& enabled, Dic
         const bool is_hopeless = step->wants_both_clusters && !world.view.are_both_up() && dice.percent(80);
         if (!is_hopeless && step->is_possible(world)) return step;
     }
+}
+
+/// The timestamps of the partition's postdated cells on one cluster.
+std::set<std::int64_t> future_timestamps(World& world, routing::Side side, const Partition& partition) {
+    const auto& table = partition.table();
+    const auto result = world.site(side).cluster().read(
+        partition.bind(fmt::format("SELECT writetime(n) FROM {} WHERE {}", table.full_name(), table.where())));
+    std::set<std::int64_t> timestamps;
+    if (!result) return timestamps;  // The table is gone.
+    for (const auto& row : result.value().rows) {
+        const auto cell = cql::view_of(row.front());
+        const auto timestamp = cell.has_value() ? cql::decode_bigint(cell.bytes()).value() : 0;
+        if (Micros(timestamp) > kEpoch + std::chrono::hours(24)) timestamps.insert(timestamp);
+    }
+    return timestamps;
+}
+
+/// A shadow that missed a TRUNCATE, or alone applied a failed write, keeps a cell from the future until the operator
+/// deletes it at its timestamp. `names_remedy` is whether Penumbra has said so.
+bool awaits_future_cell(World& world, const MigrationView& migration, bool names_remedy) {
+    const auto has_cell_alone = [&](const Partition* partition) {
+        const auto* const owner = world.owner_of(*partition);
+        const bool has_cause = world.application.with_truncated_future_cells.contains(partition) ||
+                               (names_remedy && partition->has_unknown_write());
+        return owner && owner->name == migration.name && has_cause &&
+               !std::ranges::includes(future_timestamps(world, migration.primary(), *partition),
+                                      future_timestamps(world, other(migration.primary()), *partition));
+    };
+    return migration.sync != "in_step" && std::ranges::any_of(world.application.with_future_cells, has_cell_alone);
 }
 
 }  // namespace
@@ -198,6 +229,7 @@ void Round::finish_move(const std::string& name) {
     if (const auto own = world_.partitions_of(name); own.empty() || !std::ranges::all_of(own, exists)) return;
     std::string last_advice;
     std::string last_answer;
+    bool names_remedy = false;
     for (int count = 0, repeats = 0; !has_failed(); ++count) {
         const auto* const found = world_.view.find(name);
         if (!found || found->phase == routing::Phase::target_only) return;
@@ -215,17 +247,9 @@ void Round::finish_move(const std::string& name) {
         if (has_future_cells && last_answer.find("Switch after that time") != std::string::npos) return;
         // A tombstone from the future hides a write on one cluster only, which looks like a fault of its statement.
         if (!future.empty() && last_answer.find("store different rows") != std::string::npos) return;
+        names_remedy |= last_answer.find("only the shadow has a cell") != std::string::npos;
         if (count == kMostAdvice || repeats > kMostRepeats) {
-            // A shadow that missed a TRUNCATE, or alone applied a failed write, keeps such a cell until the operator
-            // deletes it at its timestamp.
-            const bool names_remedy = last_answer.find("only the shadow has a cell") != std::string::npos;
-            const auto has_cell_alone = [&](const Partition* partition) {
-                return is_own(partition) && (world_.application.with_truncated_future_cells.contains(partition) ||
-                                             (names_remedy && partition->has_unknown_write()));
-            };
-            if (migration.sync != "in_step" &&
-                std::ranges::any_of(world_.application.with_future_cells, has_cell_alone))
-                return;
+            if (awaits_future_cell(world_, migration, names_remedy)) return;
             const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
                                           migration.sync, migration.next_command, one_line(last_answer));
             return world_.history.violate({"advice_ends_nowhere", text});
