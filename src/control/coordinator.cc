@@ -17,7 +17,7 @@ Coordinator::Coordinator(CoordinatorOptions options, Surroundings surroundings)
       surroundings_(std::move(surroundings)),
       book_(surroundings_.store),
       jobs_(
-          book_, surroundings_.background, surroundings_.make_mover, options_.tenant_column,
+          book_, tables_, surroundings_.background, surroundings_.make_mover, options_.tenant_column,
           [this] { state_watch_.see_copied(); }, surroundings_.owed, surroundings_.others) {}
 
 Coordinator::~Coordinator() = default;

@@ -157,6 +157,7 @@ class Coordinator {
     Log log_{"control"};
     CommandQueue queue_;
     Book book_;
+    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing};
     Jobs jobs_;
     ReplayScopes replay_scopes_;
     EndedRows ended_rows_;
@@ -164,7 +165,6 @@ class Coordinator {
     AuditLog audit_{book_};
     CleanupLog cleanups_{book_};
     LogLimit flush_log_{Seconds(60)};
-    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing};
     RestartWatch restarts_{book_, surroundings_.source, surroundings_.target};
     RestoreCheck restore_check_{options_, surroundings_, book_};
     RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};

@@ -5,6 +5,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_verify_confirms_no_phase_without_a_renamed_table": (
+        1214076,
+        "",
+        "create_first:279636 run:382491 state_backup:615337 cancel:600973 rename_key:298847 state_restore:501371",
+    ),
     "undo_restores_no_future_cell_over_a_truncate": (
         1198949,
         "counters shared_tables future_timestamps",

@@ -88,9 +88,8 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     co_await when_all(std::move(checks));
     proof_.tables.observe(surroundings_.schemas());
     if (const auto* now = book_.find(migration.id)) migration = *now;
-    for (const auto& table : proof_.tables.disputed()) {
-        if (migration.scope.covers_table(table.keyspace, table.table)) facts.schema_differences.push_back(table.why);
-    }
+    if (auto why = proof_.tables.dispute_of(migration); !why.empty())
+        facts.schema_differences.push_back(std::move(why));
 
     const bool forward = routing::primary_of(move.from) == Side::source;
     const auto from = forward ? surroundings_.source.schema() : surroundings_.target.schema();

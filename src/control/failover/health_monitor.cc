@@ -38,6 +38,7 @@ Health HealthMonitor::of(const Migration& migration) const {
         auto missing = tables_.missing(migration);
         facts.missing_table = std::move(missing.table);
         facts.awaits_table = missing.is_pending;
+        facts.dispute = tables_.dispute_of(migration);
     }
     facts.is_failing_over = replay_.is_failing_over(migration.id);
     if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);

@@ -141,9 +141,11 @@ sync::PaceOrder PaceChange::after(sync::PaceOrder order) const {
     return order;
 }
 
-Jobs::Jobs(Book& book, Shard& background, MakeMover make_mover, routing::TenantColumns tenant_column,
-           std::function<void()> on_copied, OwedWrites& owed, const Others* others)
+Jobs::Jobs(Book& book, const TableWatch& tables, Shard& background, MakeMover make_mover,
+           routing::TenantColumns tenant_column, std::function<void()> on_copied, OwedWrites& owed,
+           const Others* others)
     : book_(book),
+      tables_(tables),
       background_(background),
       make_mover_(std::move(make_mover)),
       tenant_column_(std::move(tenant_column)),
@@ -415,8 +417,16 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     co_return ok();
 }
 
+Status Jobs::check_no_dispute(const JobRecord& job) const {
+    const auto* migration = book_.find(job.scope);
+    if (!migration || job.kind == JobKind::cleanup || INJECT("control.skip_disputed_table")) return ok();
+    if (auto why = tables_.dispute_of(*migration); !why.empty()) return fail(Errc::conflict, std::move(why));
+    return ok();
+}
+
 Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
-    const auto prepared = co_await self->prepare(job, &order);
+    auto prepared = co_await self->prepare(job, &order);
+    if (prepared) prepared = self->check_no_dispute(job->record);
     UniqueFunction<Task<Result<sync::Report>>()> work(
         [job, make = self->make_mover_, order = std::move(order)]() mutable {
             return drive(job, make, std::move(order));
@@ -436,6 +446,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     }
     if (report && report.value().unknown_fate > 0)
         self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.late_window();
+    if (auto checked = self->check_no_dispute(job->record); report && !checked) report = fail(checked.error());
     job->over = true;
     job->wake_flusher.request();
     co_await job->flusher_ended;

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "control/model/others.h"
 #include "control/model/surroundings.h"
+#include "control/monitors/table_watch.h"
 #include "control/store/book.h"
 #include "runtime/gate.h"
 
@@ -52,8 +53,8 @@ std::string to_text(const sync::PaceOrder& order);
 class Jobs {
   public:
     /// `on_copied` is called when a copy has ended, before the job is seen to be done.
-    Jobs(Book& book, Shard& background, MakeMover make_mover, routing::TenantColumns tenant_column,
-         std::function<void()> on_copied, OwedWrites& owed, const Others* others);
+    Jobs(Book& book, const TableWatch& tables, Shard& background, MakeMover make_mover,
+         routing::TenantColumns tenant_column, std::function<void()> on_copied, OwedWrites& owed, const Others* others);
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
@@ -98,6 +99,9 @@ class Jobs {
     Task<Status> prepare(RunningPtr job, MoverOrder* order);
     /// Names the writes outside the journal that could still change the job's rows. Empty if there are none.
     std::string_view awaited_writes(const MoverOrder& order) const;
+    /// A copy or verify selects rows by the tenant column of the present schema. It would skip a disputed table, and
+    /// then prove the shadow whole.
+    Status check_no_dispute(const JobRecord& job) const;
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
     /// Stores the counts, and the checkpoint unless the job is complete.
@@ -110,6 +114,7 @@ class Jobs {
     static JobView view_of(JobRecord ended);
 
     Book& book_;
+    const TableWatch& tables_;
     Shard& background_;
     MakeMover make_mover_;
     routing::TenantColumns tenant_column_;

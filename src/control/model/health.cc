@@ -104,6 +104,9 @@ void Assessment::assess_shadow() {
     } else if (facts_.awaits_journal) {
         health_.unknown_reason = "the journal of a former leader is missing";
         if (!sync_.doubt.empty()) health_.unknown_since = sync_.doubt_since;
+    } else if (!facts_.dispute.empty()) {
+        health_.unknown_reason = facts_.dispute;
+        if (!sync_.doubt.empty()) health_.unknown_since = sync_.doubt_since;
     } else if (!sync_.doubt.empty() && sync_.cause != SyncRecord::Cause::in_flight) {
         health_.unknown_reason = sync_.doubt;
         health_.unknown_since = sync_.doubt_since;
@@ -160,8 +163,8 @@ void Assessment::choose_job() {
         health_.next_job = NextJob::verify;
     }
     health_.starts_next_job &= !facts_.job && !facts_.is_failing_over && facts_.missing_table.empty() &&
-                               !facts_.awaits_table && state_of(primary_) == ClusterState::up &&
-                               state_of(shadow_) == ClusterState::up;
+                               !facts_.awaits_table && facts_.dispute.empty() &&
+                               state_of(primary_) == ClusterState::up && state_of(shadow_) == ClusterState::up;
 }
 
 bool Assessment::report_outage() {

@@ -40,6 +40,7 @@ struct HealthFacts {
     std::string missing_table = {};     ///< one of the migration that the shadow lacks
     bool awaits_table = false;          ///< a schema change of one is pending for the shadow
     std::uint64_t soaking_rollout = 0;  ///< the id of the rollout that watches it, or 0
+    std::string dispute = {};           ///< see TableWatch::dispute_of()
 };
 
 /// A job that a migration requires to be proven whole.

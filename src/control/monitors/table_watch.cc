@@ -70,6 +70,13 @@ void TableWatch::end_proofs(const TableName& name, const TableRecord& before, co
     }
 }
 
+std::string TableWatch::dispute_of(const Migration& migration) const {
+    const auto found = std::ranges::find_if(disputed_, [&](const routing::ClosedTable& table) {
+        return migration.scope.covers_table(table.keyspace, table.table);
+    });
+    return found == disputed_.end() ? std::string() : found->why;
+}
+
 TableWatch::Missing TableWatch::missing(const Migration& migration) const {
     const auto shadow = routing::other(routing::primary_of(migration.phase));
     const auto lacks_change = [&](const routing::ClosedTable& closed) {

@@ -24,6 +24,8 @@ class TableWatch {
 
     /// See disputed_tables().
     const std::vector<routing::ClosedTable>& disputed() const { return disputed_; }
+    /// Why a table of the migration is disputed, with the remedy. Empty if none is.
+    std::string dispute_of(const Migration& migration) const;
     struct Missing {
         std::string table;        ///< one that no change will bring, or an empty text
         bool is_pending = false;  ///< a pending schema change will create, alter or truncate a table

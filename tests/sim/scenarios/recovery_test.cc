@@ -82,6 +82,32 @@ TEST(Recovery, UndoRestoresNothingIntoATableThatWasRecreatedByHand) {
     });
 }
 
+TEST(Recovery, AVerifyConfirmsNoPhaseWithoutARenamedTable) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        take_backup(world);
+        succeed(world, {"cancel", "acme"});
+        auto& partition = scenario.partition("acme");
+        fill(world, partition);
+        const auto rename = [&](const char* columns) {
+            for (const auto side : routing::kSides)
+                world.site(side).execute(std::string("ALTER TABLE shop.orders RENAME ") + columns);
+        };
+        rename("tenant_id TO customer");
+        restore_on_new_disk(world);
+        const auto verify = world.command({"verify", "acme"});
+        EXPECT_THAT(verify.output + verify.errors, HasSubstr("Rename the column back"));
+        EXPECT_TRUE(scenario.migration("acme").is_unconfirmed());
+
+        rename("customer TO tenant_id");
+        std::this_thread::sleep_for(Seconds(5));
+        scenario.expect_right_or_refused();
+        succeed(world, {"switch", "acme", "--to", "source_only", "--force", "--reason", "restored"});
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Recovery, NoViewIsDeferredWhileAPhaseIsUnconfirmed) {
     Scenario::play({"views", "deferred_indexes"}, [](Scenario& scenario) {
         auto& world = scenario.world();
