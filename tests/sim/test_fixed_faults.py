@@ -5,6 +5,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_copy_after_a_restart_ends_the_proof": (
+        1222732,
+        "from_5_0 collections conditions batches concurrent_clients",
+        "create_first:140292 run:964469 run:488688 writes_fail:341865 writes_fail:14675 add_or_drop_column:371461 "
+        "proxy_restart:235873 copy:226209",
+    ),
     "a_verify_confirms_no_phase_without_a_renamed_table": (
         1214076,
         "",

@@ -61,6 +61,7 @@ class Transition {
         copy_ = {CopyState::running, job.rows, std::nullopt, job.resumes ? copy_.outdated : std::string()};
         // The counts of unknown outcomes end with the process or the job that had them.
         if (job.resumes && !sync_.proven_at) doubt("the copy was interrupted", Cause::other);
+        doubt_copy_after_crash();
     }
 
     void operator()(const event::CopyEnded& job) {
@@ -119,6 +120,7 @@ class Transition {
     void operator()(const event::WriterDied& death) {
         doubt(death.why, Cause::in_flight);
         if (is_shadowed()) sync_.writer_died_at = now_;
+        doubt_copy_after_crash();
     }
 
     void operator()(const event::JournalLost& /*loss*/) {
@@ -228,6 +230,14 @@ class Transition {
         }
         if (lacks_proof()) sync_.proven_at.reset();
         outdate_verify(why);
+    }
+
+    /// A proof survives a write that only the primary has. A copy would bring the shadow a part of that write: it has
+    /// no tombstones, and may not know the timestamps of elements.
+    void doubt_copy_after_crash() {
+        if (!sync_.proven_at || sync_.doubt.empty() || copy_.state != CopyState::running) return;
+        if (INJECT("control.copy_after_crash")) return;
+        doubt("a copy ran while an unacknowledged write could be on only one cluster", Cause::lost_journal);
     }
 
     void doubt_primary(const std::string& why) {

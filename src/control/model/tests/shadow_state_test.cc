@@ -20,11 +20,16 @@ struct Truth {
     bool is_copying = false;
     bool is_verifying = false;
     bool verify_sees_all = false;  ///< nothing has made the clusters differ since the verify began
+    bool has_lone_write = false;   ///< an unacknowledged write may be on only one cluster
 
     bool is_whole() const { return has_all_rows && !may_differ; }
     void damage() {
         may_differ = true;
         verify_sees_all = false;
+    }
+    void copy() {
+        is_copying = true;
+        if (has_lone_write) damage();
     }
 };
 
@@ -46,7 +51,7 @@ struct State {
              {copy.outdated.empty(), verify.outdated.empty(), verify.started_at >= copy.finished_at, sync.is_partial,
               sync.doubt.empty(), sync.is_promoting, sync.proven_at.has_value(), sync.differences.empty(),
               sync.has_only_copy, sync.is_unconfirmed, sync.is_rebuilt, changed_in_doubt, truth.has_all_rows,
-              truth.may_differ, truth.is_copying, truth.is_verifying, truth.verify_sees_all})
+              truth.may_differ, truth.is_copying, truth.is_verifying, truth.verify_sees_all, truth.has_lone_write})
             key += bit ? '1' : '0';
         return key;
     }
@@ -74,10 +79,10 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"failback_in_fleet", event::FailedOver{Side::source, epoch, true, true}},
         {"promoted", event::PromotionEnded{}},
         {"promoted_with_gaps", event::PromotionEnded{true}, damage},
-        {"copy", event::CopyBegan{}, [](Truth& truth) { truth.is_copying = true; }},
+        {"copy", event::CopyBegan{}, [](Truth& truth) { truth.copy(); }},
         {"copy_resumes", event::CopyBegan{1, true},
          [](Truth& truth) {
-             truth.is_copying = true;
+             truth.copy();
              truth.may_differ |= !truth.has_all_rows;
          }},
         {"copied", event::CopyEnded{}, end_copy},
@@ -91,7 +96,7 @@ std::vector<Letter> alphabet(WallMicros now) {
          [](Truth& truth) {
              if (!std::exchange(truth.is_verifying, false) || !truth.verify_sees_all) return;
              truth.has_all_rows = true;
-             truth.may_differ = false;
+             truth.may_differ = truth.has_lone_write = false;
          }},
         {"differences", event::VerifyEnded{VerifyState::differences, 1, 1},
          [](Truth& truth) {
@@ -100,7 +105,11 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"verify_failed", event::VerifyEnded{VerifyState::failed}, [](Truth& truth) { truth.is_verifying = false; }},
         {"sample_differs", event::DifferencesSeen{"why"}, damage},
         {"table_changed", event::TableChanged{"why"}, damage},
-        {"writer_died", event::WriterDied{"why"}, [](Truth& truth) { truth.may_differ |= !truth.has_all_rows; }},
+        {"writer_died", event::WriterDied{"why"},
+         [](Truth& truth) {
+             truth.may_differ |= !truth.has_all_rows || truth.is_copying;
+             truth.has_lone_write = true;
+         }},
         {"journal_lost", event::JournalLost{}, damage},
         {"writes_lost", event::WritesLost{"why"}, damage},
         {"restored", event::StateRestored{"why", false}, stop_jobs},
