@@ -27,9 +27,10 @@ struct Truth {
         may_differ = true;
         verify_sees_all = false;
     }
+    /// A migration has one job at a time, so a copy changes nothing behind a running verify.
     void copy() {
         is_copying = true;
-        if (has_lone_write) damage();
+        may_differ |= has_lone_write;
     }
 };
 
