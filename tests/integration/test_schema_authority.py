@@ -8,7 +8,7 @@ from cassandra.cluster import NoHostAvailable
 from cassandra.protocol import OverloadedErrorMessage
 from cassandra.query import SimpleStatement
 from support import eventually, known_tables
-from tenants import FLAGS, advance, behind_relay, create_tables, move, rows
+from tenants import FLAGS, advance, behind_relay, create_tables, failure, move, rows
 
 ITEMS = "CREATE TABLE items (tenant text, id int, v text, PRIMARY KEY (tenant, id))"
 FILL = "UPDATE items SET v = 'old' WHERE tenant IN ('acme', 'stays') AND id IN (1, 2, 3, 4)"
@@ -49,6 +49,22 @@ def test_a_rename_cannot_give_rows_another_owner(penumbra, connect, both, keyspa
         with pytest.raises(InvalidRequest, match="tenant column"):
             app.execute(f"ALTER TABLE {change}")
     app.execute("ALTER TABLE items RENAME id TO number")
+
+
+def test_no_verify_proves_a_shadow_without_a_renamed_table(penumbra, both, keyspace) -> None:
+    def health() -> dict:
+        return process.cli("migration", "show", "acme", "-o", "json")["health"]
+
+    create_tables(both, ITEMS, "CREATE TABLE users (tenant text PRIMARY KEY)")
+    both[0].execute(FILL)
+    process = penumbra(*FLAGS)
+    move(process, keyspace, "acme", "shadow_sync")
+    create_tables(both, "ALTER TABLE items RENAME tenant TO customer")
+    eventually(lambda: "Rename the column back" in health()["summary"], "the status names the remedy")
+    assert "Rename the column back" in failure(process, "verify", "acme")["error"]
+    assert health()["sync"] == "unknown"
+    create_tables(both, "ALTER TABLE items RENAME customer TO tenant")
+    eventually(lambda: health()["sync"] == "in_step", "the automatic verify", within=90)
 
 
 def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, target, keyspace) -> None:
