@@ -91,6 +91,8 @@ def test_the_schema_agrees_through_all_of_them(penumbra, connect, source, keyspa
     one, two = sessions
     replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
     one.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication}", timeout=60)
+    # The driver handles two events at once, and drops a table whose keyspace it has not read yet.
+    eventually(lambda: keyspace in two.cluster.metadata.keyspaces, "the other client knows the keyspace")
     for i, (maker, user) in enumerate(((one, two), (two, one), (one, two))):
         before = maker.execute("SELECT schema_version FROM system.local").one()
         made = maker.execute_async(f"CREATE TABLE {keyspace}.t{i} (k int PRIMARY KEY, v text)")
