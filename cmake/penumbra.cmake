@@ -10,7 +10,6 @@ option(PENUMBRA_STATIC "With PENUMBRA_SHIP: link every library but libc statical
 option(PENUMBRA_OPTIMIZE "Optimize as the build type says; OFF compiles quicker" ON)
 option(PENUMBRA_UNITE "Compile several sources at a time: quicker from nothing, slower after a change" OFF)
 option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries" OFF)
-option(PENUMBRA_FAULTS "Compile the named faults in, as the sanitized builds do" OFF)
 set(PENUMBRA_PROFILE "" CACHE STRING "Stage of the profile-guided build: generate, use, or empty for none")
 set(PENUMBRA_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, empty for none")
 
@@ -43,9 +42,9 @@ if(PENUMBRA_SANITIZE)
   target_compile_options(penumbra_options INTERFACE -fsanitize=${PENUMBRA_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(penumbra_options INTERFACE -fsanitize=${PENUMBRA_SANITIZE})
 endif()
-if(PENUMBRA_SANITIZE OR PENUMBRA_FAULTS)
+if(NOT PENUMBRA_SHIP)
   # Named faults (base/inject.h) exist where tests run, not in what ships.
-  target_compile_definitions(penumbra_options INTERFACE PENUMBRA_FAULTS)
+  target_compile_definitions(penumbra_options INTERFACE PENUMBRA_FAULTS $<$<BOOL:${PENUMBRA_SANITIZE}>:PENUMBRA_SANITIZED>)
 endif()
 if(PENUMBRA_SANITIZE STREQUAL "thread")
   # GCC warns that ThreadSanitizer ignores the fences in Asio's headers. An ignored fence cannot hide a race.

@@ -17,8 +17,13 @@ struct Fault {
     std::atomic<std::uint64_t> passes{0};
 };
 
-std::map<std::string, Fault, std::less<>> read_environment() {
-    std::map<std::string, Fault, std::less<>> faults;
+std::map<std::string, Fault, std::less<>> faults;
+
+}  // namespace
+
+bool has_faults = false;
+
+void enable_faults() {
     const char* text = std::getenv("PENUMBRA_INJECT");
     std::string_view rest = text ? text : "";
     while (!rest.empty()) {
@@ -29,16 +34,17 @@ std::map<std::string, Fault, std::less<>> read_environment() {
         if (equals != std::string_view::npos) std::from_chars(one.data() + equals + 1, one.data() + one.size(), every);
         faults[std::string(one.substr(0, equals))].every = every;
     }
-    return faults;
+    has_faults = !faults.empty();
 }
 
-}  // namespace
-
 bool injected(std::string_view name) {
-    static auto faults = read_environment();
     const auto found = faults.find(name);
     return found != faults.end() && found->second.every != 0 && ++found->second.passes % found->second.every == 0;
 }
+
+#ifdef PENUMBRA_SANITIZED
+const bool kFaultsAreEnabled = (enable_faults(), true);
+#endif
 
 }  // namespace penumbra
 

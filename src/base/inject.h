@@ -4,12 +4,17 @@
 
 namespace penumbra {
 
-/// Named faults for tests: `if (INJECT("proxy.drop_shadow_write")) ...`. Builds with PENUMBRA_FAULTS (the debug and
-/// tsan presets) read them from the environment, PENUMBRA_INJECT="name=N,other=1": every N-th pass is hit. In a release
-/// build the condition is a constant false and the branch is gone.
+/// Named faults for tests: `if (INJECT("proxy.drop_shadow_write")) ...`. PENUMBRA_INJECT="name=N,other=1" turns them
+/// on, and every N-th pass is hit.
+///
+/// Only the simulation and sanitized programs read that variable. The `release` program does not, so it shares its
+/// libraries with the simulation's mutants and pays one predicted branch. The packages have no such branch.
 #ifdef PENUMBRA_FAULTS
-bool injected(std::string_view name);
-#define INJECT(name) (::penumbra::injected(name))
+/// Reads PENUMBRA_INJECT. Call it before the first thread starts.
+void enable_faults();
+extern bool has_faults;
+[[gnu::cold]] bool injected(std::string_view name);
+#define INJECT(name) (::penumbra::has_faults && ::penumbra::injected(name))
 #else
 #define INJECT(name) (false)
 #endif

@@ -28,7 +28,7 @@ def script_flags(features, steps):
 
 
 def play(program, seed, *flags, fault=""):
-    """`fault` names a mutant, which only the preset `mutants` has."""
+    """`fault` names a mutant."""
     try:
         done = subprocess.run([program, str(seed), *flags], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               errors="replace", check=False, timeout=LONGEST_ROUND,
