@@ -44,6 +44,35 @@ Status add_field(const SchemaEdit& edit, Tokens& tokens, cql::DataType& type) {
     return ok();
 }
 
+Status rename_fields(Tokens& tokens, cql::DataType& type) {
+    TRY(const bool if_exists, tokens.if_exists());
+    auto& names = type.field_names;
+    do {
+        TRY(const auto from, tokens.name());
+        TRY(tokens.expect("to"));
+        TRY(auto to, tokens.name());
+        const auto field = std::ranges::find(names, from);
+        if (field == names.end() && !if_exists) return invalid("Unknown field {} in user type {}", from, type.name);
+        if (field != names.end()) *field = std::move(to);
+    } while (tokens.accept("and"));
+    for (const auto& name : names) {
+        if (std::ranges::count(names, name) > 1) return invalid("Duplicate field name {} in type {}", name, type.name);
+    }
+    return ok();
+}
+
+Status alter_fields(const SchemaEdit& edit, cql::DataType& type) {
+    auto tokens = edit.tokens_after(edit.change.name);
+    if (tokens.at("alter")) return invalid("Altering field types is no longer supported");
+    if (tokens.accept("rename")) {
+        TRY(rename_fields(tokens, type));
+    } else {
+        TRY(tokens.expect("add"));
+        TRY(add_field(edit, tokens, type));
+    }
+    return tokens.expect_end();
+}
+
 }  // namespace
 
 Result<SchemaEvents> create_type(const SchemaEdit& edit) {
@@ -65,27 +94,28 @@ Result<SchemaEvents> create_type(const SchemaEdit& edit) {
 
 Result<SchemaEvents> alter_type(const SchemaEdit& edit) {
     if (!edit.keyspace.types.contains(edit.name)) return edit.missing();
-    auto tokens = edit.tokens_after(edit.change.name);
-    if (!tokens.accept("add")) return unsupported("ALTER TYPE without ADD");
     const auto before = edit.keyspace.types[edit.name];
     const auto changed = std::make_shared<cql::DataType>(*before);
-    TRY(add_field(edit, tokens, *changed));
-    TRY(tokens.expect_end());
+    TRY(alter_fields(edit, *changed));
     SchemaEvents events;
-    if (changed->elements.size() == before->elements.size()) return events;
+    if (changed->field_names == before->field_names) return events;
+    const bool has_grown = changed->elements.size() > before->elements.size();
 
     for (auto& [name, type] : edit.keyspace.types) type = with_definition(type, changed);
     for (const auto& [name, stored] : edit.keyspace.tables) {
         auto table = *stored;
         for (auto& column : table.columns) {
-            if (column.kind == cql::ColumnKind::partition_key && uses(*column.type, edit.name))
+            if (has_grown && column.kind == cql::ColumnKind::partition_key && uses(*column.type, edit.name))
                 return invalid("Cannot add a field to {}, which the partition key of {} uses", edit.name, name);
             // Cassandra finds a value with the new field null equal to one without it. The store compares keys as
             // bytes.
-            if (is_in_key(column, edit.name)) return unsupported("a new field of a type that is part of a key");
+            if (has_grown && is_in_key(column, edit.name))
+                return unsupported("a new field of a type that is part of a key");
             column.type = with_definition(column.type, changed);
         }
-        if (table.columns != stored->columns) events.push_back(edit.store(std::move(table), "UPDATED").front());
+        const auto is_changed = [&](const auto& column) { return uses(*column.type, edit.name); };
+        if (std::ranges::any_of(table.columns, is_changed))
+            events.push_back(edit.store(std::move(table), "UPDATED").front());
     }
     events.push_back({"UPDATED", "TYPE", edit.keyspace_name, edit.name});
     return events;

@@ -81,6 +81,20 @@ constexpr std::string_view kColumnMasks =
     "function_argument_values frozen<list<text>>, function_keyspace text, function_name text, "
     "PRIMARY KEY (keyspace_name, table_name, column_name))";
 
+/// The misspelt name is Cassandra's.
+constexpr auto kRoleTables = std::to_array<std::string_view>({
+    "system_auth.role_members (role text, member text, PRIMARY KEY (role, member))",
+    "system_auth.resource_role_permissons_index (resource text, role text, PRIMARY KEY (resource, role))",
+    "system_auth.network_permissions (role text PRIMARY KEY, dcs frozen<set<text>>)",
+});
+
+/// Cassandra 5.0 added these.
+constexpr auto kNewRoleTables = std::to_array<std::string_view>({
+    "system_auth.cidr_groups (cidr_group text PRIMARY KEY, cidrs frozen<set<frozen<tuple<inet, smallint>>>>)",
+    "system_auth.cidr_permissions (role text PRIMARY KEY, cidr_groups frozen<set<text>>)",
+    "system_auth.identity_to_role (identity text PRIMARY KEY, role text)",
+});
+
 void add_table(Catalog& catalog, std::string_view definition, const DdlContext& context) {
     const auto options = fmt::format(
         "{}{}", kOptionColumns,
@@ -116,6 +130,16 @@ Catalog make_catalog(Release release) {
 const Catalog& system_catalog(Release release) {
     static const std::array kCatalogs{make_catalog(Release::v4_1), make_catalog(Release::v5_0)};
     return kCatalogs[release == Release::v4_1 ? 0 : 1];
+}
+
+Catalog system_catalog_with_roles(Release release) {
+    auto catalog = system_catalog(release);
+    Ids ids(1);
+    const DdlContext context{release, {}, {}, ids, 0};
+    for (const auto definition : kRoleTables) add_table(catalog, definition, context);
+    if (release == Release::v4_1) return catalog;
+    for (const auto definition : kNewRoleTables) add_table(catalog, definition, context);
+    return catalog;
 }
 
 }  // namespace penumbra::sim

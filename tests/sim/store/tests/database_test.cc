@@ -143,5 +143,69 @@ TEST_F(DatabaseTest, WhatIsNotModelledIsNotRefusedInCassandrasName) {
         EXPECT_EQ(refusal(cql).code, Errc::unsupported) << cql;
 }
 
+TEST_F(DatabaseTest, AWriteTakesTheDefaultTtlOfItsTime) {
+    const auto* insert = "INSERT INTO t (p, c, v) VALUES (1, 2, 2)";
+    run("INSERT INTO t (p, c, v) VALUES (1, 1, 1)");
+    run(insert);
+    run("ALTER TABLE t WITH default_time_to_live = 50");
+    run(insert);
+    run("INSERT INTO t (p, c, v) VALUES (1, 3, 3) USING TTL 0");
+    EXPECT_EQ(run("SELECT ttl(v) FROM t"), "(null) (50) (null)");
+}
+
+TEST_F(DatabaseTest, ElementsAndKeyOnlyRowsExpire) {
+    run("INSERT INTO t (p, c) VALUES (1, 1) USING TTL 5");
+    run("UPDATE t USING TTL 5 SET l = l + [1] WHERE p = 1 AND c = 2");
+    run("UPDATE t USING TTL 9 SET l = l + [2] WHERE p = 1 AND c = 2");
+    EXPECT_EQ(run("SELECT c, ttl(l) FROM t"), "(1, null) (2, [5, 9])");
+    now_ += 5 * kSecond;
+    EXPECT_EQ(run("SELECT c, l FROM t"), "(2, [2])");
+
+    database_ = Database(Release::v4_1);
+    SetUp();
+    for (const auto* cql : {"SELECT ttl(l) FROM t", "SELECT writetime(l) FROM t"})
+        EXPECT_EQ(refusal(cql).detail, static_cast<int>(cql::ErrorCode::invalid)) << cql;
+}
+
+TEST_F(DatabaseTest, TheSchemaShowsChangedOptions) {
+    run("ALTER TABLE t WITH gc_grace_seconds = 7 AND comment = 'c' AND caching = {'keys': 'NONE'} AND "
+        "compaction = {'class': 'LeveledCompactionStrategy'} AND compression = {'enabled': false} AND "
+        "speculative_retry = '50ms'");
+    EXPECT_EQ(run("SELECT gc_grace_seconds, comment, caching['keys'], compaction['class'], compression, "
+                  "speculative_retry FROM system_schema.tables WHERE keyspace_name = 'k'"),
+              "(7, 'c', 'NONE', 'org.apache.cassandra.db.compaction.LeveledCompactionStrategy', {'enabled': 'false'}, "
+              "'50ms')");
+    run("ALTER KEYSPACE k WITH durable_writes = false");
+    EXPECT_EQ(run("SELECT durable_writes FROM system_schema.keyspaces WHERE keyspace_name = 'k'"), "(false)");
+}
+
+TEST_F(DatabaseTest, AStoredValueFollowsItsType) {
+    run("CREATE TYPE u (a int)");
+    run("ALTER TABLE t ADD w u");
+    run("UPDATE t SET w = {a: 1} WHERE p = 1 AND c = 1");
+    run("ALTER TYPE u ADD b int");
+    run("ALTER TYPE u RENAME a TO z");
+    EXPECT_EQ(run("SELECT w.z, w.b FROM t"), "(1, null)");
+    for (const auto* cql : {"ALTER TYPE u RENAME z TO b", "ALTER TYPE u RENAME a TO y", "DROP TYPE u"})
+        EXPECT_EQ(refusal(cql).detail, static_cast<int>(cql::ErrorCode::invalid)) << cql;
+    run("DROP TABLE t");
+    run("DROP TYPE u");
+    EXPECT_EQ(run("SELECT type_name FROM system_schema.types"), "");
+}
+
+TEST_F(DatabaseTest, ADroppedObjectServesNoReads) {
+    run("CREATE TABLE b (p int PRIMARY KEY, v int)");
+    run("CREATE INDEX i ON b (v)");
+    run("CREATE MATERIALIZED VIEW m AS SELECT * FROM b WHERE p IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, p)");
+    run("INSERT INTO b (p, v) VALUES (1, 2)");
+    for (const auto& [drop, select] : {std::pair{"DROP INDEX i", "SELECT p FROM b WHERE v = 2"},
+                                       {"DROP MATERIALIZED VIEW m", "SELECT p FROM m"},
+                                       {"DROP KEYSPACE k", "SELECT p FROM b"}}) {
+        EXPECT_EQ(run(select), "(1)");
+        run(drop);
+        EXPECT_EQ(refusal(select).detail, static_cast<int>(cql::ErrorCode::invalid)) << drop;
+    }
+}
+
 }  // namespace
 }  // namespace penumbra::sim
