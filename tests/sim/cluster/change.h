@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -24,14 +25,28 @@ struct Change {
     /// copies between replicas, so its `before` and `after` are equal.
     ResultSet before;
     ResultSet after;
+    std::string user = {};  ///< empty without passwords
 };
 
+/// One page that a client has read from a user table or a view.
+struct Read {
+    Endpoint client;
+    std::string statement;
+    std::string keyspace;
+    std::string table;
+    bool is_range = false;  ///< the statement does not name its partitions
+    std::size_t rows = 0;   ///< of the result
+};
+
+/// Each member may be empty.
 struct Observer {
-    /// Selects the clients whose changes are reported. Empty: all clients.
-    std::function<bool(const Endpoint& client)> wants;
+    /// Selects the clients whose changes and reads are reported. Empty: all clients.
+    std::function<bool(const Endpoint& client)> wants = {};
     /// Called when the first replica applies a write, which may be long after the request. It may call
     /// Cluster::read() and Cluster::catalog(), but nothing that changes the cluster.
-    std::function<void(const Change&)> on_change;
+    std::function<void(const Change&)> on_change = {};
+    /// Called when a SELECT succeeds, before any delay of its answer. It may call the same functions.
+    std::function<void(const Read&)> on_read = {};
 };
 
 }  // namespace penumbra::sim

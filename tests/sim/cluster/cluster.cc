@@ -8,7 +8,7 @@
 
 #include "sim/cluster/server/node_server.h"
 #include "sim/cluster/state/coordinator.h"
-#include "sim/store/system/system_catalog.h"
+#include "sim/cluster/state/topology.h"
 
 namespace penumbra::sim {
 
@@ -16,17 +16,20 @@ struct ClusterFiles {
     Catalog catalog;
     std::vector<Replica> replicas;
     std::map<cql::Uuid, std::int64_t> truncated_at;
+    auth::Roles roles;
+    Ring ring;
 };
 
 namespace {
 
-/// Serves the nodes from `first` up to `end` on the calling thread.
+/// Serves the members from `first` up to `end` on the calling thread.
 int serve_nodes(ClusterState& cluster, std::size_t first, std::size_t end) {
     Shard shard(cluster.options.name, *cluster.options.clock);
     std::list<NodeServer> servers;
     bool has_failed = false;
     shard.post([&] {
         for (auto node = first; node < end && !has_failed; ++node) {
+            if (end - first > 1 && !cluster.ring.has(node)) continue;
             const auto started = servers.emplace_back(cluster, node).start();
             if (started) continue;
             fmt::print(stderr, "node {} of {} cannot start: {}\n", node, cluster.options.name, started.error().what);
@@ -72,9 +75,51 @@ int Cluster::serve_all() {
     return serve_nodes(*state_, 0, size());
 }
 
-Result<ResultSet> Cluster::request(std::size_t node, std::string_view cql, cql::Consistency consistency) {
+Result<ResultSet> Cluster::request(std::size_t node, std::string_view cql, cql::Consistency consistency,
+                                   std::string_view user) {
     TRY(const auto plan, plan_now(*state_, cql));
-    return rows_of(coordinate(*state_, *plan, {.node = node, .consistency = consistency}).answer);
+    TRY(state_->check_guardrails(cql));
+    return rows_of(
+        coordinate(*state_, *plan, {.node = node, .consistency = consistency, .user = std::string(user)}).answer);
+}
+
+bool Cluster::accepts_login(std::string_view user, std::string_view password) const {
+    return !options().has_passwords || state_->roles.log_in(user, password).has_value();
+}
+
+bool Cluster::allows(std::string_view user, Right right, std::string_view keyspace, std::string_view table) const {
+    if (!options().has_authorizer()) return true;
+    if (user.empty()) return false;
+    const auto actor = state_->actor(user);
+    const bool reads = right == Right::select;
+    if (const auto found = catalog().table(keyspace, table))
+        return (reads ? actor.check_read(*found) : actor.check_write(*found)).has_value();
+    return actor.has(reads ? auth::Permission::select : auth::Permission::modify,
+                     auth::Resource::table(keyspace, table));
+}
+
+bool Cluster::is_member(std::size_t node) const {
+    return state_->ring.has(node);
+}
+
+void Cluster::join(std::size_t node, Streaming streaming) {
+    join_ring(*state_, node, streaming);
+}
+
+void Cluster::decommission(std::size_t node) {
+    decommission_node(*state_, node);
+}
+
+void Cluster::remove(std::size_t node) {
+    remove_node(*state_, node);
+}
+
+void Cluster::replace(std::size_t dead, std::size_t spare) {
+    replace_node(*state_, dead, spare);
+}
+
+void Cluster::cleanup() {
+    drop_unowned_partitions(*state_);
 }
 
 void Cluster::mark_down(std::size_t node) {
@@ -112,6 +157,22 @@ void Cluster::ignore_writes_with(std::string words) {
     state_->ignored_words = std::move(words);
 }
 
+void Cluster::delay_reads_with(std::string words, Nanos delay) {
+    state_->slow_reads.set(std::move(words), delay);
+}
+
+void Cluster::time_out_writes_with(std::string words, std::optional<Nanos> applied_after) {
+    state_->timed_out_writes.set(std::move(words), {1, applied_after});
+}
+
+void Cluster::refuse_statements_with(std::string words) {
+    state_->guardrails.set(std::move(words), {});
+}
+
+void Cluster::drop_connections(std::size_t node) {
+    ++state_->nodes.at(node).connection_drops;
+}
+
 void Cluster::overload(std::size_t node, Nanos duration) {
     faults_of(*state_, node).overloaded = state_->now() + duration;
 }
@@ -136,7 +197,7 @@ void Cluster::lose_last_writes(Nanos window) {
 
 Snapshot Cluster::snapshot() {
     state_->replication.apply_due();
-    ClusterFiles files{state_->catalog, {}, state_->truncated_at};
+    ClusterFiles files{state_->catalog, {}, state_->truncated_at, state_->roles, state_->ring};
     for (const auto& node : state_->nodes) files.replicas.push_back(node.replica);
     return std::make_shared<const ClusterFiles>(std::move(files));
 }
@@ -146,7 +207,9 @@ void Cluster::restore(const Snapshot& snapshot) {
     for (const auto& table : state_->catalog.user_tables()) state_->replication.forget(table->id);
     for (std::size_t node = 0; node < size(); ++node) state_->nodes[node].replica = snapshot->replicas.at(node);
     state_->truncated_at = snapshot->truncated_at;
+    state_->roles = snapshot->roles;
     state_->replace_catalog(snapshot->catalog);
+    reload_partitions(*state_, snapshot->ring, {});
 }
 
 void Cluster::restore(const Snapshot& snapshot, std::string_view keyspace) {
@@ -163,11 +226,12 @@ void Cluster::restore(const Snapshot& snapshot, std::string_view keyspace) {
         }
     }
     state_->replace_catalog(std::move(catalog));
+    reload_partitions(*state_, snapshot->ring, keyspace);
 }
 
 void Cluster::rebuild() {
-    restore(std::make_shared<const ClusterFiles>(
-        ClusterFiles{system_catalog(options().release), std::vector<Replica>(size()), {}}));
+    restore(std::make_shared<const ClusterFiles>(ClusterFiles{
+        state_->initial_catalog(), std::vector<Replica>(size()), {}, state_->initial_roles(), state_->ring}));
     for (auto& node : state_->nodes) node.host_id = state_->ids.random_uuid();
 }
 

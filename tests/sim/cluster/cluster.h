@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,8 +20,10 @@ namespace penumbra::sim {
 struct ClusterState;
 struct ClusterFiles;
 
-/// The schema and the data of every replica at one moment.
+/// The schema, the roles and the data of every replica at one moment.
 using Snapshot = std::shared_ptr<const ClusterFiles>;
+
+enum class Right : std::uint8_t { select, modify };
 
 /// A simulated Cassandra cluster in one data centre. Nodes are numbered from 0, in the order of ClusterOptions::nodes.
 ///
@@ -29,23 +32,52 @@ using Snapshot = std::shared_ptr<const ClusterFiles>;
 /// because each request and each call first applies those that are due.
 class Cluster {
   public:
+    using Right = sim::Right;
+    using Streaming = sim::Streaming;
+
     explicit Cluster(ClusterOptions options);
     ~Cluster();
     Cluster(const Cluster&) = delete;
     Cluster& operator=(const Cluster&) = delete;
 
     const ClusterOptions& options() const;
+    /// The number of all nodes, also of those outside the ring.
     std::size_t size() const { return options().nodes.size(); }
 
     /// The main function of one node. Each call is a restart: the node is marked up, has a new gossip generation and
     /// knows no prepared statements. Returns only if the node cannot listen.
     int serve(std::size_t node);
-    /// Serves all nodes on the calling thread.
+    /// Serves all members on the calling thread.
     int serve_all();
-    /// Runs a statement as if a client had sent it to the node, and returns the answer without its delay.
-    Result<ResultSet> request(std::size_t node, std::string_view cql, cql::Consistency consistency);
+    /// Runs a statement as if a client had sent it to the node, and returns the answer without its delay. Without a
+    /// `user`, the client is a superuser.
+    Result<ResultSet> request(std::size_t node, std::string_view cql, cql::Consistency consistency,
+                              std::string_view user = {});
 
-    // Faults. A fault with a duration replaces the node's earlier fault of the same kind.
+    // Logins. execute() creates the roles.
+
+    /// True without passwords.
+    bool accepts_login(std::string_view user, std::string_view password) const;
+    /// Whether the user may run a SELECT or a plain write. A write to a table with views also requires SELECT on the
+    /// table and MODIFY on the views. True without passwords or without the authorizer.
+    bool allows(std::string_view user, Right right, std::string_view keyspace, std::string_view table) const;
+
+    // Topology. Each change is complete when the call returns. The caller starts and ends the nodes' processes.
+
+    bool is_member(std::size_t node) const;
+    /// A node outside the ring enters it, with new tokens and a new host id. It is marked up and has no faults.
+    void join(std::size_t node, Streaming streaming);
+    /// The node streams its rows to their new owners and leaves the ring. The last member cannot leave.
+    void decommission(std::size_t node);
+    /// The node leaves the ring and its rows are lost. The other replicas stream to the new owners.
+    void remove(std::size_t node);
+    /// As remove() and join(), but the spare takes the tokens of the dead node.
+    void replace(std::size_t dead, std::size_t spare);
+    /// Each replica drops the partitions that it no longer owns.
+    void cleanup();
+
+    // Faults. A fault with a duration replaces the node's earlier fault of the same kind. A fault of a node
+    // outside the ring has no effect.
 
     /// The other nodes report the node as down and keep hints for it. If its process still runs, it reaches only its
     /// own replica. Until this call, a killed node still counts as a working replica.
@@ -66,6 +98,17 @@ class Cluster {
     void refuse_writes(Nanos duration);
     /// Every node acknowledges a statement that contains `words`, and does not apply it. heal() does not end this.
     void ignore_writes_with(std::string words);
+    /// A SELECT that contains `words` runs at once and is answered after `delay`. Other requests do not wait for it.
+    /// Calls with different words add up. Empty words end them all, and heal() does not.
+    void delay_reads_with(std::string words, Nanos delay);
+    /// As time_out_writes(), for every write that contains `words`. It adds up and ends as delay_reads_with() does.
+    void time_out_writes_with(std::string words, std::optional<Nanos> applied_after);
+    /// Every node answers Invalid to a statement that contains `words`, as a guardrail does, and also to its PREPARE.
+    /// It adds up and ends as delay_reads_with() does.
+    void refuse_statements_with(std::string words);
+    /// The node closes its present connections without a restart. A connection closes at its next request, or within
+    /// ClusterOptions::event_interval.
+    void drop_connections(std::size_t node);
     /// A hint is delivered this long after its write, or after its replica is marked up. The default is 10 s. Without
     /// a delay, no new hints are kept.
     void set_hint_delay(std::optional<Nanos> delay);
@@ -76,14 +119,16 @@ class Cluster {
     void heal();
 
     /// Every replica loses what it applied in the last `window`, at most one minute. Pending writes and hints are lost
-    /// too. DDL and TRUNCATE survive. Restart the nodes to complete the power loss.
+    /// too. DDL, TRUNCATE, roles and streamed rows survive. Restart the nodes to complete the power loss.
     void lose_last_writes(Nanos window);
     Snapshot snapshot();
-    /// Returns to the schema and the data of the snapshot. Host ids stay.
+    /// Returns to the schema, the roles and the data of the snapshot. Host ids and the ring stay. If the ring has
+    /// changed, each partition goes to its present owners.
     void restore(const Snapshot& snapshot);
-    /// The same for one keyspace, which is dropped if the snapshot lacks it.
+    /// The same for one keyspace, which is dropped if the snapshot lacks it. The roles stay.
     void restore(const Snapshot& snapshot, std::string_view keyspace);
-    /// Removes all keyspaces and gives each node a new host id. Restart the nodes to complete the rebuild.
+    /// Removes all keyspaces, resets the roles and gives each node a new host id. Restart the nodes to complete the
+    /// rebuild.
     void rebuild();
     /// Gives each replica everything that any replica of its partitions has.
     void repair();
@@ -92,10 +137,10 @@ class Cluster {
 
     // Inspection. Errors are those of Database.
 
-    /// Runs any statement on all replicas, whatever their faults. Clients get schema events. The observer is not
-    /// called.
+    /// Runs any statement as a superuser on all replicas, whatever their faults. Clients get schema events. The
+    /// observer is not called, and no role gets the grants of a creator.
     Result<ResultSet> execute(std::string_view cql);
-    /// Runs a SELECT on the merged replicas, and repairs nothing.
+    /// Runs a SELECT on the merged replicas that own each partition, and repairs nothing.
     Result<ResultSet> read(std::string_view cql);
     /// Runs a SELECT on one replica alone.
     Result<ResultSet> read_replica(std::size_t node, std::string_view cql);

@@ -25,6 +25,16 @@ struct ClusterOptions {
     /// simulated process.
     Nanos event_interval = Millis(250);
     const Clock* clock = &Clock::system();
+    /// PasswordAuthenticator. A new cluster has the superuser `cassandra` with the password `cassandra`.
+    bool has_passwords = false;
+    /// CassandraAuthorizer, or else AllowAllAuthorizer. It applies only with `has_passwords`.
+    bool checks_permissions = true;
+    std::size_t spare_nodes = 0;  ///< the last so many of `nodes` are not in the ring at first
+
+    bool has_authorizer() const { return has_passwords && checks_permissions; }
 };
+
+/// Whether a node that joins the ring gets the rows of its ranges. `no` is `auto_bootstrap: false`.
+enum class Streaming : std::uint8_t { yes, no };
 
 }  // namespace penumbra::sim

@@ -14,13 +14,15 @@ namespace {
 
 using namespace penumbra;
 
-constexpr std::string_view kUsage = "usage: sim_cluster NAME 4.1|5.0 ADDRESS[:PORT]...";
+constexpr std::string_view kUsage = "usage: sim_cluster [--passwords] NAME 4.1|5.0 ADDRESS[:PORT]...";
 
 Result<sim::ClusterOptions> read_options(std::span<char*> arguments) {
+    sim::ClusterOptions options;
+    options.has_passwords = !arguments.empty() && std::string_view(arguments[0]) == "--passwords";
+    if (options.has_passwords) arguments = arguments.subspan(1);
     if (arguments.size() < 3) return fail(Errc::invalid_argument, "too few arguments");
     const std::string_view release = arguments[1];
     if (release != "4.1" && release != "5.0") return fail(Errc::invalid_argument, "unknown release");
-    sim::ClusterOptions options;
     options.name = arguments[0];
     options.release = release == "4.1" ? sim::Release::v4_1 : sim::Release::v5_0;
     // Penumbra refuses two clusters with the same host ids.

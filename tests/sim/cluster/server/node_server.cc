@@ -23,6 +23,14 @@ class NodeServer::Connection final : public Stream::Handler {
     Connection& operator=(const Connection&) = delete;
 
     const Endpoint& peer() const { return stream_.peer(); }
+    /// Cluster::drop_connections() was called after this connection had been accepted.
+    bool is_dropped() const { return earlier_drops_ != server_.cluster_.nodes[server_.node_].connection_drops; }
+
+    void close() {
+        stream_.close();
+        cancel_delayed();
+        server_.remove(id_);
+    }
 
     void send(const Event& event) {
         if (!session_.wants(event)) return;
@@ -31,6 +39,10 @@ class NodeServer::Connection final : public Stream::Handler {
     }
 
     std::size_t on_data(MutableBytes data) override {
+        if (is_dropped()) {
+            close();
+            return data.size();
+        }
         std::size_t used = 0;
         while (!is_broken_) {
             std::size_t dealt = 0;
@@ -61,7 +73,7 @@ class NodeServer::Connection final : public Stream::Handler {
         if (response.delay > Nanos::zero()) return send_later(std::move(response));
         stream_.write(response.frame);
         if (had_started || !session_.agreement()) return;
-        stream_.seal();  // READY is the last frame in the plain format
+        stream_.seal();  // READY or AUTHENTICATE is the last frame in the plain format
         const auto [version, compression] = *session_.agreement();
         reader_.agree(version, compression);
         writer_.agree(version, compression);
@@ -71,7 +83,7 @@ class NodeServer::Connection final : public Stream::Handler {
         const auto number = next_delayed_++;
         delayed_[number] = Shard::here().call_in(response.delay, [this, number, frame = std::move(response.frame)] {
             delayed_.erase(number);
-            stream_.write(frame);
+            if (!is_dropped()) stream_.write(frame);
         });
     }
 
@@ -96,6 +108,7 @@ class NodeServer::Connection final : public Stream::Handler {
 
     NodeServer& server_;
     std::uint64_t id_;
+    std::uint64_t earlier_drops_ = server_.cluster_.nodes[server_.node_].connection_drops;
     Stream stream_;
     Session session_;
     cql::WireReader reader_{cql::Direction::request};
@@ -112,7 +125,8 @@ NodeServer::~NodeServer() {
 }
 
 Status NodeServer::start() {
-    TRY(listener_.listen(cluster_.options.nodes.at(node_), [this](int fd, const Endpoint& peer) { accept(fd, peer); }));
+    TRY(address_,
+        listener_.listen(cluster_.options.nodes.at(node_), [this](int fd, const Endpoint& peer) { accept(fd, peer); }));
     cluster_.restart(node_);
     sent_events_ = cluster_.events.size();
     poll_events();
@@ -131,6 +145,13 @@ void NodeServer::remove(std::uint64_t id) {
     Shard::here().dispose(std::move(connection));
 }
 
+void NodeServer::close_dropped() {
+    for (auto at = connections_.begin(); at != connections_.end();) {
+        auto& connection = *(at++)->second;
+        if (connection.is_dropped()) connection.close();
+    }
+}
+
 void NodeServer::send_events() {
     for (; sent_events_ < cluster_.events.size(); ++sent_events_) {
         for (const auto& entry : connections_) entry.second->send(cluster_.events[sent_events_]);
@@ -139,6 +160,7 @@ void NodeServer::send_events() {
 
 void NodeServer::poll_events() {
     cluster_.replication.apply_due();
+    close_dropped();
     send_events();
     poll_timer_ = Shard::here().call_in(cluster_.options.event_interval, [this] { poll_events(); });
 }

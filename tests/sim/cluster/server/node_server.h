@@ -19,12 +19,15 @@ class NodeServer {
     NodeServer& operator=(const NodeServer&) = delete;
 
     Status start();
+    /// Where the node listens, after start().
+    const Endpoint& address() const { return address_; }
 
   private:
     class Connection;
 
     void accept(int fd, const Endpoint& peer);
     void remove(std::uint64_t id);
+    void close_dropped();
     void send_events();
     void poll_events();
 
@@ -32,6 +35,7 @@ class NodeServer {
     std::size_t node_;
     PreparedStatements prepared_;
     Listener listener_;
+    Endpoint address_;
     std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;
     std::uint64_t next_id_ = 0;
     std::size_t sent_events_ = 0;

@@ -37,8 +37,10 @@ PlanPtr PreparedStatements::find(BytesView id) {
         plans_.erase(found);
         return nullptr;
     }
-    plan = cluster_.planner.plan(plan->statement.text(), plan->keyspace, catalog).value();
-    return plan;
+    auto renewed = cluster_.planner.plan(plan->statement.text(), plan->keyspace, catalog);
+    if (renewed) return plan = std::move(renewed).value();
+    plans_.erase(found);  // It names a renamed field. The client gets the error when it prepares the statement again.
+    return nullptr;
 }
 
 }  // namespace penumbra::sim

@@ -115,10 +115,14 @@ void write_prepared(Bytes& out, const cql::ResponseHead& head, const cql::Md5& i
 void write_event(Bytes& out, cql::ProtocolVersion version, const Event& event, const ClusterOptions& cluster) {
     const cql::ResponseHead head{.version = version, .stream = cql::kEventStream};
     if (const auto* change = std::get_if<SchemaEvent>(&event)) return cql::encode_event(out, head, view_of(*change));
-    const auto& status = std::get<StatusEvent>(event);
-    const auto& node = cluster.nodes[status.node];
-    const cql::Endpoint address{cql::InetAddress::from_bytes(node.address()).value(), node.port()};
-    cql::encode_event(out, head, cql::NodeEvent{"STATUS_CHANGE", status.is_up ? "UP" : "DOWN", address});
+    const auto announce = [&](std::string_view type, std::string_view change, const Endpoint& node) {
+        const cql::Endpoint address{cql::InetAddress::from_bytes(node.address()).value(), node.port()};
+        cql::encode_event(out, head, cql::NodeEvent{type, change, address});
+    };
+    if (const auto* status = std::get_if<StatusEvent>(&event))
+        return announce("STATUS_CHANGE", status->is_up ? "UP" : "DOWN", cluster.nodes[status->node]);
+    const auto& moved = std::get<TopologyEvent>(event);
+    announce("TOPOLOGY_CHANGE", moved.has_joined ? "NEW_NODE" : "REMOVED_NODE", cluster.nodes[moved.node]);
 }
 
 }  // namespace penumbra::sim

@@ -45,8 +45,9 @@ Session::Response Session::answer(const cql::FrameView& frame) {
 }
 
 bool Session::wants(const Event& event) const {
-    const auto* status = std::get_if<StatusEvent>(&event);
-    return status != nullptr ? wants_status_ && status->node != node_ : wants_schema_;
+    if (const auto* status = std::get_if<StatusEvent>(&event)) return wants_status_ && status->node != node_;
+    if (const auto* moved = std::get_if<TopologyEvent>(&event)) return wants_topology_ && moved->node != node_;
+    return wants_schema_;
 }
 
 Status Session::dispatch(const cql::FrameView& frame) {
@@ -55,6 +56,12 @@ Status Session::dispatch(const cql::FrameView& frame) {
         return refuse(ErrorCode::protocol_error, "Invalid message version");
     if (opcode != Opcode::options && (opcode == Opcode::startup) == agreement_.has_value())
         return refuse(ErrorCode::protocol_error, "Unexpected message {}", cql::to_string(opcode));
+    if (agreement_ && cluster_.options.has_passwords) {
+        if (opcode == Opcode::auth_response) return log_in(frame);
+        if (user_.empty())
+            return refuse(ErrorCode::protocol_error, "Unexpected message {}, expecting SASL_RESPONSE",
+                          cql::to_string(opcode));
+    }
     if (frame.header.has(cql::header_flag::kTracing)) return unsupported("tracing");
     switch (opcode) {
         case Opcode::options:
@@ -88,10 +95,33 @@ Status Session::startup(const cql::FrameView& frame) {
     if (!compression || !cql::may_agree(frame.version(), *compression))
         return refuse(ErrorCode::protocol_error, "Unknown compression algorithm");
     agreement_ = {frame.version(), *compression};
-    cluster_.nodes[node_].clients[client_] = {true, std::string(request.option("DRIVER_NAME").value_or("")),
-                                              std::string(request.option("DRIVER_VERSION").value_or("")),
-                                              static_cast<std::int32_t>(frame.version())};
-    cql::encode_ready(current_.response.frame, current_.head);
+    const bool has_passwords = cluster_.options.has_passwords;
+    cluster_.nodes[node_].clients[client_] = {
+        has_passwords ? "authenticating" : "ready", std::string(request.option("DRIVER_NAME").value_or("")),
+        std::string(request.option("DRIVER_VERSION").value_or("")), static_cast<std::int32_t>(frame.version())};
+    if (has_passwords) {
+        cql::encode_authenticate(current_.response.frame, current_.head,
+                                 "org.apache.cassandra.auth.PasswordAuthenticator");
+    } else {
+        cql::encode_ready(current_.response.frame, current_.head);
+    }
+    return ok();
+}
+
+Status Session::log_in(const cql::FrameView& frame) {
+    TRY(const auto response, cql::decode_auth_response(frame));
+    // SASL PLAIN: an authorization id, which Cassandra ignores, NUL, the user, NUL, the password.
+    const auto token = text_of(response.token.bytes());
+    const auto first = token.find('\0');
+    const auto last = token.rfind('\0');
+    if (first == last) return refuse(ErrorCode::bad_credentials, "Authentication ID must not be null");
+    const auto user = token.substr(first + 1, last - first - 1);
+    TRY(cluster_.roles.log_in(user, token.substr(last + 1)));
+    user_ = user;
+    auto& shown = cluster_.nodes[node_].clients[client_];
+    shown.stage = "ready";
+    shown.user = user_;
+    cql::encode_auth_success(current_.response.frame, current_.head, cql::view_of(cql::Cell()));
     return ok();
 }
 
@@ -102,6 +132,7 @@ Status Session::register_events(const cql::FrameView& frame) {
             return refuse(ErrorCode::protocol_error, "Invalid value '{}' for Type", type);
         wants_schema_ = wants_schema_ || type == "SCHEMA_CHANGE";
         wants_status_ = wants_status_ || type == "STATUS_CHANGE";
+        wants_topology_ = wants_topology_ || type == "TOPOLOGY_CHANGE";
     }
     cql::encode_ready(current_.response.frame, current_.head);
     return ok();
@@ -147,12 +178,14 @@ Status Session::batch(const cql::FrameView& frame) {
 
 Result<PlanPtr> Session::plan(std::string_view text, std::optional<std::string_view> keyspace) {
     current_.text = text;
+    TRY(cluster_.check_guardrails(text));
     return cluster_.planner.plan(text, keyspace.value_or(keyspace_), cluster_.catalog);
 }
 
 Result<PlanPtr> Session::find_prepared(BytesView id) {
     if (auto found = prepared_.find(id)) {
         current_.text = found->statement.text();
+        TRY(cluster_.check_guardrails(current_.text));
         return found;
     }
     current_.detail = cql::Unprepared{id};
@@ -164,6 +197,7 @@ Result<Request> Session::request_of(const cql::ParametersView& parameters) const
     if (parameters.timestamp == Tombstone::kNone) return refuse(ErrorCode::protocol_error, "Out of bound timestamp");
     Request request{node_, client_, parameters.consistency,
                     parameters.serial_consistency.value_or(cql::Consistency::serial)};
+    request.user = user_;
     request.options.timestamp = parameters.timestamp;
     request.options.now_in_seconds = parameters.now_in_seconds;
     request.options.page_size = parameters.page_size.value_or(0);

@@ -33,6 +33,7 @@ class Session {
   private:
     Status dispatch(const cql::FrameView& frame);
     Status startup(const cql::FrameView& frame);
+    Status log_in(const cql::FrameView& frame);
     Status register_events(const cql::FrameView& frame);
     Status query(const cql::FrameView& frame);
     Status prepare(const cql::FrameView& frame);
@@ -50,9 +51,11 @@ class Session {
     PreparedStatements& prepared_;
     Endpoint client_;
     std::optional<Agreement> agreement_;
+    std::string user_;  ///< empty before a login
     std::string keyspace_;
     bool wants_schema_ = false;
     bool wants_status_ = false;
+    bool wants_topology_ = false;
 
     /// The state of the request that answer() is working on.
     struct Exchange {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/store/errors.h"
 #include "sim/store/system/system_catalog.h"
 
 namespace penumbra::sim {
@@ -11,11 +12,26 @@ ClusterState::ClusterState(ClusterOptions cluster_options)
     : options(std::move(cluster_options)),
       ids(options.seed),
       paging_format(ids.random()),
-      ring(options.nodes.size(), options.tokens_per_node, ids),
+      ring(options.nodes.size() - std::min(options.spare_nodes, options.nodes.size()), options.tokens_per_node, ids),
       nodes(options.nodes.size()),
-      catalog(system_catalog(options.release)),
+      catalog(initial_catalog()),
       planner(options.release) {
     for (auto& node : nodes) node.host_id = ids.random_uuid();
+    for (std::size_t node = 0; node < nodes.size(); ++node) nodes[node].is_up = ring.has(node);
+    roles = initial_roles();
+}
+
+Catalog ClusterState::initial_catalog() const {
+    return options.has_passwords ? system_catalog_with_roles(options.release) : system_catalog(options.release);
+}
+
+auth::Roles ClusterState::initial_roles() {
+    return options.has_passwords ? auth::Roles::initial(ids) : auth::Roles();
+}
+
+Status ClusterState::check_guardrails(std::string_view statement) const {
+    if (guardrails.find(statement) == nullptr) return ok();
+    return invalid("Guardrail statements violated: this statement is not allowed");
 }
 
 std::int64_t ClusterState::next_timestamp() {
@@ -23,8 +39,21 @@ std::int64_t ClusterState::next_timestamp() {
     return last_timestamp;
 }
 
+std::size_t ClusterState::replication_factor(const Table& table) const {
+    return catalog.keyspace(table.keyspace)->replication_factor(options.datacenter);
+}
+
 std::vector<std::size_t> ClusterState::replicas_of(const Table& table, cql::Token token) const {
-    return ring.replicas(token, catalog.keyspace(table.keyspace)->replication_factor(options.datacenter));
+    return ring.replicas(token, replication_factor(table));
+}
+
+ReplicaMove ClusterState::move_of(const Table& table, cql::Token token, const Ring& before) const {
+    ReplicaMove move{before.replicas(token, replication_factor(table))};
+    move.gainers = replicas_of(table, token);
+    for (const auto node : move.before) {
+        if (std::erase(move.gainers, node) == 0) move.losers.push_back(node);
+    }
+    return move;
 }
 
 PartitionPtr ClusterState::merged_partition(const Table& table, const PartitionKey& key) const {
@@ -48,7 +77,7 @@ std::vector<PartitionKey> ClusterState::all_keys(const Table& table, TokenRange 
 
 void ClusterState::set_up(std::size_t node, bool is_up) {
     replication.apply_due();
-    if (std::exchange(nodes.at(node).is_up, is_up) == is_up) return;
+    if (!ring.has(node) || std::exchange(nodes.at(node).is_up, is_up) == is_up) return;
     events.emplace_back(StatusEvent{node, is_up});
     if (is_up) replication.release_hints(node);
 }
@@ -75,7 +104,8 @@ void ClusterState::replace_catalog(Catalog replacement) {
     }
     for (const auto& [name, keyspace] : catalog.keyspaces) {
         const auto* old = before.keyspace(name);
-        if (old == nullptr || old->replication != keyspace.replication || old->types != keyspace.types)
+        if (old == nullptr || old->replication != keyspace.replication ||
+            old->durable_writes != keyspace.durable_writes || old->types != keyspace.types)
             announce(old == nullptr ? "CREATED" : "UPDATED", "KEYSPACE", name);
     }
     for (const auto& table : catalog.user_tables()) {
@@ -83,6 +113,7 @@ void ClusterState::replace_catalog(Catalog replacement) {
         if (old != table) announce(old ? "UPDATED" : "CREATED", "TABLE", table->keyspace, table->name);
     }
     for (auto& node : nodes) node.replica.keep_only(catalog);
+    roles.keep_only(catalog);
 }
 
 }  // namespace penumbra::sim

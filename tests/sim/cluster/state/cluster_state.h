@@ -7,10 +7,12 @@
 #include <variant>
 #include <vector>
 
+#include "sim/cluster/auth/actor.h"
 #include "sim/cluster/cluster_options.h"
 #include "sim/cluster/state/node.h"
 #include "sim/cluster/state/replication.h"
 #include "sim/cluster/state/ring.h"
+#include "sim/cluster/state/word_faults.h"
 #include "sim/store/ddl/ddl.h"
 #include "sim/store/query/planner.h"
 
@@ -20,7 +22,18 @@ struct StatusEvent {
     std::size_t node = 0;
     bool is_up = true;
 };
-using Event = std::variant<SchemaEvent, StatusEvent>;
+struct TopologyEvent {
+    std::size_t node = 0;
+    bool has_joined = true;
+};
+using Event = std::variant<SchemaEvent, StatusEvent, TopologyEvent>;
+
+/// What a change of the ring did to the replicas of one token.
+struct ReplicaMove {
+    std::vector<std::size_t> before;
+    std::vector<std::size_t> losers = {};
+    std::vector<std::size_t> gainers = {};
+};
 
 /// The fault of Cluster::time_out_writes().
 struct WriteTimeouts {
@@ -37,12 +50,21 @@ struct ClusterState {
     SteadyTime now() const { return options.clock->now(); }
     /// The wall clock in microseconds, but greater than every earlier result.
     std::int64_t next_timestamp();
+    std::size_t replication_factor(const Table& table) const;
     std::vector<std::size_t> replicas_of(const Table& table, cql::Token token) const;
+    ReplicaMove move_of(const Table& table, cql::Token token, const Ring& before) const;
     /// What all replicas of the partition have together.
     PartitionPtr merged_partition(const Table& table, const PartitionKey& key) const;
     /// The keys that any node has, in ring order.
     std::vector<PartitionKey> all_keys(const Table& table, TokenRange range);
 
+    Catalog initial_catalog() const;
+    auth::Roles initial_roles();
+    auth::Actor actor(std::string_view user) const { return {options, roles, catalog, user}; }
+    /// The fault of Cluster::refuse_statements_with().
+    Status check_guardrails(std::string_view statement) const;
+
+    /// Ignores a node outside the ring.
     void set_up(std::size_t node, bool is_up);
     /// A node's process starts.
     void restart(std::size_t node);
@@ -52,13 +74,17 @@ struct ClusterState {
     const ClusterOptions options;
     Ids ids;
     const std::uint64_t paging_format;
-    const Ring ring;
+    Ring ring;
     std::vector<Node> nodes;
     Catalog catalog;
+    auth::Roles roles;
     std::map<cql::Uuid, std::int64_t> truncated_at;  ///< microseconds, by table id
     Replication replication{*this};
     WriteTimeouts write_timeouts;
     std::string ignored_words;  ///< see Cluster::ignore_writes_with()
+    WordFaults<Nanos> slow_reads;
+    WordFaults<WriteTimeouts> timed_out_writes;
+    WordFaults<std::monostate> guardrails;
     Nanos build_time{};
     std::int64_t last_timestamp = 0;
 

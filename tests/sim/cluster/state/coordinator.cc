@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/cluster/auth/role_commands.h"
 #include "sim/cluster/state/node_tables.h"
 #include "sim/store/errors.h"
 #include "sim/store/query/select.h"
@@ -56,17 +57,29 @@ Result<Answer> write(ClusterState& cluster, const WriteRequest& request, Replica
     return Answer(std::move(outcome.result));
 }
 
-Result<Answer> change_schema(ClusterState& cluster, const Plan& plan, std::int64_t now) {
-    const DdlContext context{cluster.options.release, cluster.options.datacenter, plan.keyspace, cluster.ids, now};
+/// Cassandra gives the creator no grants on a view, an index or a type.
+void update_grants(ClusterState& cluster, const Plan& plan, const SchemaEvent& event, std::string_view user) {
+    using Object = cql::SchemaStatement::Object;
+    cluster.roles.keep_only(cluster.catalog);
+    const auto object = plan.statement->schema->object;
+    if (event.change != "CREATED" || (object != Object::keyspace && object != Object::table)) return;
+    const auto kind = object == Object::table ? auth::Resource::Kind::table : auth::Resource::Kind::keyspace;
+    auth::grant_to_creator(cluster.roles, cluster.actor(user), {kind, event.keyspace, event.name});
+}
+
+Result<Answer> change_schema(ClusterState& cluster, const Plan& plan, const Request& request) {
+    const DdlContext context{cluster.options.release, cluster.options.datacenter, plan.keyspace, cluster.ids,
+                             request.options.now};
     TRY(const auto events, run_ddl(*plan.statement, cluster.catalog, context));
     if (events.empty()) return Answer();
     cluster.events.insert(cluster.events.end(), events.begin(), events.end());
     for (auto& node : cluster.nodes) node.replica.keep_only(cluster.catalog);
+    update_grants(cluster, plan, events.back(), request.user);
     return Answer(events.back());
 }
 
-Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, ReplicaAccess& access,
-                   const Options& options) {
+Result<Answer> run(ClusterState& cluster, const Plan& plan, const Request& request, ReplicaAccess& access) {
+    const auto& options = request.options;
     TRY(plan.check_values(options.values));
     const auto& ignored = cluster.ignored_words;
     if (plan.is_write() && !ignored.empty() && plan.statement.text().find(ignored) != std::string::npos)
@@ -75,7 +88,8 @@ Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, Re
     const auto& statement = *plan.statement;
     switch (statement.kind) {
         case StatementKind::select: {
-            TRY(auto rows, select(cluster, *plan.select, node, context_of(cluster, access, cluster.ids, options)));
+            TRY(auto rows,
+                select(cluster, *plan.select, request.node, context_of(cluster, access, cluster.ids, options)));
             return Answer(std::move(rows));
         }
         case StatementKind::use:
@@ -88,11 +102,12 @@ Result<Answer> run(ClusterState& cluster, const Plan& plan, std::size_t node, Re
             return Answer();
         }
         case StatementKind::schema_change:
-            return change_schema(cluster, plan, options.now);
+            return change_schema(cluster, plan, request);
         case StatementKind::list:
-        case StatementKind::access_control:
-            return refuse(ErrorCode::unauthorized,
-                          "You have to be logged in and not anonymous to perform this request");
+        case StatementKind::access_control: {
+            TRY(auto rows, auth::run_role_statement(plan, cluster.actor(request.user), cluster.roles, cluster.ids));
+            return Answer(std::move(rows));
+        }
         default:
             return unsupported("{}", statement.verb);
     }
@@ -116,10 +131,13 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
 
     request.options.now = cluster.next_timestamp();
     std::optional<Origin> origin;
-    if (uses_replicas && cluster.replication.observes(request.client)) origin = {request.client, std::string(text)};
+    if (uses_replicas && cluster.replication.observes(request.client))
+        origin = {request.client, std::string(text), request.user};
+    const auto* lasting = cluster.timed_out_writes.find(text);
+    auto own_timeout = lasting != nullptr ? *lasting : WriteTimeouts();
     QuorumAccess access(cluster, request.node,
                         {is_conditional ? request.serial_consistency : request.consistency, request.consistency},
-                        std::move(origin));
+                        std::move(origin), lasting != nullptr ? own_timeout : cluster.write_timeouts);
     auto answer = body(access);
     return {std::move(answer), access.detail(), access.delay()};
 }
@@ -131,12 +149,18 @@ bool has_code(const Reply& reply, ErrorCode code) {
 }  // namespace
 
 Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
+    if (const auto allowed = cluster.actor(request.user).check(plan); !allowed) return {fail(allowed.error())};
     const auto writes = plan.write_request(request.options.values);
     const bool uses_replicas = plan.statement->kind == StatementKind::truncate ||
                                (!plan.tables.empty() && !is_system_keyspace(plan.tables.front()->keyspace));
-    auto reply =
-        with_quorum(cluster, request, plan.is_write() ? &writes : nullptr, uses_replicas, plan.statement.text(),
-                    [&](auto& access) { return run(cluster, plan, request.node, access, request.options); });
+    auto reply = with_quorum(cluster, request, plan.is_write() ? &writes : nullptr, uses_replicas,
+                             plan.statement.text(), [&](auto& access) { return run(cluster, plan, request, access); });
+    if (plan.select && uses_replicas && reply.answer) {
+        cluster.replication.report_read(request.client, plan.statement.text(), *plan.select,
+                                        std::get<ResultSet>(reply.answer.value()).rows.size());
+    }
+    if (const auto* delay = plan.select ? cluster.slow_reads.find(plan.statement.text()) : nullptr)
+        reply.delay = std::max(reply.delay, *delay);
     if (has_code(reply, ErrorCode::already_exists)) {
         const auto& name = plan.statement->schema->name;
         reply.detail = cql::AlreadyExists{plan.keyspace_of(name), name.name};
@@ -148,13 +172,14 @@ Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
 }
 
 Reply coordinate(ClusterState& cluster, const WriteRequest& batch, std::string_view text, Request request) {
+    if (const auto allowed = cluster.actor(request.user).check(batch); !allowed) return {fail(allowed.error())};
     return with_quorum(cluster, request, &batch, true, text,
                        [&](auto& access) { return write(cluster, batch, access, request.options); });
 }
 
 Result<Answer> run_directly(ClusterState& cluster, const Plan& plan) {
     DirectAccess access(cluster);
-    return run(cluster, plan, 0, access, {.now = cluster.next_timestamp()});
+    return run(cluster, plan, {.options = {.now = cluster.next_timestamp()}}, access);
 }
 
 Result<ResultSet> inspect(ClusterState& cluster, const Plan& plan, std::size_t node, Storage& storage) {

@@ -26,7 +26,8 @@ struct Request {
     Endpoint client = {};
     cql::Consistency consistency = cql::Consistency::one;
     cql::Consistency serial_consistency = cql::Consistency::serial;
-    Options options = {};  ///< the coordinator sets `now`
+    Options options = {};   ///< the coordinator sets `now`
+    std::string user = {};  ///< the name of an auth::Actor
 };
 
 /// Runs a client's statement on the node that received it.
@@ -34,7 +35,7 @@ Reply coordinate(ClusterState& cluster, const Plan& plan, Request request);
 /// The same for a BATCH message. `text` is what the observer sees.
 Reply coordinate(ClusterState& cluster, const WriteRequest& batch, std::string_view text, Request request);
 
-/// Runs a statement on all replicas, whatever their faults.
+/// Runs a statement as a superuser on all replicas, whatever their faults.
 Result<Answer> run_directly(ClusterState& cluster, const Plan& plan);
 /// Runs a SELECT and leaves no trace. System tables are those of `node`.
 Result<ResultSet> inspect(ClusterState& cluster, const Plan& plan, std::size_t node, Storage& storage);

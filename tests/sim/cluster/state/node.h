@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <string>
+#include <string_view>
 
 #include "base/clock.h"
 #include "runtime/endpoint.h"
@@ -13,10 +14,11 @@ namespace penumbra::sim {
 
 /// A row of system_views.clients.
 struct ClientInfo {
-    bool is_ready = false;
+    std::string_view stage = "established";
     std::string driver_name = {};
     std::string driver_version = {};
     std::int32_t protocol_version = 0;
+    std::string user = {};  ///< empty before a login
 };
 
 /// Each fault lasts until its time.
@@ -40,7 +42,8 @@ struct Undo {
 struct Node {
     cql::Uuid host_id;
     std::int32_t gossip_generation = 0;
-    bool is_up = true;
+    bool is_up = true;                   ///< never outside the ring
+    std::uint64_t connection_drops = 0;  ///< the calls of Cluster::drop_connections()
     NodeFaults faults;
     Replica replica;
     std::deque<Undo> recent_writes;  ///< oldest first

@@ -1,6 +1,7 @@
 #include "sim/cluster/state/node_tables.h"
 
 #include "cql/types/scalars.h"
+#include "sim/cluster/auth/auth_tables.h"
 #include "sim/store/data/elements.h"
 #include "sim/store/system/system_rows.h"
 
@@ -66,23 +67,25 @@ void add_builds(SystemRows& rows, const ClusterState& cluster) {
         }
         if (!table->is_view || wanted == "IndexInfo") continue;
         if (wanted == "built_views" && !is_built(table->created_at)) continue;
-        for (const auto& node : cluster.nodes) {
+        for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
+            if (!cluster.ring.has(node)) continue;
             rows.add({{"keyspace_name", encode_text(table->keyspace)},
                       {"view_name", encode_text(table->name)},
                       {"status_replicated", cql::encode_boolean(true)},
-                      {"host_id", cql::encode_uuid(node.host_id)},
+                      {"host_id", cql::encode_uuid(cluster.nodes[node].host_id)},
                       {"status", encode_text(is_built(table->created_at) ? "SUCCESS" : "STARTED")}});
         }
     }
 }
 
-void add_client(SystemRows& rows, const Endpoint& address, const ClientInfo& client) {
+void add_client(SystemRows& rows, const Endpoint& address, const ClientInfo& client, bool has_passwords) {
     SystemRows::Values values{{"address", address.address()},
                               {"port", encode_int(address.port())},
-                              {"connection_stage", encode_text(client.is_ready ? "ready" : "established")},
+                              {"connection_stage", encode_text(client.stage)},
                               {"protocol_version", encode_int(client.protocol_version)},
-                              {"ssl_enabled", cql::encode_boolean(false)},
-                              {"username", encode_text("anonymous")}};
+                              {"ssl_enabled", cql::encode_boolean(false)}};
+    if (!has_passwords || !client.user.empty())
+        values.emplace_back("username", encode_text(has_passwords ? client.user : "anonymous"));
     if (!client.driver_name.empty()) values.emplace_back("driver_name", encode_text(client.driver_name));
     if (!client.driver_version.empty()) values.emplace_back("driver_version", encode_text(client.driver_version));
     rows.add(values);
@@ -98,12 +101,17 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
         rows.add(values);
     } else if (table.name == "peers" || table.name == "peers_v2") {
         for (std::size_t peer = 0; peer < cluster.nodes.size(); ++peer) {
-            if (peer != node) rows.add(describe_node(cluster, peer));
+            if (peer != node && cluster.ring.has(peer)) rows.add(describe_node(cluster, peer));
         }
     } else if (table.name == "IndexInfo" || table.name == "built_views" || table.name == "view_build_status") {
         add_builds(rows, cluster);
     } else if (table.name == "clients") {
-        for (const auto& [address, client] : cluster.nodes[node].clients) add_client(rows, address, client);
+        for (const auto& [address, client] : cluster.nodes[node].clients)
+            add_client(rows, address, client, cluster.options.has_passwords);
+    } else if (table.keyspace == "system_auth") {
+        auth::add_role_rows(rows, cluster.roles);
+    } else if (table.name == "settings" && cluster.options.has_passwords) {
+        auth::add_settings(rows, cluster.options);
     }
     return std::move(rows).finish();
 }

@@ -69,7 +69,7 @@ bool QuorumAccess::reaches(std::size_t node) const {
 
 Result<QuorumAccess::Replicas> QuorumAccess::available(const Table& table, cql::Token token, Consistency level) {
     Replicas replicas{cluster_.replicas_of(table, token)};
-    replicas.required = required_replicas(level, replicas.all.size());
+    replicas.required = required_replicas(level, cluster_.replication_factor(table));
     const auto alive =
         static_cast<std::size_t>(std::ranges::count_if(replicas.all, [&](auto node) { return reaches(node); }));
     if (alive >= replicas.required) return replicas;
@@ -132,28 +132,29 @@ Status QuorumAccess::write(std::vector<Mutation> mutations, std::string_view typ
     std::vector<Replicas> replicas;
     for (const auto& mutation : mutations) {
         TRY(replicas.emplace_back(), available(*mutation.table, mutation.key.token, levels_.write));
+        // Paxos requires a quorum, however few replicas the commit waits for.
+        const auto quorum = required_replicas(Consistency::serial, cluster_.replication_factor(*mutation.table));
+        if (type == "CAS") replicas.back().required = std::max(replicas.back().required, quorum);
     }
-    auto& forced = cluster_.write_timeouts;
     Status status = ok();
     for (std::size_t i = 0; i < mutations.size(); ++i) {
         const auto write = std::make_shared<Write>(Write{std::move(mutations[i]), origin_, cluster_.now()});
         const auto acknowledged = send(write, replicas[i], type);
         const auto required = replicas[i].required;
-        if (forced.remaining > 0 || acknowledged.size() < required) {
+        if (forced_.remaining > 0 || acknowledged.size() < required) {
             status = time_out(acknowledged.size(), required, type);
         } else if (required > 0) {
             delay_ = std::max(delay_, acknowledged[required - 1]);
         }
     }
-    if (forced.remaining > 0) --forced.remaining;
+    if (forced_.remaining > 0) --forced_.remaining;
     return status;
 }
 
 std::vector<Nanos> QuorumAccess::send(const WritePtr& write, const Replicas& replicas, std::string_view type) {
-    const auto& forced = cluster_.write_timeouts;
-    const bool times_out = forced.remaining > 0;
+    const bool times_out = forced_.remaining > 0;
     std::vector<Nanos> acknowledged;
-    if (times_out && !forced.applied_after) return acknowledged;
+    if (times_out && !forced_.applied_after) return acknowledged;
     std::vector<std::size_t> missed;
     for (const auto node : replicas.all) {
         const auto& faults = cluster_.nodes[node].faults;
@@ -162,7 +163,7 @@ std::vector<Nanos> QuorumAccess::send(const WritePtr& write, const Replicas& rep
             continue;
         }
         const auto delay = write->sent_at < faults.delays_writes ? faults.write_delay : Nanos::zero();
-        cluster_.replication.deliver(write, node, times_out ? *forced.applied_after : delay);
+        cluster_.replication.deliver(write, node, times_out ? *forced_.applied_after : delay);
         if (!times_out && delay < cluster_.options.write_timeout) acknowledged.push_back(delay);
     }
     // A counter write and a conditional write exist only once a replica has taken them.
@@ -184,7 +185,7 @@ Status QuorumAccess::time_out(std::size_t received, std::size_t required, std::s
 
 Status QuorumAccess::truncate(const Table& table) {
     for (std::size_t node = 0; node < cluster_.nodes.size(); ++node) {
-        if (!reaches(node))
+        if (cluster_.ring.has(node) && !reaches(node))
             return refuse(ErrorCode::truncate_error, "Error during truncate: Cannot achieve consistency level ALL");
     }
     cluster_.replication.truncate(table, origin_);

@@ -41,8 +41,10 @@ class QuorumAccess final : public ReplicaAccess {
         cql::Consistency read;
         cql::Consistency write;
     };
-    QuorumAccess(ClusterState& cluster, std::size_t coordinator, Levels levels, std::optional<Origin> origin)
-        : cluster_(cluster), coordinator_(coordinator), levels_(levels), origin_(std::move(origin)) {}
+    /// A write uses up one of the `forced` timeouts, which must outlive the object.
+    QuorumAccess(ClusterState& cluster, std::size_t coordinator, Levels levels, std::optional<Origin> origin,
+                 WriteTimeouts& forced)
+        : cluster_(cluster), coordinator_(coordinator), levels_(levels), origin_(std::move(origin)), forced_(forced) {}
 
     Result<std::vector<PartitionKey>> keys(const Table& table, TokenRange range) override;
     Result<PartitionPtr> read(const Table& table, const PartitionKey& key, const RowFilter& wanted) override;
@@ -71,6 +73,7 @@ class QuorumAccess final : public ReplicaAccess {
     std::size_t coordinator_;
     Levels levels_;
     std::optional<Origin> origin_;
+    WriteTimeouts& forced_;
     std::size_t serial_reads_ = 0;
     Nanos delay_{};
     cql::ErrorDetail detail_;

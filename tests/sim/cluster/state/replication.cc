@@ -12,6 +12,16 @@ bool Replication::observes(const Endpoint& client) const {
     return observer_.on_change && (!observer_.wants || observer_.wants(client));
 }
 
+void Replication::report_read(const Endpoint& client, std::string_view statement, const SelectPlan& plan,
+                              std::size_t rows) {
+    if (!observer_.on_read || (observer_.wants && !observer_.wants(client))) return;
+    const auto& table = *plan.table;
+    is_reporting_ = true;
+    observer_.on_read(
+        {client, std::string(statement), table.keyspace, table.name, !plan.where.names_partitions(table), rows});
+    is_reporting_ = false;
+}
+
 void Replication::deliver(const WritePtr& write, std::size_t node, Nanos delay) {
     if (delay == Nanos::zero()) return apply(*write, node, write->sent_at);
     deliveries_.emplace(write->sent_at + delay, Delivery{write, node, false});
@@ -32,6 +42,19 @@ void Replication::release_hints(std::size_t node) {
         }
         deliveries_.emplace(due, at->second);
         at = deliveries_.erase(at);
+    }
+}
+
+void Replication::follow_ring(const Ring& before) {
+    for (const auto& [due, delivery] : std::exchange(deliveries_, {})) {
+        const bool has_left = !cluster_.ring.has(delivery.node);
+        if (!has_left) deliveries_.emplace(due, delivery);
+        const auto& mutation = delivery.write->mutation;
+        if ((has_left && delivery.is_hint) || !cluster_.catalog.table(mutation.table->id)) continue;
+        const auto move = cluster_.move_of(*mutation.table, mutation.key.token, before);
+        if (!move.losers.empty() && std::ranges::count(move.losers, delivery.node) == 0) continue;
+        const auto at = due == SteadyTime::max() ? cluster_.now() : due;
+        for (const auto node : move.gainers) deliveries_.emplace(at, Delivery{delivery.write, node, delivery.is_hint});
     }
 }
 
@@ -172,6 +195,7 @@ ResultSet Replication::visible_rows(const Table& table, const std::vector<Partit
 Change Replication::begin_change(Change::Kind kind, const Origin& origin, const Table& table,
                                  const std::vector<PartitionKey>& keys) const {
     Change change{kind, origin.client, origin.statement, table.keyspace, table.name, {}, visible_rows(table, keys), {}};
+    change.user = origin.user;
     if (kind != Change::Kind::truncate) change.partition_key = keys.front().values(table);
     return change;
 }

@@ -11,15 +11,18 @@
 #include "base/clock.h"
 #include "sim/cluster/change.h"
 #include "sim/store/data/partition.h"
+#include "sim/store/query/select_plan.h"
 
 namespace penumbra::sim {
 
 struct ClusterState;
+class Ring;
 
 /// The request behind a change, if the observer wants to see it.
 struct Origin {
     Endpoint client;
     std::string statement;
+    std::string user;
 };
 
 /// A mutation on its way to its replicas.
@@ -44,12 +47,17 @@ class Replication {
 
     void observe(Observer observer) { observer_ = std::move(observer); }
     bool observes(const Endpoint& client) const;
+    /// Tells the observer about a page, if it wants to know.
+    void report_read(const Endpoint& client, std::string_view statement, const SelectPlan& plan, std::size_t rows);
     void set_hint_delay(std::optional<Nanos> delay) { hint_delay_ = delay; }
 
     void deliver(const WritePtr& write, std::size_t node, Nanos delay);
     void keep_hint(const WritePtr& write, std::size_t node);
     /// The node is up again.
     void release_hints(std::size_t node);
+    /// The ring has changed. A new owner gets the pending writes of the replica that it displaces. The hints for a node
+    /// that has left are lost.
+    void follow_ring(const Ring& before);
     void apply_due();
     std::size_t pending() const { return deliveries_.size(); }
 

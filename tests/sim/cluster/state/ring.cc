@@ -12,6 +12,28 @@ Ring::Ring(std::size_t nodes, std::size_t tokens_per_node, Ids& ids) : nodes_(no
         owners_.emplace(cql::Token(static_cast<std::int64_t>(ids.random())), owners_.size() % nodes);
 }
 
+bool Ring::has(std::size_t node) const {
+    return std::ranges::any_of(owners_, [&](const auto& entry) { return entry.second == node; });
+}
+
+void Ring::add(std::size_t node, std::size_t tokens, Ids& ids) {
+    ASSERT(!has(node));
+    const auto wanted = owners_.size() + tokens;
+    while (owners_.size() < wanted) owners_.emplace(cql::Token(static_cast<std::int64_t>(ids.random())), node);
+    ++nodes_;
+}
+
+void Ring::remove(std::size_t node) {
+    ASSERT(has(node) && nodes_ > 1);
+    std::erase_if(owners_, [&](const auto& entry) { return entry.second == node; });
+    --nodes_;
+}
+
+void Ring::hand_over(std::size_t from, std::size_t to) {
+    ASSERT(has(from) && !has(to));
+    for (const auto token : tokens_of(from)) owners_[token] = to;
+}
+
 std::vector<cql::Token> Ring::tokens_of(std::size_t node) const {
     std::vector<cql::Token> tokens;
     for (const auto& [token, owner] : owners_) {

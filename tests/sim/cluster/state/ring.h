@@ -12,16 +12,24 @@ namespace penumbra::sim {
 /// The tokens of the nodes. All nodes are in one rack, so both replication strategies choose the same replicas.
 class Ring {
   public:
+    /// The members are the nodes from 0 up to `nodes`.
     Ring(std::size_t nodes, std::size_t tokens_per_node, Ids& ids);
 
+    bool has(std::size_t node) const;
+    void add(std::size_t node, std::size_t tokens, Ids& ids);
+    void remove(std::size_t node);
+    /// A node outside the ring takes the tokens of a member.
+    void hand_over(std::size_t from, std::size_t to);
+    bool operator==(const Ring&) const = default;
+
     std::vector<cql::Token> tokens_of(std::size_t node) const;
-    /// The first `count` nodes at or after the token, or all nodes if there are fewer.
+    /// The first `count` nodes at or after the token, or all members if there are fewer.
     std::vector<std::size_t> replicas(cql::Token token, std::size_t count) const;
     /// Cuts the range at each token of the ring, so that each part has one set of replicas.
     std::vector<TokenRange> split(TokenRange range) const;
 
   private:
-    std::size_t nodes_;
+    std::size_t nodes_;  ///< the number of members
     std::map<cql::Token, std::size_t> owners_;
 };
 

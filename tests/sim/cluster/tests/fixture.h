@@ -35,6 +35,9 @@ class ClusterTest : public testing::Test {
   protected:
     using enum cql::Consistency;
 
+    ClusterTest() = default;
+    explicit ClusterTest(ClusterOptions (*adjust)(ClusterOptions)) : cluster_(adjust(three_nodes(clock_))) {}
+
     void SetUp() override {
         execute(kCreateKeyspace);
         execute(kCreateTable);

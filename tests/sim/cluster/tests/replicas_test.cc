@@ -117,5 +117,54 @@ TEST_F(Replicas, TheObserverSeesEachChangeOnceWhenItHappens) {
     EXPECT_EQ(seen, expected);
 }
 
+TEST_F(Replicas, EachLevelRequiresItsNumberOfReplicas) {
+    const std::vector<std::pair<cql::Consistency, std::size_t>> levels{
+        {one, 1},         {local_one, 1}, {two, 2},          {quorum, 2}, {local_quorum, 2},
+        {each_quorum, 2}, {serial, 2},    {local_serial, 2}, {three, 3},  {all, 3}};
+    for (std::size_t alive = 3; alive > 0; cluster_.mark_down(--alive)) {
+        for (const auto& [level, required] : levels) {
+            const std::string expected = alive >= required ? "" : "unavailable";
+            EXPECT_EQ(ask(0, "SELECT v FROM k.t WHERE p = 2", level), expected) << cql::to_string(level);
+            EXPECT_EQ(write(1, level), cql::is_serial(level) ? "invalid" : expected) << cql::to_string(level);
+        }
+    }
+}
+
+TEST_F(Replicas, AHintSatisfiesAnyButNotPaxos) {
+    for (std::size_t node = 0; node < 3; ++node) cluster_.miss_writes(node, 1s);
+    EXPECT_EQ(write(1, any), "");
+    EXPECT_EQ(ask(0, "INSERT INTO k.t (p, c, v) VALUES (2, 2, 2) IF NOT EXISTS", any), "write_timeout");
+    EXPECT_EQ(ask(0, "SELECT v FROM k.t", any), "invalid");
+    EXPECT_EQ(replicas(), "||");
+    clock_.advance(10s);
+    EXPECT_EQ(replicas(), "(1)|(1)|(1)");
+}
+
+TEST_F(Replicas, WritesWithTheWordsTimeOutUntilTheFaultIsEnded) {
+    cluster_.time_out_writes_with("v = 1", 5s);
+    cluster_.heal();
+    EXPECT_EQ(write(2, quorum), "");
+    EXPECT_EQ(write(1, quorum), "write_timeout");
+    EXPECT_EQ(write(1, quorum), "write_timeout");
+    EXPECT_EQ(replicas(), "(2)|(2)|(2)");
+    clock_.advance(5s);
+    EXPECT_EQ(replicas(), "(1)|(1)|(1)");
+    cluster_.time_out_writes_with("", std::nullopt);
+    EXPECT_EQ(write(1, quorum), "");
+}
+
+TEST_F(Replicas, TheObserverSeesTheReadsOfUserTables) {
+    std::vector<std::string> seen;
+    cluster_.observe({.on_read = [&](const Read& read) {
+        seen.push_back(fmt::format("{}.{} {} {}", read.keyspace, read.table, read.is_range, read.rows));
+    }});
+    write(1, all);
+    ask(0, "SELECT * FROM k.t", one);
+    ask(0, "SELECT * FROM k.t WHERE p = 2", one);
+    ask(0, "SELECT * FROM system.local", one);
+    EXPECT_EQ(shown(cluster_.read("SELECT v FROM k.t")), "(1)");
+    EXPECT_EQ(seen, (std::vector<std::string>{"k.t true 1", "k.t false 0"}));
+}
+
 }  // namespace
 }  // namespace penumbra::sim

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "cql/protocol/rows.h"
+#include "sim/cluster/state/topology.h"
 #include "sim/cluster/tests/fixture.h"
 
 namespace penumbra::sim {
@@ -16,26 +17,48 @@ constexpr cql::RequestHead kHead{.version = cql::ProtocolVersion::v5};
 /// A client of node 0 of its own cluster.
 class Client {
   public:
-    explicit Client(std::uint64_t seed) : cluster_(three_nodes(clock_, seed)) {
+    enum class Passwords : std::uint8_t { no, yes };
+
+    explicit Client(std::uint64_t seed, Passwords passwords = Passwords::no) : cluster_(options_of(seed, passwords)) {
         restart();
+        if (passwords == Passwords::yes) log_in("cassandra", "cassandra");
         query(kCreateKeyspace);
         query(kCreateTable);
     }
 
-    void restart() {
+    cql::FrameView restart() {
         cluster_.restart(0);
         session_.emplace(cluster_, 0, prepared_.emplace(cluster_), Endpoint::parse("10.0.0.9:1").value());
         cql::encode_startup(request_, kHead, {{"CQL_VERSION", "3.0.0"}});
+        return send();
+    }
+    cql::FrameView log_in(const std::string& user, const std::string& password) {
+        const auto token = '\0' + user + '\0' + password;
+        cql::encode_auth_response(request_, kHead, bytes_of(token));
+        return send();
+    }
+    /// A BATCH message of the prepared statement and a plain one.
+    cql::FrameView batch(std::string_view plain, const cql::Parameters& parameters = {}) {
+        const std::vector<cql::BatchStatement> children{{{}, id_, {}}, {plain, {}, {}}};
+        cql::encode_batch(request_, kHead, cql::BatchType::logged, children, parameters);
+        return send();
+    }
+    cql::FrameView try_prepare(std::string_view text) {
+        cql::encode_prepare(request_, kHead, text);
+        return send();
+    }
+    void register_for(std::string_view type) {
+        cql::encode_register(request_, kHead, std::span(&type, 1));
         send();
     }
+    bool wants(const Event& event) const { return session_->wants(event); }
     /// Each answer is valid until the next request.
     cql::FrameView query(std::string_view text, const cql::Parameters& parameters = {}) {
         cql::encode_query(request_, kHead, text, parameters);
         return send();
     }
     void prepare(std::string_view text) {
-        cql::encode_prepare(request_, kHead, text);
-        const auto prepared = cql::decode_prepared(send()).value();
+        const auto prepared = cql::decode_prepared(try_prepare(text)).value();
         id_ = copy_of(prepared.id);
         if (metadata_id_.empty()) metadata_id_ = copy_of(*prepared.result_metadata_id);
     }
@@ -47,6 +70,11 @@ class Client {
     Nanos delay() const { return response_.delay; }
 
   private:
+    ClusterOptions options_of(std::uint64_t seed, Passwords passwords) const {
+        auto options = three_nodes(clock_, seed);
+        options.has_passwords = passwords == Passwords::yes;
+        return options;
+    }
     cql::FrameView send() {
         const auto request = std::exchange(request_, {});
         response_ = session_->answer(cql::view_frame(request, cql::Direction::request).value());
@@ -123,6 +151,79 @@ TEST(Session, AStatementThatIsNotModelledIsRecorded) {
     EXPECT_EQ(code_of(client.query("DESCRIBE KEYSPACES")), ErrorCode::server_error);
     EXPECT_EQ(client.cluster().unsupported,
               std::vector<std::string>{"the simulation does not model DESCRIBE: DESCRIBE KEYSPACES"});
+}
+
+TEST(Session, OnlyALoginOpensTheConnection) {
+    Client client(1, Client::Passwords::yes);
+    EXPECT_EQ(client.restart().header.opcode, cql::Opcode::authenticate);
+    EXPECT_EQ(code_of(client.log_in("cassandra", "wrong")), ErrorCode::bad_credentials);
+    EXPECT_EQ(code_of(client.query("SELECT * FROM k.t")), ErrorCode::protocol_error);
+    EXPECT_EQ(client.log_in("cassandra", "cassandra").header.opcode, cql::Opcode::auth_success);
+    const auto clients = cql::Rows::from(client.query("SELECT username FROM system_views.clients")).value();
+    EXPECT_EQ(clients[0].text("username").value(), "cassandra");
+}
+
+TEST(Session, AConnectionOutlivesItsPasswordButNotItsRights) {
+    Client client(1, Client::Passwords::yes);
+    client.query("CREATE USER app WITH PASSWORD 'one'");
+    client.query("GRANT MODIFY ON k.t TO app");
+    client.restart();
+    client.log_in("app", "one");
+    client.prepare("DELETE FROM k.t WHERE p = 1");
+    EXPECT_EQ(code_of(client.query("ALTER USER app WITH PASSWORD 'two'")), std::nullopt);
+    EXPECT_EQ(code_of(client.batch("DELETE FROM k.t WHERE p = 2")), std::nullopt);
+    client.cluster().roles.drop("app");
+    EXPECT_EQ(code_of(client.execute()), ErrorCode::unauthorized);
+    EXPECT_EQ(code_of(client.batch("DELETE FROM k.t WHERE p = 2")), ErrorCode::unauthorized);
+}
+
+TEST(Session, TheChildrenOfABatchTakeItsDefaultTimestamp) {
+    Client client(1);
+    client.prepare("INSERT INTO k.t (p, c, v) VALUES (1, 1, 1)");
+    client.batch("INSERT INTO k.t (p, c, v) VALUES (1, 2, 2)", {.timestamp = 77});
+    const auto rows = cql::Rows::from(client.query("SELECT writetime(v) AS w FROM k.t")).value();
+    ASSERT_EQ(rows.size(), 2U);
+    for (const auto row : rows) EXPECT_EQ(row.bigint("w").value(), 77);
+}
+
+TEST(Session, AGuardrailRefusesEachFormOfAStatement) {
+    Client client(1);
+    const auto* text = "DELETE FROM k.t WHERE p = 1";
+    client.prepare(text);
+    client.cluster().guardrails.set("p = 1", {});
+    EXPECT_EQ(code_of(client.try_prepare(text)), ErrorCode::invalid);
+    EXPECT_EQ(code_of(client.query(text)), ErrorCode::invalid);
+    EXPECT_EQ(code_of(client.execute()), ErrorCode::invalid);
+    EXPECT_EQ(code_of(client.batch("DELETE FROM k.t WHERE p = 2")), ErrorCode::invalid);
+    client.cluster().guardrails.set("", {});
+    EXPECT_EQ(code_of(client.execute()), std::nullopt);
+}
+
+TEST(Session, OnlyAReadWithTheWordsIsSlow) {
+    Client client(1);
+    client.cluster().slow_reads.set("p = 1", 3s);
+    client.query("SELECT * FROM k.t WHERE p = 1");
+    EXPECT_EQ(client.delay(), 3s);
+    client.query("SELECT * FROM k.t WHERE p = 2");
+    EXPECT_EQ(client.delay(), 0s);
+    client.query("DELETE FROM k.t WHERE p = 1");
+    EXPECT_EQ(client.delay(), 0s);
+}
+
+TEST(Session, ARegisteredClientHearsOfChangesOfTheRing) {
+    Client client(1);
+    client.register_for("TOPOLOGY_CHANGE");
+    decommission_node(client.cluster(), 2);
+    join_ring(client.cluster(), 2, Streaming::yes);
+    std::vector<std::string> heard;
+    for (const auto& event : client.cluster().events) {
+        if (!client.wants(event)) continue;
+        Bytes frame;
+        write_event(frame, kHead.version, event, client.cluster().options);
+        const auto message = cql::decode_event(cql::view_frame(frame, cql::Direction::response).value()).value();
+        heard.emplace_back(std::get<cql::NodeEvent>(message).change);
+    }
+    EXPECT_EQ(heard, (std::vector<std::string>{"REMOVED_NODE", "NEW_NODE"}));
 }
 
 }  // namespace
