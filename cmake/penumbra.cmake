@@ -72,7 +72,7 @@ endif()
 if(PENUMBRA_UNITE)
   target_compile_options(penumbra_options INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>  # takes the sources of a group for headers
-    -fmacro-prefix-map=${CMAKE_SOURCE_DIR}=.)  # groups include absolute paths, and checkouts must share ccache
+    -fmacro-prefix-map=${CMAKE_SOURCE_DIR}=.)  # checkouts must share ccache
 endif()
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -128,13 +128,25 @@ function(penumbra_unite target)
     OUTPUT_VARIABLE lines OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
   string(REPLACE "\n" " " lines "${lines}")
   separate_arguments(lines)
+  # CMake's own unity files include absolute paths, so checkouts could not share ccache. These include paths below
+  # src/ or tests/.
+  file(RELATIVE_PATH folder ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  string(REGEX MATCH "/(.*)" folder ${folder})
+  set(folder ${CMAKE_MATCH_1})
+  set(groups)
   foreach(line ${lines})
     string(REPLACE ":" ";" pair ${line})
     list(GET pair 0 group)
     list(GET pair 1 source)
-    set_source_files_properties(${source} PROPERTIES UNITY_GROUP group_${group})
+    list(APPEND groups ${group})
+    string(APPEND includes_${group} "#include \"${folder}/${source}\"\n")
   endforeach()
-  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  list(REMOVE_DUPLICATES groups)
+  foreach(group ${groups})
+    file(CONFIGURE OUTPUT ${target}_${group}.cc CONTENT "${includes_${group}}")
+    target_sources(${target} PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/${target}_${group}.cc)
+  endforeach()
+  set_source_files_properties(${ARGN} PROPERTIES HEADER_FILE_ONLY ON)
 endfunction()
 
 # penumbra_module(NAME [COLD] USES module... FOLDERS layer... LIBS third-party...)
