@@ -17,6 +17,7 @@
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/login_map.h"
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/ddl/datacenter_names.h"
 #include "member/founding.h"
@@ -88,7 +89,8 @@ Status Server::open_state() {
         share_open_writes();
     }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
-    TRY(undo_log_, sync::UndoLog::open(directory_, {settings_.undo_quota().bytes, settings_.undo_retention()}));
+    const auto undo_bytes = std::min<std::uint64_t>(settings_.undo_quota().bytes, capacities().undo_bytes);
+    TRY(undo_log_, sync::UndoLog::open(directory_, {undo_bytes, settings_.undo_retention()}));
     evidence_.undo = undo_log_.get();
     evidence_.probes_ttls = settings_.probe_ttls();
     TRY(auto known, control::KnownClusters::load(directory_));
@@ -102,7 +104,7 @@ Status Server::open_state() {
     const auto orders_room = std::max(quota / 8, kOrdersRoom);
     options.quota_bytes = quota + orders_room;
     // The smallest quota that the setting takes is less than one segment of the usual size.
-    options.segment_bytes = std::min(options.segment_bytes, quota / 4);
+    options.segment_bytes = std::min(capacities().journal_segment_bytes, quota / 4);
     TRY(auto journal, journal::Journal::open(std::move(options), Clock::system()));
     journal_ = std::move(journal);
     const auto pending = journal_->owed_total();
@@ -369,7 +371,8 @@ Task<Status> Server::start_workers() {
     context_->observations = evidence_.observations;
     CO_TRY(apply_choices());
     context_->options.journal_quota = settings_.journal_quota().bytes;
-    context_->options.journal_most_entries = memory_.journal / journal::kMemoryPerOwed;
+    context_->options.journal_most_entries =
+        std::min<std::uint64_t>(memory_.journal / journal::kMemoryPerOwed, capacities().pending_entries);
     context_->tls = tls_.listen;
     context_->client_files = client_files_;
     context_->prepared = prepared_.get();

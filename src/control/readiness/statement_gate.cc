@@ -1,5 +1,6 @@
 #include "control/readiness/statement_gate.h"
 
+#include "base/capacities.h"
 #include "base/redact.h"
 #include "control/readiness/verdict.h"
 #include "cql/language/rewrite.h"
@@ -31,7 +32,7 @@ Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, D
 
 Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by) {
     const auto schema = next_.schema();
-    if (schema != schema_ || accepted_.size() > 2 * proxy::Usage::kMaxStatements) accepted_.clear();
+    if (schema != schema_ || accepted_.size() > 2 * capacities().statement_shapes) accepted_.clear();
     schema_ = schema;
     // A missing table is the business of schemas_agree.
     std::erase_if(statements,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "proxy/mirror/conditional_write.h"
 #include "proxy/plan/collection_effect.h"
@@ -140,10 +141,9 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
 
 bool JournalEntries::names_single_rows() const {
     // Each row costs an entry and a read. Beyond a few rows, reading their partition costs little more.
-    constexpr std::size_t kMostRows = 8;
     std::size_t parts = 0;
     for (const auto& piece : request_.pieces) parts += piece.plan->parts.size();
-    return parts <= kMostRows;
+    return parts <= capacities().resync_named_rows;
 }
 
 JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_part) {

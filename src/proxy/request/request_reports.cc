@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/capacities.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/usage_report.h"
@@ -63,7 +64,7 @@ void report_observations(ShardServices& shard, const Plan& plan) {
     auto& observed = shard.stats().observed;
     const auto now = Shard::here().clock().wall_micros();
     for (const auto& observation : plan.observations) {
-        if (observed.size() > sync::Observations::kMaxPerKind) observed.clear();
+        if (observed.size() > capacities().observations_per_kind) observed.clear();
         auto& reported = observed[observation];
         if (now - reported < sync::Observations::kResolution) continue;
         reported = now;

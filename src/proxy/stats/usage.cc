@@ -4,6 +4,8 @@
 #include <functional>
 #include <string_view>
 
+#include "base/capacities.h"
+
 namespace penumbra::proxy {
 
 namespace {
@@ -24,7 +26,7 @@ void Usage::touch(Sighting& entry, SteadyTime at) {
 
 void Usage::add_statement(std::uint64_t shape, UsedStatement statement, SteadyTime now) {
     const std::lock_guard lock(mutex_);
-    auto& entry = entry_within(kMaxStatements, statements_, shape);
+    auto& entry = entry_within(capacities().statement_shapes, statements_, shape);
     // The same pointer lets the gate keep its verdict.
     if (!entry.statement) {
         entry.statement = std::make_shared<const UsedStatement>(std::move(statement));
@@ -56,7 +58,7 @@ void Usage::add_incident(Incident incident) {
 
 void Usage::add_login(std::uint64_t id, const std::string& user, const Logins& logins, SteadyTime now) {
     const std::lock_guard lock(mutex_);
-    auto& entry = entry_within(kMaxUsers, logins_, id);
+    auto& entry = entry_within(capacities().users, logins_, id);
     entry.user = user;
     entry.logins = logins;
     touch(entry, now);
@@ -64,7 +66,7 @@ void Usage::add_login(std::uint64_t id, const std::string& user, const Logins& l
 
 void Usage::add_permission(const std::string& user, UsedPermission permission, SteadyTime now) {
     const std::lock_guard lock(mutex_);
-    auto& entry = entry_within(kMaxUsers, users_, user);
+    auto& entry = entry_within(capacities().users, users_, user);
     const auto [known, is_new] = entry.permissions.try_emplace(std::move(permission), now);
     known->second = std::max(known->second, now);
     if (is_new) ++additions_;

@@ -97,9 +97,7 @@ struct UsageRecord {
 /// other cluster. Any thread.
 class Usage {
   public:
-    /// Past a limit the entry that was seen least recently is dropped.
-    static constexpr std::size_t kMaxStatements = 4096;
-    static constexpr std::size_t kMaxUsers = 4096;
+    /// Past a limit the entry that was seen least recently is dropped. Capacities has those of statements and users.
     static constexpr std::size_t kMaxIncidents = 512;
     /// Of a longer statement only the permissions are recorded.
     static constexpr std::size_t kMaxText = 16 << 10;

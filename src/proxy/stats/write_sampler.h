@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <unordered_map>
 
+#include "base/capacities.h"
 #include "base/clock.h"
 
 namespace penumbra::proxy {
@@ -15,12 +16,10 @@ class WriteSampler {
     static constexpr int kFirstWrites = 4;
     static constexpr Nanos kInterval = Seconds(10);
     static constexpr Nanos kRetryInterval = Millis(50);
-    /// Past it all keys begin again.
-    static constexpr std::size_t kMaxKeys = 16384;
 
     /// After true, the key pauses for kRetryInterval unless the caller calls taken().
     bool is_due(std::uint64_t key, SteadyTime now) {
-        if (keys_.size() >= kMaxKeys) [[unlikely]]
+        if (keys_.size() >= capacity_) [[unlikely]]
             keys_.clear();
         auto& state = keys_[key];
         if (now < state.due_at) return false;
@@ -38,6 +37,7 @@ class WriteSampler {
         SteadyTime due_at = SteadyTime::min();
         int taken = 0;
     };
+    std::size_t capacity_ = capacities().sampled_write_keys;  ///< past it all keys begin again
     std::unordered_map<std::uint64_t, State> keys_;
 };
 

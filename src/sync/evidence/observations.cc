@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
+
 namespace penumbra::sync {
 
 void Observations::add(Observation observation, std::int64_t now) {
@@ -10,7 +12,7 @@ void Observations::add(Observation observation, std::int64_t now) {
         const auto first = seen_.lower_bound({observation.kind, {}, {}});
         const auto last =
             std::find_if(first, seen_.end(), [&](const auto& one) { return one.first.kind != observation.kind; });
-        if (static_cast<std::size_t>(std::distance(first, last)) >= kMaxPerKind) {
+        if (static_cast<std::size_t>(std::distance(first, last)) >= capacities().observations_per_kind) {
             if (observation.kind == Observation::Kind::unmergeable_read)
                 seen_.erase(std::ranges::min_element(first, last, {}, &Seen::value_type::second));
             observation.scope = routing::kDefaultScope;  // the number of tables bounds the other kinds

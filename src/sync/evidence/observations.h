@@ -47,9 +47,9 @@ class Observations {
     /// The value is the last time seen, in microseconds of the wall clock, with a resolution of an hour.
     using Seen = std::map<Observation, std::int64_t>;
     static constexpr std::int64_t kResolution = 3'600'000'000;
-    static constexpr std::size_t kMaxPerKind = 1000;
 
-    /// Past the limit a new statement replaces the oldest one, and an unknown TTL is recorded for all scopes.
+    /// Past Capacities::observations_per_kind a new statement replaces the oldest one, and an unknown TTL is recorded
+    /// for all scopes.
     void add(Observation observation, std::int64_t now);
     bool contains(const Observation& observation) const;
     void erase_if(const std::function<bool(const Observation&)>& matches);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/capacities.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
@@ -70,7 +71,8 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
     } else {
         const bool filters = filters_on_server_ && piece.slice.is_whole();
         auto suffix = filters ? shape_->tenant_filter(tokens) : piece.slice.conditions(*shape_);
-        if (limits_partitions(piece)) suffix += fmt::format(" PER PARTITION LIMIT {}", kOfPartition);
+        if (limits_partitions(piece))
+            suffix += fmt::format(" PER PARTITION LIMIT {}", capacities().scan_rows_per_partition);
         if (filters || !piece.slice.is_whole()) suffix += " ALLOW FILTERING";
         piece.text = shape_->select_range(tokens, times_, suffix + std::string(scan_suffix(from_->session())));
         piece.values = shape_->range_values(tokens);
@@ -208,6 +210,7 @@ Status RowStream::take_page(const cql::Rows& rows) {
     if (!rows.empty()) {
         if (limits_partitions(piece)) {
             const auto keys = shape_->partition_key().size();
+            const auto limit = capacities().scan_rows_per_partition;
             if (piece.last && key_of(rows[0]).partition != piece.last->partition) piece.of_partition = 0;
             for (std::size_t i = 0; i < rows.size(); ++i) {
                 for (std::size_t column = 0; i > 0 && column < keys; ++column) {
@@ -215,7 +218,7 @@ Status RowStream::take_page(const cql::Rows& rows) {
                     piece.of_partition = 0;
                     break;
                 }
-                if (++piece.of_partition == kOfPartition) longer.push_back(key_of(rows[i]));
+                if (++piece.of_partition == limit) longer.push_back(key_of(rows[i]));
             }
         }
         piece.last = seen_ = key_of(rows[rows.size() - 1]);
@@ -291,7 +294,7 @@ std::vector<RowStream::Piece> RowStream::divide(const Piece& whole) const {
     if (whole.last) {
         // What is behind the last row that came, first of its own partition. Where that was limited, its rest was read.
         const auto& last = *whole.last;
-        if (!limits_partitions(whole) || whole.of_partition < kOfPartition) {
+        if (!limits_partitions(whole) || whole.of_partition < capacities().scan_rows_per_partition) {
             for (auto& slice : whole.slice.behind(*shape_, last.clustering))
                 parts.push_back(piece(&whole, TokenRange::of(last.token), last.partition, std::move(slice)));
         }

@@ -19,7 +19,7 @@ namespace penumbra::sync {
 /// The rows of the scope in one token range or partition of one cluster, page by page and in order, holding one page.
 ///
 /// A page is bounded by bytes, as well as rows can do that (PageSize). The rows of one partition are of one kind, and
-/// its neighbour's may be a thousand times as large: a page of many partitions has only the first kOfPartition rows of
+/// its neighbour's may be a thousand times as large: a page of many partitions has only the first few rows of
 /// each, and the rest of a longer one is read by itself. What the replicas fail at, for its size or its tombstones, is
 /// read in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row say,
 /// is passed over and in holes().
@@ -68,7 +68,6 @@ class RowStream {
     bool has_hole_at(cql::Token token) const;
 
   private:
-    static constexpr std::size_t kOfPartition = 64;
     static constexpr std::size_t kPieces = 16;
 
     /// What is read by one SELECT and its pages, or rows that were read already.

@@ -9,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/capacities.h"
 #include "sync/pending/owed_write.h"
 #include "sync/rows/row_image.h"
 
@@ -19,7 +20,7 @@ namespace penumbra::sync {
 class KeyOnlyEnds {
   public:
     /// `most`: rows. Past it the end of a further one is not known.
-    explicit KeyOnlyEnds(std::size_t most = 50'000) : most_(most) {}
+    explicit KeyOnlyEnds(std::size_t most = capacities().row_marker_expiries) : most_(most) {}
 
     enum class Sure : std::uint8_t {
         no,  ///< the row may be an older one: what is known of that stands

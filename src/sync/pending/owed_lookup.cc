@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
 #include "cql/types/token.h"
 #include "runtime/shard.h"
 #include "sync/pending/effect.h"
@@ -11,7 +12,9 @@ namespace penumbra::sync {
 namespace {
 
 /// Entries that one call reads. Clients may be held meanwhile, for some milliseconds.
-constexpr std::size_t kMostLookedThrough = 4096;
+std::size_t lookup_limit() {
+    return capacities().pending_lookup_entries;
+}
 
 TokenRange tokens_of(const OwedResync& order) {
     if (order.partition_key.empty()) return order.range.value_or(TokenRange{});
@@ -30,7 +33,7 @@ ListTimes OwedLookup::list_times(routing::ScopeId scope, const OwedResync& parti
     const auto is_about_it = [&](const OwedResync& row) { return have_common_rows(row, partition); };
     ListTimes times;
     update(scope);
-    for (const auto& entry : find(scope, partition, kMostLookedThrough, &Key::has_list_times)) {
+    for (const auto& entry : find(scope, partition, lookup_limit(), &Key::has_list_times)) {
         auto payload = journal_.read(entry.id);
         if (!payload) continue;  // settled meanwhile; damage is told of when its turn comes
         auto work = decode_owed(payload.value());
@@ -55,7 +58,7 @@ bool OwedLookup::resync(routing::ScopeId scope, const OwedResync& partition) con
         return have_common_rows(row, partition) &&
                (row.clustering.empty() || partition.clustering.empty() || row.clustering == partition.clustering);
     };
-    return std::ranges::any_of(journal_.owed(stream_, kMostLookedThrough), [&](const auto& entry) {
+    return std::ranges::any_of(journal_.owed(stream_, lookup_limit()), [&](const auto& entry) {
         if (entry.scope != scope.value()) return false;
         const auto payload = journal_.read(entry.id);
         if (!payload) return false;  // settled meanwhile
@@ -69,7 +72,7 @@ bool OwedLookup::resync(routing::ScopeId scope, const OwedResync& partition) con
 
 bool OwedLookup::has_effects(routing::ScopeId scope, const OwedResync& partition) {
     if (const auto indexed = update(scope); indexed.through < indexed.newest) return true;
-    return std::ranges::any_of(find(scope, partition, kMostLookedThrough, [](const Key&) { return true; }),
+    return std::ranges::any_of(find(scope, partition, lookup_limit(), [](const Key&) { return true; }),
                                [](const auto& entry) { return (entry.tags & (tag::kEffect | tag::kAtRisk)) != 0; });
 }
 
@@ -100,7 +103,7 @@ OwedLookup::Indexed OwedLookup::update(routing::ScopeId scope) {
         index.unread.push_back(entry.id);
         index.newest = entry.id;
     }
-    for (std::size_t read = 0; read < kMostLookedThrough && !index.unread.empty(); ++read) {
+    for (std::size_t read = 0; read < lookup_limit() && !index.unread.empty(); ++read) {
         index.through = index.unread.front();
         index.unread.pop_front();
         add(index, index.through);
@@ -149,7 +152,7 @@ void OwedLookup::prune() {
     std::erase_if(scopes_,
                   [this](const auto& one) { return journal_.owed_of(stream_, one.first.value()).entries == 0; });
     for (auto& [scope, index] : scopes_) {
-        if (index.keys.size() < 2 * index.pruned_size + kMostLookedThrough) continue;
+        if (index.keys.size() < 2 * index.pruned_size + lookup_limit()) continue;
         std::erase_if(index.keys, [this](const Key& key) { return !journal_.is_owed(key.id); });
         index.pruned_size = index.keys.size();
     }

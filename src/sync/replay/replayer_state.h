@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/capacities.h"
 #include "base/log.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
@@ -214,7 +215,9 @@ struct Replayer::State {
 
     /// Entries that wait are read again with every batch, so that others come through.
     static constexpr std::size_t kMostWaiting = 4096;
-    std::size_t batch_size() const { return window * 8 + std::min(waiting + stuck, kMostWaiting); }
+    std::size_t batch_size() const {
+        return std::min(window * 8, capacities().replay_batch_entries) + std::min(waiting + stuck, kMostWaiting);
+    }
     std::vector<journal::EntryInfo> next_entries();
     std::shared_ptr<Batch> next_batch();
     /// Who was not taken waits. False: the cluster took nothing.

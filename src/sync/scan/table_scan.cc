@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/capacities.h"
 #include "cql/types/token.h"
 #include "sync/rows/ring_slice.h"
 
@@ -68,9 +69,9 @@ void TableScan::abandon() {
 }
 
 bool TableScan::has_large_share() const {
-    constexpr double kMinSample = 32;
     if (!shape_->selects_partitions()) return true;
-    return !has_large_neighbours_ && listed_keys_ >= kMinSample && own_keys_ >= kLargeShare * listed_keys_;
+    const auto min_sample = static_cast<double>(capacities().scan_sample_keys);
+    return !has_large_neighbours_ && listed_keys_ >= min_sample && own_keys_ >= kLargeShare * listed_keys_;
 }
 
 std::optional<cql::Token> TableScan::partial_token() const {

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+
+namespace penumbra {
+
+/// The sizes at which Penumbra evicts, spills or changes its method. They are no settings. Tests choose small values,
+/// so that a short run passes each of them.
+struct Capacities {
+    /// The default of a capacity that only lowers a value which a setting or the load determines.
+    static constexpr std::size_t kUnbounded = std::numeric_limits<std::size_t>::max();
+
+    /// Statement shapes that the gates remember. Past it the one that was seen least recently is dropped. At least 1.
+    std::size_t statement_shapes = 4096;
+    /// Users that the gates remember, and likewise passwords. At least 1.
+    std::size_t users = 4096;
+    /// Observations of one kind. Past it a statement replaces the oldest one, and other kinds lose their scope. At
+    /// least 1.
+    std::size_t observations_per_kind = 1000;
+    /// Combinations of statement shape, migration and primary that the write sampler of a shard tracks. At least 1.
+    std::size_t sampled_write_keys = 16384;
+
+    /// Pending entries that one lookup of rows reads. At least 1.
+    std::size_t pending_lookup_entries = 4096;
+    /// Entries in one batch of the replay, besides those that wait. Below this bound a batch has eight entries for each
+    /// request that the pacer allows. At least 1.
+    std::size_t replay_batch_entries = kUnbounded;
+    /// Statements of a request whose resyncs name single rows. A larger request resyncs whole partitions. At least 1.
+    std::size_t resync_named_rows = 8;
+    /// Pending entries of the process. Past it token ranges stand for writes. Below this bound `memory-budget` decides,
+    /// whose default allows 524,288 for each shard. At least 1.
+    std::size_t pending_entries = kUnbounded;
+    /// Bytes of a journal segment. A quarter of `journal.quota` also bounds it. At least 512.
+    std::uint64_t journal_segment_bytes = 64 << 20;
+    /// Expiries of key-only rows, such as locks, that are kept while token ranges stand for writes. At least 1.
+    std::size_t row_marker_expiries = 50'000;
+    /// Bytes of the undo log. Below this bound `undo.quota` decides, which is at least 1 MiB. The empty log has about
+    /// 28 KiB and optional entries get half of the bytes, so at least 65,536.
+    std::size_t undo_bytes = kUnbounded;
+
+    /// Rows of each partition in a page of a token range. A scan reads the rest of a longer partition alone. At
+    /// least 1.
+    std::size_t scan_rows_per_partition = 64;
+    /// Partition keys that a scan must have listed before it may read token ranges for a large share. At least 1.
+    std::size_t scan_sample_keys = 32;
+};
+
+/// Any thread.
+const Capacities& capacities();
+/// Only for tests. Call it while no server runs, since nothing synchronizes it with the readers.
+void set_capacities(const Capacities& values);
+
+}  // namespace penumbra
