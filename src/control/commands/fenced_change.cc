@@ -1,11 +1,13 @@
 #include "control/commands/fenced_change.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/inject.h"
 #include "control/checks/scope_rows.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::control {
 
@@ -22,6 +24,15 @@ Status check_proof(const Migration& migration) {
                 fmt::format("the shadow of {0} became unknown during the switch: {1}; nothing changed. Run `penumbra "
                             "verify {0} --repair`",
                             migration.name, sync.doubt.empty() ? sync.differences : sync.doubt));
+}
+
+/// The pending writes that a change of phase waits for: all of them. The replay turns a later resync round, and the
+/// former primary then loses a conditional write that only it has.
+std::uint64_t awaited_entries(const journal::Owed& pending) {
+    if (!INJECT("control.switch_ignores_conditional_writes")) return pending.entries;
+    const auto resyncs = pending.tagged(sync::tag::kResync);
+    const auto unconditional = pending.tagged(sync::tag::kRange) + pending.tagged(sync::tag::kDelta);
+    return pending.entries - (resyncs - std::min(resyncs, unconditional));
 }
 
 }  // namespace
@@ -183,7 +194,7 @@ Task<void> FencedChange::drain_beforehand(ScopeId scope, Move move) {
     if (!move.must_drain()) co_return;
     const auto& clock = Shard::here().clock();
     const auto by = Deadline::in(clock, options_.drain_patience);
-    while (surroundings_.owed.of(*move.creditor(), scope).entries > 0 && !by.passed(clock.now()))
+    while (awaited_entries(surroundings_.owed.of(*move.creditor(), scope)) > 0 && !by.passed(clock.now()))
         co_await sleep(Millis(2));
 }
 
@@ -195,7 +206,7 @@ Task<Status> FencedChange::wait_until_drained(ScopeId scope, Move move, Deadline
     data_plane.share_hold(scope);
     for (;;) {
         const auto owed = surroundings_.owed.of(creditor, scope);
-        if (owed.entries == 0 && data_plane.unshare_hold(scope)) co_return ok();
+        if (awaited_entries(owed) == 0 && data_plane.unshare_hold(scope)) co_return ok();
         if (by.passed(clock.now())) {
             if (!data_plane.unshare_hold(scope))
                 co_return fail(

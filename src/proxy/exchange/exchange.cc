@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/inject.h"
 #include "proxy/exchange/exchange_pool.h"
 #include "proxy/exchange/hand_over.h"
 #include "proxy/exchange/read_sampling.h"
@@ -106,7 +107,10 @@ bool Exchange::route(Phases& phases) {
     if (request_.is_prepare()) {
         phases.push_back(preparing_phase(*request_.pieces.front().plan, shard_));
     } else {
-        for (const auto& piece : request_.pieces) collect_routes(*piece.plan, piece.values, phases, request_.scopes);
+        for (const auto& piece : request_.pieces) {
+            collect_routes(*piece.plan, piece.values, phases, request_.scopes);
+            if (INJECT("proxy.batch_by_first_statement")) break;
+        }
         if (request_.traits.mirroring == Mirroring::resync) [[unlikely]]
             report_conditions(request_, *shard_.context().condition_use);
     }

@@ -5,6 +5,7 @@
 #include <boost/smart_ptr/make_local_shared.hpp>
 
 #include "cql/language/rewrite.h"
+#include "proxy/plan/plan_reuse.h"
 
 namespace penumbra::proxy {
 
@@ -77,7 +78,7 @@ const PreparedPtr& Statements::add(PreparedTextPtr text) {
 }
 
 const PlanPtr& Statements::plan_of(Prepared& prepared, const routing::RouterPtr& router) {
-    if (!prepared.plan || prepared.plan->router != router) {
+    if (!prepared.plan || !is_reusable(*prepared.plan, router)) {
         prepared.plan = make_plan(*prepared.text->statement, prepared.text->keyspace, router);
     }
     return prepared.plan;
@@ -85,7 +86,7 @@ const PlanPtr& Statements::plan_of(Prepared& prepared, const routing::RouterPtr&
 
 void Statements::keep_plans_of(const routing::RouterPtr& router) {
     known_.for_each([&router](const PreparedPtr& prepared) {
-        if (prepared->plan && prepared->plan->router != router) prepared->plan.reset();
+        if (prepared->plan && !is_reusable(*prepared->plan, router)) prepared->plan.reset();
     });
 }
 

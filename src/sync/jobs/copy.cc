@@ -40,6 +40,9 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
             bare.push_back(std::move(row.key));
             continue;
         }
+        if (INJECT("sync.copy_loses_ttl")) {
+            for (auto& cell : row.image.cells) cell.expires = 0;
+        }
         const auto add = [&](Write write, bool is_last) {
             is_last &= row.image.wholes.empty();
             writes->push_back({shape, is_last ? std::move(row.key) : row.key, std::move(write)});

@@ -232,6 +232,8 @@ void LeaseTable::take_progress(Lease& lease, const LeaseReport::Lease& told) {
 }
 
 void LeaseTable::lose(Member& member, Lease& lease) {
+    if (INJECT("sync.lost_range_counts_as_done"))
+        return end(member, lease, {.state = Lessor::Result::State::done, .page_rows = lease.request.page_rows});
     if (!lease.locks.empty()) {
         const auto& pair = lease.request.work->pair;
         const auto& split = *lease.request.split;
