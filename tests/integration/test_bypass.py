@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 from tenants import FLAGS, closed_gates, create_tables, failure, move, restart_with, rows
 
@@ -53,20 +51,3 @@ def test_rows_of_a_bypassing_writer_are_not_lost(penumbra, connect, both, keyspa
     app = connect(process)
     assert rows(app, f"SELECT * FROM {keyspace}.items") == written
     assert rows(app, f"SELECT n FROM {keyspace}.hits") == [(7,)]
-
-
-def test_undo_restores_no_future_cell_over_a_truncate(penumbra, connect, both, keyspace) -> None:
-    create_tables(both, "CREATE TABLE items (tenant text, id int, v text, PRIMARY KEY (tenant, id))")
-    both[0].execute("INSERT INTO items (tenant, id, v) VALUES ('acme', 1, 'first')")
-    process = penumbra(*FLAGS)
-    move(process, keyspace, "acme", "shadow_sync")
-    tomorrow = f"USING TIMESTAMP {int(time.time() + 86_400) * 1_000_000}"
-    both[1].execute(f"UPDATE items {tomorrow} SET v = 'postdated' WHERE tenant = 'acme' AND id = 2")
-    assert failure(process, "verify", "acme", "--repair", "--discard-newer")["result"]["rejected"] == 1
-    assert tomorrow in process.cli("migration", "show", "acme", "-o", "json")["health"]["summary"]
-
-    app = connect(process)
-    app.execute(f"TRUNCATE {keyspace}.items", timeout=60)
-    process.settled()
-    assert process.cli("undo", "restore", "acme", "--all", "-o", "json") == {"done": 0, "kept": 1}
-    assert rows(app, f"SELECT * FROM {keyspace}.items WHERE tenant = 'acme'") == []

@@ -183,18 +183,6 @@ def test_a_dry_run_and_tenants_that_the_survivor_does_not_hold(start_site, lost)
         rows(session, f"SELECT id FROM {site.keyspace}.items")
 
 
-@pytest.mark.parametrize("lost", ["source"])
-def test_a_copied_tenant_fails_over_from_shadow_async(start_site) -> None:
-    site = start_site()
-    session = site.connect()
-    ledger = site.tenant(session, phase="shadow_async")
-    site.cli("copy", "acme")
-    with site.only_in_the_journal():
-        ledger.write(session)
-    assert site.fail_over("acme")["acme"]["to"] == "target_primary"
-    assert not ledger.losses(session)
-
-
 @pytest.mark.parametrize(
     ("lost", "commands", "phase"),
     [

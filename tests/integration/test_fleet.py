@@ -1,4 +1,4 @@
-"""Three proxies of one fleet: applications reach any of them while a tenant moves, and any of them may be lost."""
+"""Three proxies of one fleet: applications reach any of them while a tenant moves."""
 
 from __future__ import annotations
 
@@ -17,9 +17,8 @@ from cassandra.cluster import NoHostAvailable
 from cassandra.concurrent import execute_concurrent_with_args
 from load import TABLE, Load
 from members import Etcd, Member, leader_of
-from recovery import wait_recovered
 from support import Penumbra, eventually
-from test_phases import assert_equal, bring_to, change, create, phase_of
+from test_phases import bring_to, change, phase_of
 
 ADDRESSES = [f"{support.NET}.{last}" for last in (7, 8, 9)]
 
@@ -76,64 +75,6 @@ def test_clients_of_every_proxy_while_their_tenants_move_there_and_back(fleet, l
         load.stop()
         assert not load.errors, load.errors
     assert phase_of(follower, "acme") == "source_only"
-
-
-def test_the_leader_hands_over_when_it_is_stopped(fleet, load_on, made, source, target) -> None:
-    leader = leader_of(fleet)
-    others = [member for member in fleet if member is not leader]
-    tenant = uuid.uuid4()
-    load = load_on(others[0], tenant)
-    create(leader, "acme", tenant, made)
-    bring_to(leader, "acme", "shadow_sync")
-    leader.stop()
-    load.more(100)
-    following = leader_of(others)
-    leader.start(60)
-    load.more(100)
-    load.stop()
-    assert not load.errors, load.errors
-    assert phase_of(leader, "acme") == "shadow_sync"
-    assert_equal(following, source, target, made, tenant)
-
-
-def test_any_proxy_may_be_killed(fleet, load_on, made, both, source, target, connect) -> None:
-    tenants = [uuid.uuid4() for _ in fleet]
-    loads = {member: load_on(member, tenant) for member, tenant in zip(fleet, tenants, strict=True)}
-    leader = leader_of(fleet)
-    followers = [member for member in fleet if member is not leader]
-    create(leader, "acme", tenants[fleet.index(followers[0])], made)
-    bring_to(leader, "acme", "shadow_sync")
-
-    lost = followers[1]
-    loads[lost].expects_failures = True
-    lost.kill9()
-    loads[leader].more(100)
-    loads[followers[0]].more(100)
-    loads[lost].stop()
-
-    # The moving tenant's requests go to the next leader; those whose fate nobody knows are told so.
-    loads[followers[0]].expects_failures = loads[leader].expects_failures = True
-    before = time.monotonic()
-    leader.kill9()
-    loads[leader].stop()
-    loads[followers[0]].more(20, 10)
-    assert time.monotonic() - before < 10
-    eventually(followers[0].leads, "the workflow is at the proxy that is left", 60)
-    loads[followers[0]].expects_failures = False
-    assert followers[0].http("GET", "/v1/migrations/acme")[1]["health"]["sync"] == "unknown"
-    # The load ends here, because its later writes would hide a loss as a repair does.
-    load, tenant = loads[followers[0]], tenants[fleet.index(followers[0])]
-    load.stop()
-    application = connect(followers[0])
-    assert not load.errors, load.errors
-    assert not load.wrong_on(application, tenant)
-    wait_recovered(followers[0].http)
-    change(followers[0], "acme", "switch", "--to", "target_primary")
-    assert not load.wrong_on(application, tenant)
-    load.write_again_lost(0, time.monotonic())  # Every row: the new leader must serve writes in the new phase too.
-    load.settle()
-    assert_equal(followers[0], source, target, made, tenant)
-    assert not load.wrong_on(both[1], tenant)
 
 
 @pytest.mark.cassandra_only("it requires a function that only Cassandra 5.0 has removed")

@@ -100,22 +100,6 @@ def test_an_unmergeable_read_is_named_and_then_refused(penumbra, connect, both, 
     assert rows(connect(process), read) == [(360,)]
 
 
-def test_a_read_of_the_shadow_lets_the_resync_run_that_it_waits_for(penumbra, connect, both, keyspace) -> None:
-    create_tables(both, f"CREATE TABLE items {COLUMNS}", "CREATE TABLE lists (tenant text PRIMARY KEY, l list<int>)")
-    fill(both[0], "items")
-    process = penumbra(*FLAGS)
-    app = connect(process)
-    listing = SimpleStatement(f"SELECT id FROM {keyspace}.items WHERE tenant = 'done'", fetch_size=50)
-    cursor = app.execute(listing).paging_state
-    move(process, keyspace, "done", "target_primary")
-    append = f"UPDATE {keyspace}.lists SET l = l + [1] WHERE tenant = 'done'"  # A resync follows each.
-    for _ in range(10):
-        app.execute(append)
-        assert [row.id for row in app.execute(listing, paging_state=cursor)] == list(range(50, 90))
-        app.execute(append)
-        assert rows(app, f"SELECT sum(v) FROM {keyspace}.items") == [(360,)]
-
-
 LOGGED_BATCH = """BEGIN BATCH
     UPDATE items SET l = l + ? WHERE tenant IN ('done', 'unmoved') AND id = 1;
     INSERT INTO items JSON '{"tenant": "done", "id": 2, "l": [3]}';

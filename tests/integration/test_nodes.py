@@ -408,10 +408,13 @@ def test_the_shadow_dies_and_nobody_notices(penumbra, connect, both, made, tenan
     with Load(session, made, [tenant], threads=4) as load:
         load.more(100)
         before = time.monotonic()
-        with phases.missing(target, "kill", "restart"):
+        target.do("kill")
+        try:
             gone = time.monotonic()
             load.more(200, within=120)
             assert process.status()["journal"]["owed"] > 0
+        finally:
+            target.do("restart")
         load.more(50)
     assert not load.errors, load.errors
     load.write_again_lost(before, gone)

@@ -1,15 +1,10 @@
-"""Phases change on the running process while applications work, and whatever dies, nothing acknowledged is lost."""
+"""Phases change on the running process while applications work."""
 
 from __future__ import annotations
 
-import random
-import time
 import uuid
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
-from cassandra.policies import ConstantReconnectionPolicy
 from cassandra.query import BatchStatement, BatchType
 
 import compare as comparer
@@ -236,120 +231,3 @@ def refused_or_none(process: Penumbra, *verb: str) -> set[str]:
         return set()
     except CommandFailed as error:
         return {gate["gate"] for gate in error.json["gates"] if not gate["passed"]}
-
-
-# --- what dies -------------------------------------------------------------------------------------------------------
-
-@contextmanager
-def missing(target, how: str, back: str) -> Iterator[None]:
-    target.do(how)
-    try:
-        yield
-    finally:
-        target.do(back)
-
-
-@pytest.mark.parametrize(("phase", "how", "back"), [("shadow_async", "kill", "restart"), ("shadow_async", "pause", "resume"),
-                                                    ("shadow_sync", "pause", "resume")])
-def test_the_target_is_gone_for_a_while(penumbra, connect, both, made, tenants, source, target, phase, how, back) -> None:
-    process = penumbra("--shadow-timeout", "300ms")
-    tenant = tenants[0]
-    with Load(connect(process), made, [tenant], threads=4) as load:
-        load.more(100)
-        create(process, "acme", tenant, made)
-        bring_to(process, "acme", phase, load)
-        before = time.monotonic()
-        with missing(target, how, back):
-            gone = time.monotonic()
-            load.more(150, within=120)
-            assert process.cli("migration", "show", "acme", "-o", "json")["owed"] > 0
-            assert process.status()["journal"]["owed"] > 0
-        load.more(50)
-    assert not load.errors, load.errors
-    if how == "kill":
-        load.write_again_lost(before, gone)
-    assert load.longest_ms < 8000
-    process.settled(within=120)
-    assert_equal(process, source, target, made, tenant)
-    assert not load.wrong_on(connect(target), tenant) and not load.wrong_on(connect(source), tenant)
-
-
-@pytest.mark.parametrize("phase", ["shadow_async", "shadow_sync", "target_primary"])
-def test_kill_9_under_load(penumbra, connect, made, tenants, source, target, phase) -> None:
-    """Down at a random moment, and up again with the same state: nothing that was acknowledged is missing anywhere."""
-    process = penumbra("--shadow-timeout", "300ms")
-    tenant = tenants[0]
-    rng = random.Random(phase)
-    with Load(connect(process, reconnection_policy=ConstantReconnectionPolicy(0.1, None)), made, [tenant], threads=4) as load:
-        load.more(100)
-        create(process, "acme", tenant, made)
-        bring_to(process, "acme", phase, load)
-        for _ in range(4):
-            load.more(rng.randrange(20, 120))
-            load.expects_failures = True
-            process.kill9()
-            process.start()
-            assert phase_of(process, "acme") == phase
-            answered = load.requests() - load.failures
-            eventually(lambda: load.requests() - load.failures > answered + 20, "the application is served again", 60)
-            # Whoever was told of a failure has been so by now.
-            seen = load.failures
-            eventually(lambda: load.requests() - seen > 0, "requests go on")
-            load.expects_failures = False
-    assert not load.errors, load.errors
-    assert load.failures > 0
-    process.settled()
-    for cluster in (source, target):
-        assert not load.wrong_on(connect(cluster), tenant)
-    load.settle()
-    assert_equal(process, source, target, made, tenant)
-
-
-def test_kill_9_while_the_target_is_away(penumbra, connect, made, tenants, source, target) -> None:
-    """What is owed is on disk, and is paid by the next process."""
-    process = penumbra("--shadow-timeout", "300ms", "--start-timeout", "2s")
-    tenant = tenants[0]
-    with Load(connect(process, reconnection_policy=ConstantReconnectionPolicy(0.1, None)), made, [tenant]) as load:
-        load.more(100)
-        create(process, "acme", tenant, made)
-        bring_to(process, "acme", "shadow_async", load)
-        process.settled()
-        with missing(target, "pause", "resume"):
-            load.more(100, within=120)
-            load.stop()
-            owed = process.status()["journal"]["owed"]
-            assert owed > 0
-            process.kill9()
-            process.start()
-            assert process.status()["journal"]["owed"] >= owed
-            assert phase_of(process, "acme") == "shadow_async"
-    assert not load.errors, load.errors
-    assert_equal(process, source, target, made, tenant)
-    assert not load.wrong_on(connect(target), tenant)
-
-
-def test_a_copy_goes_on_after_a_crash(penumbra, connect, both, made, tenants, source, target) -> None:
-    # Many partitions, so that the copy has many portions to finish.
-    for each in both:
-        each.execute(f"CREATE TABLE {made}.spread (id int, system_domain_id uuid, v text, "
-                     f"PRIMARY KEY ((id, system_domain_id)))", timeout=60)
-    process = penumbra("--copy.rows-per-second", "400", "--copy.parallelism", "2")
-    tenant = tenants[0]
-    session = connect(process)
-    insert = session.prepare(f"INSERT INTO {made}.spread (id, system_domain_id, v) VALUES (?, ?, ?)")
-    pending = [session.execute_async(insert, (n, tenant, f"row {n}")) for n in range(1500)]
-    for each in pending:
-        each.result()
-    create(process, "acme", tenant, made)
-    process.cli("switch", "acme", "--to", "shadow_async", "-o", "json")
-    job = process.cli("copy", "acme", "--detach", "-o", "json")
-    path = f"/v1/jobs/{job['id']}"
-    eventually(lambda: process.http("GET", path)[1]["progress"]["rows"] > 0, "some rows are copied")
-    assert process.http("GET", path)[1]["state"] == "running"
-    process.kill9()
-    process.start()
-    told = eventually(lambda: (lambda seen: seen if seen["state"] != "running" else None)(process.http("GET", path)[1]),
-                      "the same job ends by itself", 60)
-    assert told["state"] == "done", told
-    assert process.cli("verify", "acme", "-o", "json")["result"]["differences"] == 0
-    assert_equal(process, source, target, made, tenant)

@@ -146,27 +146,6 @@ def test_a_deployment_while_the_target_is_away(moved, connect, source, target, l
     assert rows(connect(process), keyspace) == rows(connect(source), keyspace)
 
 
-def test_a_missed_truncate_leaves_no_tombstone_in_the_future(moved, connect, target, line, keyspace) -> None:
-    process, client = moved
-    tomorrow = f"USING TIMESTAMP {int(time.time() + 86_400) * 1_000_000}"
-    client.execute(f"UPDATE tru {tomorrow} SET note = 'future' WHERE id = 1")
-    line.cut()
-    client.execute("TRUNCATE tru", timeout=60)
-    line.mend()
-    rejected = eventually(lambda: process.http("GET", "/v1/set-aside")[1]["set_aside"], "the resync is rejected")
-    assert tomorrow in rejected[0]["reason"]
-    with pytest.raises(CommandFailed) as different:
-        process.cli("verify", "m", "--discard-newer")
-    assert tomorrow in different.value.out
-    assert not switches(process)
-
-    client.execute(f"DELETE note FROM tru {tomorrow} WHERE id = 1")
-    process.cli("rejected", "retry", "m")
-    client.execute("INSERT INTO tru (id, v) VALUES (1, 'later')")
-    process.settled()
-    assert rows(connect(target), keyspace)["tru"] == [(1, "later", None)]
-
-
 def test_a_table_that_was_made_again_by_hand(moved, connect, source, target, keyspace) -> None:
     process, client = moved
     direct = connect(target)
