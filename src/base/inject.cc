@@ -17,7 +17,11 @@ struct Fault {
     std::atomic<std::uint64_t> passes{0};
 };
 
-std::map<std::string, Fault, std::less<>> faults;
+/// Static initializers of other files use it.
+std::map<std::string, Fault, std::less<>>& faults() {
+    static std::map<std::string, Fault, std::less<>> by_name;
+    return by_name;
+}
 
 }  // namespace
 
@@ -32,14 +36,14 @@ void enable_faults() {
         const auto equals = one.find('=');
         std::uint64_t every = 1;
         if (equals != std::string_view::npos) std::from_chars(one.data() + equals + 1, one.data() + one.size(), every);
-        faults[std::string(one.substr(0, equals))].every = every;
+        faults()[std::string(one.substr(0, equals))].every = every;
     }
-    has_faults = !faults.empty();
+    has_faults = !faults().empty();
 }
 
 bool injected(std::string_view name) {
-    const auto found = faults.find(name);
-    return found != faults.end() && found->second.every != 0 && ++found->second.passes % found->second.every == 0;
+    const auto found = faults().find(name);
+    return found != faults().end() && found->second.every != 0 && ++found->second.passes % found->second.every == 0;
 }
 
 #ifdef PENUMBRA_SANITIZED
