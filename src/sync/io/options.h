@@ -100,7 +100,8 @@ struct WorkOptions {
     /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.
     std::optional<std::int64_t> newer_since;
     bool discards_newer = false;
-    /// Called when a difference is confirmed, before its repair. May be empty.
+    /// Called when a difference is confirmed, before its repair. A verify calls it only when
+    /// Progress::has_differences becomes true, on any background shard. May be empty.
     std::function<void()> on_difference;
     /// Of a resync: UndoEntry::includes_pending for the values of a partition. May be empty.
     std::function<bool(const OwedResync& partition)> includes_pending;

@@ -21,8 +21,8 @@ namespace penumbra::sync {
 /// A page is bounded by bytes, as well as rows can do that (PageSize). The rows of one partition are of one kind, and
 /// its neighbour's may be a thousand times as large: a page of many partitions has only the first few rows of
 /// each, and the rest of a longer one is read by itself. What the replicas fail at, for its size or its tombstones, is
-/// read in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row say,
-/// is passed over and in holes().
+/// read in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row
+/// say, is passed over and in holes().
 class RowStream {
   public:
     /// Where the rows of other tenants are dropped. The stream drops them itself if the server cannot, or refuses.

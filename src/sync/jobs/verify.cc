@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "sync/reconcile/compare.h"
 #include "sync/rows/schema_check.h"
 #include "sync/scan/scan.h"
@@ -35,8 +37,9 @@ Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, Seconds t
 /// The split counts in `differing` from its first difference until it has ended with all of them repaired.
 Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance, std::atomic<std::uint64_t>* differing) {
     bool is_counted = false;
-    run->work.options.on_difference = [&is_counted, differing] {
-        if (!std::exchange(is_counted, true)) ++*differing;
+    const auto of_job = run->work.options.on_difference;
+    run->work.options.on_difference = [&is_counted, &of_job, differing] {
+        if (!std::exchange(is_counted, true) && ++*differing == 1 && of_job) of_job();
     };
     Reconciler reconciler(run->work, tolerance, repair == Repair::yes ? Fix::repair : Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
@@ -46,7 +49,7 @@ Task<Status> verify_split(SplitRun* run, Repair repair, Seconds tolerance, std::
         };
     }
     auto compared = co_await compare_split(run, &examiner);
-    run->work.options.on_difference = nullptr;
+    run->work.options.on_difference = of_job;
     if (is_counted && compared && run->work.report.is_clean()) --*differing;
     co_return compared;
 }
@@ -96,6 +99,18 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         work.report.skips_shadow_table = true;
         if (options_.is_primary_unconfirmed) problems.push_back(table->cql_name() + " exists only on this cluster");
     }
+    std::vector<ShapePtr> shapes;
+    for (const auto* table : tables_in_scope(*from, pair_.scope, pair_.tenant_column)) {
+        const auto* other = to->table(table->keyspace, table->name);
+        if (other == nullptr) continue;  // it is among the problems
+        auto shape = TableShape::make(*table, *other, pair_.scope, pair_.tenant_column);
+        if (shape) {
+            shapes.push_back(std::move(shape).value());
+        } else {
+            problems.push_back(
+                fmt::format("the rows of {} were not compared: {}", table->cql_name(), shape.error().what));
+        }
+    }
     for (auto& problem : problems) {
         work.report.count_difference(DifferenceKind::schema);
         Difference sample;
@@ -104,13 +119,6 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         work.report.add_sample(std::move(sample));
     }
 
-    std::vector<ShapePtr> shapes;
-    for (const auto* table : tables_in_scope(*from, pair_.scope, pair_.tenant_column)) {
-        const auto* other = to->table(table->keyspace, table->name);
-        if (other == nullptr) continue;  // counted above, as are other keys
-        auto shape = TableShape::make(*table, *other, pair_.scope, pair_.tenant_column);
-        if (shape) shapes.push_back(std::move(shape).value());
-    }
     const auto handler = [this](SplitRun* run) {
         return verify_split(run, options_.repair, options_.expiry_tolerance, &differing_splits_);
     };

@@ -39,6 +39,7 @@ struct ReplayScope {
     std::optional<std::int64_t> switched_at = std::nullopt;  ///< when the primary last changed
     bool has_unexplained_values = false;  ///< the shadow may have values that no pending write accounts for
     std::int64_t crashed_at = 0;          ///< if not 0, a write from before may be on one cluster without an entry
+    bool is_in_doubt = false;             ///< an event since the last verify may have left differences
 };
 
 struct ReplayOptions {

@@ -172,5 +172,43 @@ TEST_F(CopyTest, ACopyAndAVerifyCountCellsFromTheFuture) {
     loop.on([&] { verify.reset(); });
 }
 
+TEST_F(CopyTest, AVerifyReportsATableWhoseRowsItCannotCompare) {
+    auto reversed = testing::FakeTable::shape()->table();
+    reversed.columns[1].descending = true;
+    auto other = std::make_shared<cql::Schema>();
+    other->add_keyspace("ks", "");
+    other->add_table(std::move(reversed));
+    to.schema_now = [other] { return other; };
+    std::unique_ptr<Verify> verify;
+    const auto verified = loop.run<Result<Report>>([&] {
+        verify = std::make_unique<Verify>(
+            Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1},
+            VerifyOptions());
+        return verify->run(*stop);
+    });
+    loop.on([&] { verify.reset(); });
+    EXPECT_FALSE(verified.value().is_clean());
+    EXPECT_EQ(verified.value().samples.back().target,
+              "the rows of ks.t were not compared: ks.t: the key column c is not the same on both clusters");
+}
+
+TEST_F(CopyTest, AVerifyTellsOfItsFirstDifferenceWhileItRuns) {
+    testing::FakeTable shadow;
+    for (int k = 1; k < 200; ++k) shadow.row(k, 1);
+    to.answer = [&shadow](const auto& asked) { return shadow.answer(asked); };
+    std::unique_ptr<Verify> verify;
+    std::vector<bool> shown;
+    VerifyOptions settings;
+    settings.work.on_difference = [&] { shown.push_back(verify->snapshot().has_differences); };
+    const auto verified = loop.run<Result<Report>>([&] {
+        verify = std::make_unique<Verify>(
+            Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1}, settings);
+        return verify->run(*stop);
+    });
+    loop.on([&] { verify.reset(); });
+    EXPECT_FALSE(verified.value().is_clean());
+    EXPECT_EQ(shown, std::vector{true});
+}
+
 }  // namespace
 }  // namespace penumbra::sync
