@@ -126,6 +126,7 @@ void ProxyShard::sweep() {
     const auto now = shard_.now();
     const bool has_more = services_.deadlines().expire(now);
     if (services_.has_leader_link() && services_.leader().has_waiting()) services_.leader().look_again(now);
+    exchanges_.trim();
     if (drop_old_plans_at_ && *drop_old_plans_at_ <= now) {
         drop_old_plans_at_.reset();
         services_.statements().keep_plans_of(services_.router());

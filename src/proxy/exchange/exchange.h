@@ -34,6 +34,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     struct Account {
         std::size_t memory = 0;      ///< taken from the shard's budget for the request
         std::size_t idle_bytes = 0;  ///< of its buffers, when the last request ended
+        std::uint32_t index = 0;     ///< among the pool's exchanges
         bool is_awaited = false;     ///< ExchangePool::hold() waits for the request to end
     };
 

@@ -1,6 +1,7 @@
 #include "proxy/exchange/exchange_pool.h"
 
 #include <algorithm>
+#include <span>
 
 #include <fmt/format.h>
 
@@ -30,8 +31,9 @@ Exchange* ExchangePool::take(std::size_t frame_bytes, Stream::Refusal refusal) {
     }
     bytes_in_flight_ += cost;
     if (free_.empty()) {
-        memory_.take(sizeof(Exchange));  // an exchange lives as long as the pool
+        memory_.take(sizeof(Exchange));  // until trim() destroys it
         exchanges_.push_back(std::make_unique<Exchange>(shard_, *this));
+        exchanges_.back()->account().index = static_cast<std::uint32_t>(exchanges_.size() - 1);
         free_.push_back(exchanges_.back().get());
     }
     auto* exchange = free_.back();
@@ -78,6 +80,27 @@ void ExchangePool::give_back(Exchange& exchange) {
         }
     }
     free_.push_back(&exchange);
+}
+
+void ExchangePool::trim() {
+    constexpr std::size_t kMostPerCall = 1024;  // the shard serves no client meanwhile
+    const auto kept = memory_.limit() / 16 / sizeof(Exchange);
+    if (free_.size() <= kept) return;
+    // The leader's link keeps pointing at a request that has ended while it waited.
+    if (shard_.has_leader_link() && shard_.leader().has_waiting()) return;
+    for (auto* waiting : {&waiting_for_schema_, &in_refresh_})
+        std::erase_if(*waiting, [](const auto& one) { return one.first->is_free(); });
+    const auto count = std::min(free_.size() - kept, kMostPerCall);
+    // The first ones have been free for the longest time.
+    for (auto* exchange : std::span(free_).first(count)) {
+        const auto account = exchange->account();
+        idle_.set(idle_.bytes() - account.idle_bytes);
+        memory_.give_back(sizeof(Exchange));
+        exchanges_.back()->account().index = account.index;
+        std::swap(exchanges_[account.index], exchanges_.back());
+        exchanges_.pop_back();
+    }
+    free_.erase(free_.begin(), free_.begin() + static_cast<std::ptrdiff_t>(count));
 }
 
 /// Scans all exchanges. Holds are rare, and an index by partition would cost every request.
@@ -152,13 +175,13 @@ void ExchangePool::start_after_refresh(Exchange& exchange) {
 Task<void> ExchangePool::refresh_and_start(ExchangePool* self) {
     self->is_refreshing_ = true;
     while (!self->waiting_for_schema_.empty()) {
-        const auto waiting = std::exchange(self->waiting_for_schema_, {});
+        self->in_refresh_ = std::exchange(self->waiting_for_schema_, {});
         const auto refreshed = co_await self->shard_.see_schema();
         if (!refreshed) {
             self->shard_.log().warn("cannot load the schema for an unknown table",
                                     {kv("error", refreshed.error().what)});
         }
-        for (const auto& [exchange, serial] : waiting) {
+        for (const auto& [exchange, serial] : std::exchange(self->in_refresh_, {})) {
             if (exchange->request().serial == serial) exchange->start();
         }
     }

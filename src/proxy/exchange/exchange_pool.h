@@ -23,6 +23,9 @@ class ExchangePool final : public SubrequestRunner {
     Exchange* take(std::size_t frame_bytes, Stream::Refusal refusal = Stream::Refusal::allowed);
     void run(ClientPtr client, SubrequestPtr part) override;
     bool is_idle() const { return free_.size() == exchanges_.size(); }
+    /// Destroys some of the free exchanges, if they take more than a sixteenth of the budget. Call it from a timer,
+    /// where no exchange is on the stack.
+    void trim();
 
     /// From success until ScopeGate::release(): no write to the place is in flight here, and new ones wait.
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by);
@@ -65,7 +68,8 @@ class ExchangePool final : public SubrequestRunner {
     std::vector<Exchange*> free_;
     const std::atomic<std::uint32_t>& read_share_;
     std::vector<std::pair<Exchange*, std::shared_ptr<Awaited>>> awaited_;
-    std::vector<std::pair<Exchange*, std::uint64_t>> waiting_for_schema_;  ///< with the serial of the request
+    /// These two have the serial of each request. The first waits for the next load, the second for the running one.
+    std::vector<std::pair<Exchange*, std::uint64_t>> waiting_for_schema_, in_refresh_;
     bool is_refreshing_ = false;
     ShadowReads shadow_reads_;
 };

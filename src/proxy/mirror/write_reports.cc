@@ -52,7 +52,11 @@ void sample_write(ShardServices& shard, const ClientRequest& request, routing::S
             sample.is_on_quorum = cql::is_majority(level) &&
                                   cql::is_majority(level_on(Role::shadow, request, shard.options()).value_or(level));
             sample.taken_at = now;
-            if (!describe_write(piece, part, sample) || samples.add(std::move(sample))) sampler.taken(key, now);
+            if (!describe_write(piece, part, sample) || samples.add(std::move(sample))) {
+                sampler.taken(key, now);
+            } else {
+                sampler.pause(now);
+            }
         }
     }
 }

@@ -58,6 +58,23 @@ TEST_F(MemoryTest, ALongRequestIsRefusedByItsHeaderAndTheNextOneServed) {
     EXPECT_TRUE(Client::is_result(client->answers[77].back()));
 }
 
+TEST_F(MemoryTest, ALongRequestFitsAgainAfterABurstOfShortOnes) {
+    constexpr std::int16_t kFirst = 1000, kBurst = 600;
+    memory().set_limit(base + kBurst * (sizeof(Exchange) + 2 * request_cost(100)));
+    Bytes burst;
+    for (std::int16_t stream = kFirst; stream < kFirst + kBurst; ++stream) {
+        const auto frame = frame_of(stream, insert(10));
+        burst.insert(burst.end(), frame.begin(), frame.end());
+    }
+    client->raw(burst);
+    for (std::int16_t stream = kFirst; stream < kFirst + kBurst; ++stream)
+        ASSERT_TRUE(Client::is_result(client->wait(stream)));
+    const auto room = memory().limit() - base;
+    ASSERT_GT(memory().peak(), base + room / 2) << "the requests were not in flight together";
+    world.loop.until([&] { return memory().used() < base + room / 3; });
+    EXPECT_TRUE(Client::is_result(client->run(insert(room / 8))));
+}
+
 TEST_F(MemoryTest, WhatAClientTookThatLeavesInTheMiddleIsGivenBack) {
     const auto before = memory().used();
     auto other = world.client();

@@ -39,5 +39,25 @@ TEST_F(PoolOfExchanges, RefusesPastTheBudgetUnlessTheRequestWasAdmitted) {
     });
 }
 
+TEST_F(PoolOfExchanges, TrimsOnlyFreeExchangesAndKeepsItsAccounts) {
+    on([this] {
+        const auto before = shard->memory().used();
+        {
+            ExchangePool pool(*shard);
+            std::vector<Exchange*> taken;
+            for (int i = 0; i < 100; ++i) taken.push_back(pool.take(100));
+            shard->memory().set_limit(16 * 10 * sizeof(Exchange));
+            for (std::size_t first = 0; first < 2; ++first) {
+                for (auto i = first; i < taken.size(); i += 2) pool.give_back(*taken[i]);
+                pool.trim();
+                const std::size_t busy = first == 0 ? 50 : 0;
+                EXPECT_EQ(shard->memory().used(), before + (busy + 10) * sizeof(Exchange) + busy * request_cost(100));
+            }
+            EXPECT_TRUE(pool.is_idle());
+        }
+        EXPECT_EQ(shard->memory().used(), before);
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing
