@@ -317,17 +317,7 @@ void Workflow::start_watch() {
 void Workflow::start_audit() {
     sync::WriteAuditOptions audit;
     audit.samples = context_.write_samples;
-    audit.whole_scope = [this](routing::ScopeId id) {
-        auto scope = coordinator_->replay_scope(id);
-        const bool is_whole = context_.whole_shadows->contains(id) && (!fleet_ || fleet_->may_resync(id));
-        if (scope && !(is_whole && scope->is_shadowed)) scope.reset();
-        // A sampled write must not be blamed for what a crash, a rejected write or a late write has left.
-        if (const auto* migration = coordinator_->book().find(id); migration && !migration->sync.doubt.empty())
-            scope.reset();
-        if (scope && with_.owed.of(routing::other(scope->primary), id).set_aside > 0) scope.reset();
-        if (scope && with_.owed.uncertain_for(id)) scope.reset();
-        return scope;
-    };
+    audit.whole_scope = [this](routing::ScopeId scope) { return coordinator_->auditable_scope(scope); };
     audit.ask_journal = [this](routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
         control::ask_journal(with_.owed, scope, shadow, options);
         options.replayed = work_->replayed;

@@ -35,6 +35,9 @@ Task<Status> Coordinator::start() {
     co_await restore_check_.poll();
     co_await routes_.publish();
     book_.on_proof_change([this](routing::ScopeId scope) { follow_proof(scope); });
+    jobs_.on_differences([this](routing::ScopeId scope) {
+        if (const auto* migration = book_.find(scope)) state_watch_.see_proof(*migration);
+    });
     auto continuing = failover_.start(options_.default_phase, {});
     auto continued = co_await std::move(continuing);
     CO_TRY(std::move(continued));
@@ -186,6 +189,17 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
     replay_scopes_.update(migration, options_.tenant_column);
     if (router.closures().unconfirmed.contains(scope) && !migration.sync.is_unconfirmed && !queue_.gate.is_closed())
         queue_.gate.spawn(routes_.publish(scope));
+}
+
+std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId scope) const {
+    auto found = replay_scopes_.find(scope);
+    if (!found || !found->is_shadowed || !surroundings_.whole_shadows->contains(scope)) return std::nullopt;
+    if (surroundings_.others && !surroundings_.others->may_resync(scope)) return std::nullopt;
+    // A sampled write must not be blamed for what a crash, a rejected write or a late write has left.
+    const auto& owed = surroundings_.owed;
+    if (found->is_in_doubt || owed.of(routing::other(found->primary), scope).set_aside > 0 || owed.uncertain_for(scope))
+        return std::nullopt;
+    return found;
 }
 
 void Coordinator::note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count,

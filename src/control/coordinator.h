@@ -132,6 +132,8 @@ class Coordinator {
     /// For replayers; any thread.
     std::optional<sync::ReplayScope> replay_scope(routing::ScopeId scope) const { return replay_scopes_.find(scope); }
     std::map<routing::ScopeId, sync::ReplayScope> replay_scopes() const { return replay_scopes_.all(); }
+    /// The scope, if only a sampled write itself can explain a difference in its row. For sync::WriteAudit; any thread.
+    std::optional<sync::ReplayScope> auditable_scope(routing::ScopeId scope) const;
     /// Told by sync::RowWatch; any thread.
     EndedRows& ended_rows() { return ended_rows_; }
     void collect(metrics::MetricWriter& out) const;
@@ -168,8 +170,8 @@ class Coordinator {
     RestartWatch restarts_{book_, surroundings_.source, surroundings_.target};
     RestoreCheck restore_check_{options_, surroundings_, book_};
     RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};
-    StateWatch state_watch_{options_, surroundings_, book_, restarts_};
     HealthMonitor health_{book_, jobs_, replay_scopes_, tables_, surroundings_, options_.default_phase};
+    StateWatch state_watch_{options_, surroundings_, book_, restarts_, health_};
     Failover failover_{book_, jobs_, replay_scopes_, health_, restarts_, surroundings_,
                        {[this](routing::Side to, auto scopes) { return close_unbuilt(to, std::move(scopes)); },
                         [this] { return routes_.publish(); }}};

@@ -34,8 +34,10 @@ void StateWatch::see_copied() {
 }
 
 bool StateWatch::may_answer_reads(const Migration& migration) const {
-    return migration.sync.proven_at && restarts_.is_checked(routing::other(routing::primary_of(migration.phase))) &&
-           !(surroundings_.others && surroundings_.others->awaits_journal(migration.id));
+    const auto state = health_.sync_of(migration);
+    // The proxy itself waits for the pending writes of a shadow that is behind.
+    return (state == SyncState::in_step || state == SyncState::behind) &&
+           restarts_.is_checked(routing::other(routing::primary_of(migration.phase)));
 }
 
 void StateWatch::see_proof(const Migration& migration) {

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
+#include "control/failover/health_monitor.h"
 #include "control/monitors/pending_watch.h"
 #include "control/monitors/restart_watch.h"
 #include "control/store/book.h"
@@ -17,8 +18,8 @@ namespace penumbra::control {
 class StateWatch {
   public:
     StateWatch(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book,
-               const RestartWatch& restarts)
-        : options_(options), surroundings_(surroundings), book_(book), restarts_(restarts) {}
+               const RestartWatch& restarts, const HealthMonitor& health)
+        : options_(options), surroundings_(surroundings), book_(book), restarts_(restarts), health_(health) {}
 
     Task<void> see_disk();
     void see_pending();
@@ -36,6 +37,7 @@ class StateWatch {
     const Surroundings& surroundings_;
     Book& book_;
     const RestartWatch& restarts_;
+    const HealthMonitor& health_;
     Log log_{"control"};
     storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;

@@ -114,6 +114,11 @@ class AdminTest : public ::testing::Test {
         control_.post([&] { gate_.spawn(tell(make(), &done)); });
         done.get_future().get();
     }
+    routing::ScopeId id_of(std::string_view migration) {
+        std::promise<routing::ScopeId> id;
+        control_.post([&] { id.set_value(world_->migration(migration).id); });
+        return id.get_future().get();
+    }
     static Task<void> tell(Task<Unit> task, std::promise<void>* done) {
         co_await std::move(task);
         done->set_value();
@@ -183,7 +188,7 @@ class AdminTest : public ::testing::Test {
 
 TEST_F(AdminTest, TellsWhatIsOwedToWhomAndHowOldItIs) {
     ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme-id"]})");
-    const auto acme = world_->migration("acme").id;
+    const auto acme = id_of("acme");
     world_->owed.set(routing::Side::target, acme, 5, 2);
     const auto journal = ask("GET", "/v1/journal");
     ASSERT_EQ(journal.status, 200u) << journal.body;
@@ -210,7 +215,7 @@ TEST_F(AdminTest, TellsWhatIsOwedToWhomAndHowOldItIs) {
 
 TEST_F(AdminTest, WhatWasSetAsideIsListedRetriedAndDropped) {
     ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme-id"]})");
-    const auto scope = world_->migration("acme").id.value();
+    const auto scope = id_of("acme").value();
     std::vector<std::uint64_t> ids;
     for (int i = 0; i < 3; ++i) ids.push_back(set_aside(scope));
     const auto listed = ask("GET", "/v1/migrations/acme/set-aside");
@@ -527,7 +532,7 @@ TEST_F(AdminTest, ListsHaveFiltersAndPages) {
 
 TEST_F(AdminTest, ListsThatWereReleasedWithoutParametersIgnoreUnknownOnes) {
     ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["x"]})");
-    const auto scope = world_->migration("acme").id.value();
+    const auto scope = id_of("acme").value();
     set_aside(scope);
     for (const auto& [target, member] : std::vector<std::pair<std::string, std::string>>{
              {"/v1/migrations", "migrations"},

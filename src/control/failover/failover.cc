@@ -152,9 +152,20 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     }
     if (order.dry_run || moving.empty()) co_return report;
 
-    auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by));
-    if (moved) moved = co_await confirm(moving, order.to, failover_audit(order.reason, order.by));
+    // The operator accepts an unknown shadow, but the report must say that it was one.
+    const MayMove may_move = [this, &report, to = order.to](const Migration& migration) {
+        auto now = assess(migration, to);
+        const bool can_move = now.can_move();
+        // select() has sorted the items.
+        const auto id_of = [](const FailoverReport::Item& item) { return item.before.id; };
+        if (now.verdict >= FailoverReport::Verdict::unknown)
+            *std::ranges::lower_bound(report.items, migration.id, {}, id_of) = std::move(now);
+        return can_move;
+    };
+    auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by), may_move);
     CO_TRY(std::move(moved));
+    auto confirmed = co_await confirm(moving, order.to, failover_audit(order.reason, order.by));
+    CO_TRY(std::move(confirmed));
     ++by_operator_;
     co_await wait_until_served(moving);
     for (auto& item : report.items) {
@@ -200,9 +211,11 @@ Task<void> Failover::close_unbuilt(ScopeId scope, Side to) {
 
 Task<Status> Failover::force(ScopeId scope, Side to) {
     const Scopes one{scope};
-    auto moved = co_await move(one, to, std::nullopt);
-    if (moved) co_await wait_until_served(one);
-    co_return moved;
+    const MayMove always = [](const Migration& /*migration*/) { return true; };
+    auto moved = co_await move(one, to, std::nullopt, always);
+    CO_TRY(std::move(moved));
+    co_await wait_until_served(one);
+    co_return ok();
 }
 
 Task<void> Failover::wait_until_served(Scopes scopes) {
@@ -212,13 +225,22 @@ Task<void> Failover::wait_until_served(Scopes scopes) {
     }
 }
 
+bool Failover::is_lost(Side side) const {
+    // If both clusters are unreachable, the fault is most likely here.
+    return !with_.cluster(side).is_up() && health_.state_of(routing::other(side)) == ClusterState::up &&
+           (!with_.others || with_.others->agree_that_down(side));
+}
+
+bool Failover::may_move_automatically(const Migration& migration, Side to) const {
+    return routing::waits_for_shadow(migration.phase) && !migration.sync.failed_over_at &&
+           assess(migration, to).verdict <= FailoverReport::Verdict::pending;
+}
+
 Task<void> Failover::poll(Nanos after) {
     for (const auto lost : routing::kSides) {
         auto& since = down_since_[static_cast<std::size_t>(lost)];
         const auto to = routing::other(lost);
-        // If both clusters are unreachable, the fault is most likely here.
-        if (with_.cluster(lost).is_up() || health_.state_of(to) != ClusterState::up ||
-            (with_.others && !with_.others->agree_that_down(lost))) {
+        if (!is_lost(lost)) {
             since.reset();
             continue;
         }
@@ -227,27 +249,32 @@ Task<void> Failover::poll(Nanos after) {
         if (!restarts_.is_checked(to)) continue;
         Scopes scopes;
         for (const auto& [id, migration] : book_.all()) {
-            if (!routing::waits_for_shadow(migration.phase) || migration.sync.failed_over_at) continue;
-            if (assess(migration, to).verdict <= FailoverReport::Verdict::pending) scopes.push_back(id);
+            if (may_move_automatically(migration, to)) scopes.push_back(id);
         }
         if (scopes.empty()) continue;
         since.reset();
         auto audit = failover_audit(
             fmt::format("automatic: the {} was down for {} s", routing::to_string(lost), after / Seconds(1)), {});
-        const auto moved = co_await move(std::move(scopes), to, std::move(audit));
-        if (moved) {
-            ++automatic_;
-        } else {
+        const MayMove may_move = [this, lost, to](const Migration& migration) {
+            return is_lost(lost) && restarts_.is_checked(to) && may_move_automatically(migration, to);
+        };
+        const auto moved = co_await move(std::move(scopes), to, std::move(audit), may_move);
+        if (!moved) {
             log_.error("an automatic failover failed", {kv("error", moved.error())});
+        } else if (moved.value() == 0) {
+            log_.warn("an automatic failover was called off, because its conditions ended", {kv("to", to)});
+        } else {
+            ++automatic_;
         }
     }
 }
 
-Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> audit) {
+Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> audit, MayMove may_move) {
     const auto turn = co_await turns_.take(SIZE_MAX);
     auto& lost = with_.cluster(routing::other(to));
     if (lost.is_up()) co_await lost.check(kProbePatience);
     co_await routes_.prepare(to, scopes);
+    std::size_t count = 0;
     while (!scopes.empty()) {
         FailoverRecord record{to, std::exchange(scopes, {}), Shard::here().clock().wall_micros()};
         // A migration in the middle of an ordinary change follows when that has ended.
@@ -255,15 +282,21 @@ Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> au
             scopes.push_back(*changing);
         std::erase_if(record.scopes, [&](ScopeId id) {
             const auto* migration = book_.find(id);
-            return !migration || !routing::is_shadowed(migration->phase) || routing::primary_of(migration->phase) == to;
+            return !migration || !routing::is_shadowed(migration->phase) ||
+                   routing::primary_of(migration->phase) == to || !may_move(*migration);
         });
         if (record.scopes.empty()) {
             co_await sleep(Millis(10));
             continue;
         }
-        auto decided = co_await decide(&record);
-        CO_TRY(std::move(decided));
+        auto decided = co_await decide(&record, may_move);
+        CO_TRY(const bool is_decided, std::move(decided));
+        if (!is_decided) {
+            scopes.insert(scopes.end(), record.scopes.begin(), record.scopes.end());
+            continue;
+        }
         const auto moved = apply(record);
+        count += moved.size();
         co_await routes_.publish();
         log_.warn("failover", {kv("to", to), kv("migrations", moved.size()), kv("epoch", record.epoch)});
         for (const auto id : moved) gate_.spawn(promote(id, to));
@@ -271,10 +304,10 @@ Task<Status> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> au
         if (!stored)
             co_return fail(std::move(stored).error().in("the failover is in effect, but its details are not stored"));
     }
-    co_return ok();
+    co_return count;
 }
 
-Task<Status> Failover::decide(FailoverRecord* record) {
+Task<Result<bool>> Failover::decide(FailoverRecord* record, MayMove may_move) {
     const auto lost = routing::other(record->to);
     Scopes interrupted;
     for (const auto id : record->scopes) {
@@ -289,7 +322,10 @@ Task<Status> Failover::decide(FailoverRecord* record) {
         co_await with_.data_plane.pause(record->scopes, lost, with_.cluster(lost).is_up() ? kDrainGrace : Nanos(0));
     // The record before this one may not be applied to its migrations yet.
     if (done) done = co_await book_.flush();
-    if (done) {
+    const auto paused = record->scopes;
+    const auto must_stay = [&](ScopeId id) { return book_.find(id) == nullptr || !may_move(*book_.find(id)); };
+    const bool is_unchanged = std::erase_if(record->scopes, must_stay) == 0;
+    if (done && is_unchanged) {
         auto storing = book_.on_store([decision = *record](StateStore& store) { return store.set_failover(decision); });
         const auto epoch = co_await std::move(storing);
         if (epoch) {
@@ -304,9 +340,10 @@ Task<Status> Failover::decide(FailoverRecord* record) {
                            {kv("error", cleared.error())});
         }
     }
-    if (done && with_.others) done = co_await with_.others->fail_over(record->scopes, phase_after_failover(record->to));
-    if (done) co_return done;
-    for (const auto id : record->scopes) {
+    if (done && is_unchanged && with_.others)
+        done = co_await with_.others->fail_over(record->scopes, phase_after_failover(record->to));
+    if (done && is_unchanged) co_return true;
+    for (const auto id : paused) {
         if (std::ranges::count(interrupted, id) > 0) {
             gate_.spawn(promote(id, lost));
             continue;
@@ -314,6 +351,7 @@ Task<Status> Failover::decide(FailoverRecord* record) {
         replay_.set_failing_over(id, false);
         co_await with_.data_plane.resume(id);
     }
+    if (done) co_return false;
     co_return fail(std::move(done).error().in("the failover did not take effect"));
 }
 

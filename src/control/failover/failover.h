@@ -39,8 +39,8 @@ std::string_view to_string(FailoverReport::Verdict verdict);
 
 /// Changes the primary of many migrations without the current one. Lives on the control shard.
 ///
-///     pause the scopes and abandon their requests to the lost cluster → store one record → publish the routes
-///     → for each scope: apply its pending writes (sync::Promoter) → resume it
+///     pause the scopes and abandon their requests to the lost cluster → assess them again → store one record
+///     → publish the routes → for each scope: apply its pending writes (sync::Promoter) → resume it
 ///
 /// A process that restarts after the record is stored continues from there.
 class Failover {
@@ -80,12 +80,18 @@ class Failover {
 
   private:
     using Scopes = std::vector<routing::ScopeId>;
+    /// Whether the reason for a migration's failover still holds.
+    using MayMove = std::function<bool(const Migration&)>;
 
     Result<Scopes> select(const std::vector<std::string>& names) const;
     FailoverReport::Item assess(const Migration& migration, routing::Side to) const;
-    /// `audit` is the template of each migration's entry.
-    Task<Status> move(Scopes scopes, routing::Side to, std::optional<AuditEntry> audit);
-    Task<Status> decide(FailoverRecord* record);
+    bool is_lost(routing::Side side) const;
+    bool may_move_automatically(const Migration& migration, routing::Side to) const;
+    /// `audit` is the template of each migration's entry. `may_move` is asked after the waits: before the scopes are
+    /// paused, and again just before the record is stored. Returns how many migrations have moved.
+    Task<Result<std::size_t>> move(Scopes scopes, routing::Side to, std::optional<AuditEntry> audit, MayMove may_move);
+    /// Returns false if a scope may no longer move. All scopes are then resumed, and the record keeps the others.
+    Task<Result<bool>> decide(FailoverRecord* record, MayMove may_move);
     /// Serves those migrations whose phase from a backup has this primary already.
     Task<Status> confirm(Scopes scopes, routing::Side primary, AuditEntry audit);
     /// Changes the migrations in memory, and returns those that have changed.

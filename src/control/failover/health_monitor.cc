@@ -26,7 +26,7 @@ ClusterState HealthMonitor::state_of(routing::Side side) const {
     return is_done ? ClusterState::retired : observed(side);
 }
 
-Health HealthMonitor::of(const Migration& migration) const {
+HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
     HealthFacts facts{Shard::here().clock().wall_micros()};
     for (const auto side : routing::kSides) {
         facts.clusters[static_cast<std::size_t>(side)] = observed(side);
@@ -49,6 +49,11 @@ Health HealthMonitor::of(const Migration& migration) const {
     if (const auto job = jobs_.at_work(migration.id))
         facts.job =
             HealthFacts::Job{job->record.kind, job->pace.paused, job->progress.waits, job->progress.has_differences};
+    return facts;
+}
+
+Health HealthMonitor::of(const Migration& migration) const {
+    auto facts = facts_of(migration);
     if (soak_of_) facts.soaking_rollout = soak_of_(migration);
     return health_of(migration, facts);
 }

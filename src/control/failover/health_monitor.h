@@ -25,6 +25,8 @@ class HealthMonitor {
     void watch_soaks(SoakOf soak_of) { soak_of_ = std::move(soak_of); }
 
     Health of(const Migration& migration) const;
+    /// Health::sync alone, without the search through the rollouts.
+    SyncState sync_of(const Migration& migration) const { return health_of(migration, facts_of(migration)).sync; }
     ClusterState state_of(routing::Side side) const;
     /// Samples the clients' errors.
     Task<void> poll();
@@ -33,6 +35,7 @@ class HealthMonitor {
   private:
     using Failures = std::map<routing::ScopeId, proxy::ScopeErrors>;
 
+    HealthFacts facts_of(const Migration& migration) const;
     /// As state_of(), without a pass over all migrations.
     ClusterState observed(routing::Side side) const;
 

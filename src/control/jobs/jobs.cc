@@ -335,6 +335,12 @@ void Jobs::launch(RunningPtr job, Migration migration) {
                      job->newer == NewerValues::discard,
                      job->record.report.sample,
                      job->record.started_at};
+    // The end of the job is posted later, so `this` outlives the call.
+    order.on_differences = [this, control = &Shard::here(), scope = job->record.scope] {
+        control->post([this, scope] {
+            if (on_differences_) on_differences_(scope);
+        });
+    };
     log_.info("job started", {kv("job", job->record.id), kv("kind", to_string(job->record.kind)),
                               kv("migration", job->record.migration)});
     gate_.spawn(flush_loop(this, job));

@@ -58,6 +58,9 @@ class Jobs {
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
+    /// Called when a running verify has found differences, which makes its shadow unknown.
+    void on_differences(std::function<void(routing::ScopeId)> listener) { on_differences_ = std::move(listener); }
+
     /// The caller has checked that the phase has room for it and that none is running.
     Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {},
                                 NewerValues newer = NewerValues::keep, VerifyExtent extent = {});
@@ -119,6 +122,7 @@ class Jobs {
     MakeMover make_mover_;
     routing::TenantColumns tenant_column_;
     std::function<void()> on_copied_;
+    std::function<void(routing::ScopeId)> on_differences_;
     OwedWrites& owed_;
     const Others* const others_;  ///< null without a fleet
     Log log_{"jobs"};

@@ -187,6 +187,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 });
                 sync::VerifyOptions verify;
                 verify.work = std::move(options);
+                verify.work.on_difference = order.on_differences;
                 verify.scan = std::move(scan);
                 ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
                 const auto& sync = order.migration.sync;

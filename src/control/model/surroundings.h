@@ -189,6 +189,7 @@ struct MoverOrder {
     bool discards_newer = false;
     double sample = 1;  ///< see sync::ScanOptions
     WallMicros started_at = 0;  ///< a cleanup deletes with this timestamp
+    std::function<void()> on_differences = {};  ///< see sync::WorkOptions::on_difference
 };
 
 /// A copy, verify or cleanup. Made, run and destroyed on the background shard.

@@ -23,16 +23,19 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.switched_at = migration.sync.switched_at;
     scope.has_unexplained_values = has_unexplained_values(migration.sync);
     scope.crashed_at = migration.sync.writer_died_at;
+    scope.is_in_doubt = !migration.sync.doubt.empty();
 }
 
 }  // namespace
 
 const Migration* Book::find(routing::ScopeId id) const {
+    assert_on_shard();
     const auto found = migrations_.find(id);
     return found == migrations_.end() ? nullptr : &found->second;
 }
 
 Result<Migration> Book::lookup(std::string_view name_or_tenant) const {
+    assert_on_shard();
     if (const auto named = index_.named(name_or_tenant)) return migrations_.at(*named);
     auto owners = index_.of_tenant(name_or_tenant);
     std::erase_if(owners, [&](routing::ScopeId id) {
@@ -51,6 +54,7 @@ Result<Migration> Book::lookup(std::string_view name_or_tenant) const {
 }
 
 void Book::load(std::vector<Migration> migrations) {
+    assert_on_shard();
     for (auto& migration : migrations) {
         index_.add(migration);
         migrations_.emplace(migration.id, std::move(migration));
@@ -59,6 +63,7 @@ void Book::load(std::vector<Migration> migrations) {
 }
 
 bool Book::put(const Migration& migration) {
+    assert_on_shard();
     const auto [known, is_new] = migrations_.try_emplace(migration.id, migration);
     auto& kept = known->second;
     const bool was_wide = kept.scope.all_tenants();
@@ -74,15 +79,18 @@ bool Book::put(const Migration& migration) {
 }
 
 void Book::erase(routing::ScopeId id) {
+    assert_on_shard();
     if (const auto removed = migrations_.extract(id)) index_.remove(removed.mapped());
     resolve_overlaps(migrations_);
 }
 
 void Book::set_cleaned(routing::ScopeId id, std::vector<routing::Scope> cleaned) {
+    assert_on_shard();
     migrations_.at(id).scope.cleaned = std::move(cleaned);
 }
 
 std::vector<const Migration*> Book::pointers() const {
+    assert_on_shard();
     std::vector<const Migration*> all;
     all.reserve(migrations_.size());
     for (const auto& [id, migration] : migrations_) all.push_back(&migration);
@@ -90,6 +98,7 @@ std::vector<const Migration*> Book::pointers() const {
 }
 
 const Migration* Book::catch_all() const {
+    assert_on_shard();
     const auto is_everything = [](const routing::TablePattern& pattern) { return pattern.text() == "*.*"; };
     for (const auto id : index_.wide()) {
         const auto& migration = migrations_.at(id);
@@ -107,6 +116,7 @@ bool Book::has_moved_everything() const {
 }
 
 std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, const routing::Scope& scope) const {
+    assert_on_shard();
     if (scope.all_tenants()) return migrations_;
     std::map<routing::ScopeId, Migration> rivals;
     const auto add = [&](routing::ScopeId id) { rivals.try_emplace(id, migrations_.at(id)); };
@@ -118,8 +128,8 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
 
 void Book::change(Migration& migration, const Event& event, WallMicros at) {
     const auto proof = [&phase = migration.phase, &sync = migration.sync] {
-        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync),
-                          sync.writer_died_at);
+        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync), sync.writer_died_at,
+                          sync.doubt.empty());
     };
     const auto before = proof();
     control::apply(migration, event, at);
@@ -127,6 +137,7 @@ void Book::change(Migration& migration, const Event& event, WallMicros at) {
 }
 
 void Book::note(routing::ScopeId id, const Event& event, std::optional<WallMicros> at) {
+    assert_on_shard();
     const auto found = migrations_.find(id);
     if (found == migrations_.end()) return;
     change(found->second, event, at.value_or(Shard::here().clock().wall_micros()));
@@ -162,6 +173,7 @@ Task<Status> Book::store(routing::ScopeId id, Write write) {
 }
 
 void Book::note_table(const TableName& name, const TableRecord& record) {
+    assert_on_shard();
     unstored_tables_[name] = record;
     if (record.identity[0].empty() && record.identity[1].empty()) {
         tables_.erase(name);
@@ -171,6 +183,7 @@ void Book::note_table(const TableName& name, const TableRecord& record) {
 }
 
 Task<Status> Book::flush() {
+    assert_on_shard();
     const auto turn = co_await writes_.take(SIZE_MAX);
     const auto ids = std::exchange(unstored_, {});
     const auto tables = std::exchange(unstored_tables_, {});
@@ -198,6 +211,7 @@ Task<Status> Book::flush() {
 }
 
 Task<Status> Book::load_records() {
+    assert_on_shard();
     auto reading = on_store([](StateStore& store) -> Result<std::tuple<ClusterRecords, TableRecords, ServiceRecord>> {
         TRY(auto known, store.clusters());
         TRY(auto tables, store.tables());
@@ -211,6 +225,7 @@ Task<Status> Book::load_records() {
 }
 
 Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
+    assert_on_shard();
     auto next = clusters;
     next[static_cast<std::size_t>(side)] = std::move(record);
     auto storing = on_store([next](StateStore& store) { return store.set_clusters(next); });

@@ -6,9 +6,11 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/result.h"
 #include "control/model/migration.h"
 #include "control/model/ownership.h"
@@ -21,7 +23,8 @@
 
 namespace penumbra::control {
 
-/// The control plane's memory, and the only writer of the migrations in the store. Lives on the control shard.
+/// The control plane's memory, and the only writer of the migrations in the store. Lives on the control shard, and
+/// asserts that. Other threads read ReplayScopes.
 ///
 /// An event that a command causes is stored first, and has no effect if that fails. An event that has happened anyway
 /// takes effect in memory at once, and flush() stores it as soon as the store accepts it.
@@ -54,7 +57,10 @@ class Book {
     void set_cleaned(routing::ScopeId id, std::vector<routing::Scope> cleaned);
     /// Copies of the migrations that can conflict with a new one of this name and scope.
     std::map<routing::ScopeId, Migration> rivals_of(std::string_view name, const routing::Scope& scope) const;
-    const std::map<routing::ScopeId, Migration>& all() const { return migrations_; }
+    const std::map<routing::ScopeId, Migration>& all() const {
+        assert_on_shard();
+        return migrations_;
+    }
     std::vector<const Migration*> pointers() const;
     /// The migration that has every row which no other one has, also in future tables. If there is one, no row follows
     /// the default phase.
@@ -76,7 +82,10 @@ class Book {
     /// Called when the phase, the proof or the confirmation of a migration has changed.
     void on_proof_change(std::function<void(routing::ScopeId)> listener) { on_proof_change_ = std::move(listener); }
 
-    const TableRecords& tables() const { return tables_; }
+    const TableRecords& tables() const {
+        assert_on_shard();
+        return tables_;
+    }
     Task<Status> load_records();
 
     Task<Status> set_cluster(routing::Side side, ClusterRecord record);
@@ -89,8 +98,10 @@ class Book {
     std::optional<routing::ScopeId> changing;  ///< an ordinary change of its phase is being carried out
 
   private:
+    void assert_on_shard() const { ASSERT(std::this_thread::get_id() == shard_thread_); }
     void change(Migration& migration, const Event& event, WallMicros at);
 
+    const std::thread::id shard_thread_ = std::this_thread::get_id();
     StateStore& store_;
     std::map<routing::ScopeId, Migration> migrations_;
     TableRecords tables_;

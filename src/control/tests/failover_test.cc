@@ -124,6 +124,62 @@ TEST(Failover, NoAutomaticRepairDiscardsValuesAfterAFailoverWithoutTheJournal) {
     testing::in_world(keeps_what_a_lost_journal_may_have_had);
 }
 
+/// Polls until an automatic failover has paused its migrations, and `meanwhile` has run.
+Task<void> fail_over_automatically(World* w, std::function<void()> meanwhile) {
+    w->source.down = w->work.waits = true;
+    w->data_plane.on_next_pause = std::move(meanwhile);
+    while (w->data_plane.on_next_pause) {
+        co_await sleep(Millis(1));
+        co_await w->coordinator->failover().poll(Nanos(1));
+    }
+}
+
+Task<void> proof_ends_during_the_pause(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    co_await add_migration(&w, "b", Phase::shadow_sync);
+    const auto id = w.migration("a").id;
+    const std::function<void()> lose_proof = [&w, id] { w.coordinator->book().note(id, event::WritesLost{"a loss"}); };
+    co_await fail_over_automatically(&w, lose_proof);
+    EXPECT_EQ(w.migration("a").phase, Phase::shadow_sync);
+    EXPECT_FALSE(w.data_plane.paused.contains(id));
+    EXPECT_FALSE(w.coordinator->is_failing_over(id));
+    EXPECT_EQ(w.migration("b").phase, Phase::target_primary);
+}
+
+TEST(Failover, AnAutomaticOneLeavesOutAShadowThatBecameUnknownMeanwhile) {
+    testing::in_world(proof_ends_during_the_pause);
+}
+
+Task<void> primary_returns_during_the_pause(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    const std::function<void()> come_back = [&w] { w.source.down = false; };
+    co_await fail_over_automatically(&w, come_back);
+    EXPECT_EQ(w.migration("a").phase, Phase::shadow_sync);
+    EXPECT_TRUE(w.data_plane.paused.empty());
+}
+
+TEST(Failover, AnAutomaticOneIsCalledOffIfThePrimaryReturnsMeanwhile) {
+    testing::in_world(primary_returns_during_the_pause);
+}
+
+Task<void> verdicts_change_during_the_pause(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    co_await add_migration(&w, "b", Phase::shadow_sync);
+    w.source.down = w.work.waits = true;
+    w.data_plane.on_next_pause = [&w] {
+        w.coordinator->book().note(w.migration("a").id, event::WritesLost{"a loss"});
+        w.coordinator->book().note(w.migration("b").id, event::ClusterRebuilt{Side::target});
+    };
+    const auto verdicts = co_await fail_over(&w, Side::target);
+    EXPECT_EQ(verdicts, "unknown not_copied ");
+    EXPECT_EQ(w.migration("a").phase, Phase::target_primary);
+    EXPECT_EQ(w.migration("b").phase, Phase::shadow_sync);
+}
+
+TEST(Failover, AManualOneGoesByTheVerdictsAtItsDecision) {
+    testing::in_world(verdicts_change_during_the_pause);
+}
+
 }  // namespace
 
 }  // namespace penumbra::control

@@ -41,6 +41,7 @@ class FakeDataPlane final : public proxy::DataPlane {
     }
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side, Nanos) override {
         paused.insert(scopes.begin(), scopes.end());
+        if (const auto once = std::exchange(on_next_pause, nullptr)) once();
         co_return ok();
     }
     Task<void> resume(routing::ScopeId scope) override {
@@ -102,7 +103,7 @@ class FakeDataPlane final : public proxy::DataPlane {
     bool borrowed = false;  ///< somebody works under a hold that was shared
     bool stuck = false;
     bool published_inside_hold = false;
-    std::function<void()> on_hold, on_publish;
+    std::function<void()> on_hold, on_publish, on_next_pause;
 };
 
 class FakeOwed final : public OwedWrites {
@@ -223,6 +224,7 @@ struct FakeWork {
     std::atomic<std::uint64_t> differences{0};
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
     std::atomic<bool> differences_are_newer{false};
+    std::atomic<bool> reports_differences_early{false};  ///< before it waits
     std::atomic<std::uint64_t> rejected{0};
     std::atomic<std::uint64_t> unread{0};
     std::atomic<std::uint64_t> started{0};
@@ -246,6 +248,7 @@ class FakeMover final : public Mover {
             while (order_.pace->now().paused && !stop.requested()) co_await sleep(Millis(1), &stop);
             if (!checkpoint_.done.contains(cql::Token(i + 1))) {
                 if (i >= total / 2) {
+                    if (work_.reports_differences_early && !has_differences_.exchange(true)) order_.on_differences();
                     while (work_.waits && !stop.requested()) co_await sleep(Millis(1), &stop);
                     if (work_.fails) co_return fail(Errc::unavailable, "no node of the target is up");
                 }
@@ -282,6 +285,7 @@ class FakeMover final : public Mover {
         progress.rows = rows_;
         progress.rows_per_second = 100;
         progress.seconds_left = 1.5;
+        progress.has_differences = has_differences_;
         return progress;
     }
 
@@ -290,6 +294,7 @@ class FakeMover final : public Mover {
     MoverOrder order_;
     sync::TableCheckpoint checkpoint_ = order_.checkpoint->of({"shop", "orders"});
     std::atomic<std::uint64_t> done_{0}, total_{0}, rows_{0};
+    std::atomic<bool> has_differences_{false};
 };
 
 /// One tenant table and one without the tenant column.
