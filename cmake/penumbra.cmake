@@ -10,6 +10,7 @@ option(PENUMBRA_STATIC "With PENUMBRA_SHIP: link every library but libc statical
 option(PENUMBRA_OPTIMIZE "Optimize as the build type says; OFF compiles quicker" ON)
 option(PENUMBRA_UNITE "Compile several sources at a time: quicker from nothing, slower after a change" OFF)
 option(PENUMBRA_PRECOMPILE "Precompile the headers of libraries" OFF)
+option(PENUMBRA_COVERAGE "Count the lines that run (clang only)" OFF)
 set(PENUMBRA_PROFILE "" CACHE STRING "Stage of the profile-guided build: generate, use, or empty for none")
 set(PENUMBRA_SANITIZE "" CACHE STRING "Sanitizers for -fsanitize=, empty for none")
 
@@ -46,9 +47,10 @@ if(NOT PENUMBRA_SHIP)
   # Named faults (base/inject.h) exist where tests run, not in what ships.
   target_compile_definitions(penumbra_options INTERFACE PENUMBRA_FAULTS $<$<BOOL:${PENUMBRA_SANITIZE}>:PENUMBRA_SANITIZED>)
 endif()
-if(PENUMBRA_SANITIZE STREQUAL "thread")
-  # GCC warns that ThreadSanitizer ignores the fences in Asio's headers. An ignored fence cannot hide a race.
-  target_compile_options(penumbra_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-tsan>)
+if(PENUMBRA_COVERAGE)
+  target_compile_options(penumbra_options INTERFACE -fprofile-instr-generate)
+  target_link_options(penumbra_options INTERFACE -fprofile-instr-generate)
+  set(PENUMBRA_OPTIONS_hot -O1 -fcoverage-mapping)  # Without optimization, hundreds of rounds take too long.
 endif()
 if(PENUMBRA_FUZZ)
   target_compile_options(penumbra_options INTERFACE -fsanitize=fuzzer-no-link)

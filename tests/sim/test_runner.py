@@ -5,8 +5,10 @@ import re
 import subprocess
 
 import pytest
-from runner.known import KnownFailure, load_known
-from runner.rounds import PROGRAM, ROOT, Report, play, script_flags, steps_of_program
+from runner.excuses import ExcuseTally, load_limits
+from runner.known import KnownFailure, find_known, load_known
+from runner.mutants import load_mutants
+from runner.rounds import PROGRAM, ROOT, Report, Violation, play, script_flags, seeds_with, steps_of_program
 from runner.shrink import without_some
 
 
@@ -27,7 +29,8 @@ def test_every_operation_and_every_verb_of_state_has_a_step():
     assert covered == operations_that_change() | verbs_of_state()
 
 
-@pytest.mark.parametrize("features", ["concurrent_clients", "fleet,replicas,distance,collections,conditions,ttls"])
+@pytest.mark.parametrize("features", ["concurrent_clients", "fleet,replicas,distance,collections,conditions,ttls",
+                                      "standby,logins,replicas,spare_nodes,consistency_levels,retries"])
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_seed_repeats_its_round(seed, features):
     first = play(PROGRAM, seed, "--features", features)
@@ -41,13 +44,67 @@ def test_the_shrinker_keeps_only_what_the_failure_needs():
     assert without_some(list(range(20)), lambda items: {3, 11, 12} <= set(items)) == [3, 11, 12]
 
 
+def explains(known, kind, runbook):
+    return known.explains(Report(1, []), Violation(kind, subject="shop.orders ('acme')", runbook=runbook))
+
+
 def test_a_known_failure_requires_its_lines_in_order():
     known = KnownFailure("name", "what", "wrong_.*", runbook=["cancel", "run"])
-    assert known.explains(Report(1, "wrong_read", runbook=["run", "cancel", "wait", "run"]))
-    assert not known.explains(Report(1, "wrong_read", runbook=["run", "cancel"]))
-    assert not known.explains(Report(1, "crash", runbook=["cancel", "run"]))
+    assert explains(known, "wrong_read", ["run", "cancel", "wait", "run"])
+    assert not explains(known, "wrong_read", ["run", "cancel"])
+    assert not explains(known, "crash", ["cancel", "run"])
 
 
-@pytest.mark.parametrize("kind", ["", "crash", "long_wait", "not_simulated", "simulation_failed", "stays_pending"])
+def test_a_known_failure_may_require_the_table_of_its_violation():
+    known = KnownFailure("name", "what", "wrong_read", runbook=["TRUNCATE {table}$"])
+    assert explains(known, "wrong_read", ["TRUNCATE shop.orders"])
+    assert not explains(known, "wrong_read", ["TRUNCATE shop.carts"])
+
+
+@pytest.mark.parametrize("kind", ["", "crash", "long_wait", "not_simulated", "simulation_failed"])
 def test_no_known_failure_covers_these_kinds(kind):
     assert not [known.name for known in load_known() if re.fullmatch(known.kind, kind)]
+
+
+@pytest.mark.parametrize("known", load_known(), ids=lambda known: known.name)
+def test_the_script_of_a_known_failure_shows_it(known):
+    """A fix removes the entry. After another change, `tests/sim/run --known NAME` finds a new script."""
+    report = play(PROGRAM, known.seed, *script_flags(known.features.split(), known.steps.split()))
+    assert known in [find_known(load_known(), report, violation) for violation in report.violations]
+
+
+def test_a_run_fails_above_the_share_of_an_excuse():
+    tally = ExcuseTally()
+    for seed in range(400):
+        tally.add({"partitions checked": 100, "excuse site_lost": 3} if seed < 4 else {"partitions checked": 100})
+    assert not tally.excesses()
+    for _ in range(100):
+        tally.add({"partitions checked": 100, "partitions checked while excused": 50, "excuse site_lost": 1})
+    assert tally.excesses() == ["above its limit: site_lost", "above its limit: all excuses together"]
+    tally.add({"excuse new": 1})
+    assert tally.unlisted() == ["excuses.toml lacks new"]
+
+
+def text_of(folder):
+    return "".join(path.read_text() for path in (ROOT / folder).rglob("*") if path.suffix in (".cc", ".h"))
+
+
+def test_the_checkers_have_every_listed_excuse():
+    sources = text_of("tests/sim")
+    assert not [name for name in load_limits() if f'"{name}"' not in sources]
+
+
+def test_every_named_fault_is_a_mutant():
+    named = set(re.findall(r'INJECT\("([\w.]+)"\)', text_of("src")))
+    by_unit_tests = set(re.findall(r"(\w+\.\w+)=\d", (ROOT / "tests/faults/mutants").read_text()))
+    # The demo notices the first. The second requires a race between a resync and a replay that no known script has.
+    elsewhere = by_unit_tests | {"proxy.drop_shadow_write", "sync.trust_batch_lists"}
+    assert named - elsewhere <= load_mutants().keys() <= named
+
+
+def test_the_list_of_events_names_steps_and_features():
+    simulated = (ROOT / "tests/sim/events.md").read_text().partition("## What cannot matter")[0]
+    features = set(re.findall(r"`(\w+)`", simulated)) - steps_of_program(PROGRAM).keys()
+    assert features
+    for feature in features:
+        assert seeds_with(PROGRAM, [feature], 1, 1)

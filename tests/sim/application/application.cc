@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cql/types/value.h"
+#include "sim/application/consistency.h"
 #include "sim/application/mutations.h"
 #include "sim/os/simulation.h"
 
@@ -27,6 +28,13 @@ std::string answer_of(const Result<ResultSet>& result) {
 
 bool is_writable(const Application& application, const Partition& partition) {
     return !partition.is_excused && !partition.is_being_written() && !application.failing.contains(&partition);
+}
+
+/// A repeat would count a counter twice, append to a list twice, or change the answer of a condition.
+bool is_idempotent(const Request& request) {
+    return request.is_read() || std::ranges::none_of(std::array{"hits", "events", " IF "}, [&](const char* words) {
+               return request.text.find(words) != std::string::npos;
+           });
 }
 
 std::vector<const Partition*> partitions_of(const AppTable& table) {
@@ -58,7 +66,17 @@ Request Session::request_of(std::string text, std::vector<std::string> values, D
             if (!value.starts_with('\'')) boost::to_upper(value);  // the same UUID
         }
     }
-    if (application_.features.has(Feature::client_timestamps)) request.timestamp = Clock::system().wall_micros();
+    const auto& features = application_.features;
+    // A driver dates what it may repeat, so that a late first attempt overwrites nothing.
+    if (features.has(Feature::client_timestamps) || features.has(Feature::skewed_clocks) ||
+        features.has(Feature::retries))
+        request.timestamp = Clock::system().wall_micros() + application_.clock_offsets.at(host_) / Micros(1);
+    request.is_retried = features.has(Feature::retries) && is_idempotent(request);
+    if (features.has(Feature::consistency_levels)) {
+        const bool are_equal = application_.was_calm(elapsed()) && !application_.has_stale_replica;
+        const auto staleness = are_equal ? StaleReplicas::none : StaleReplicas::possible;
+        request.consistency = draw_consistency(request, application_.replication_factor, staleness, dice);
+    }
     return request;
 }
 
@@ -69,18 +87,30 @@ Result<ResultSet> Session::execute(const Request& request, const std::vector<con
     const auto took = std::chrono::duration_cast<Millis>(elapsed() - began);
     const auto subject = partitions.front()->name();
     application_.history.count(result ? "requests answered" : "requests failed");
-    if (took > application_.longest_wait(began))
+    if (took / (request.is_retried ? 2 : 1) > application_.longest_wait(began))
         application_.history.violate(
             {"long_wait", fmt::format("{} took {} ms", request.inlined(), took.count()), subject});
-    if (!result && may_fail == MayFail::no && application_.was_calm(began)) {
-        const auto text = fmt::format("{} failed without a fault: {}", request.inlined(), result.error().what);
-        application_.suspicions.push_back({{"needless_error", text, subject}, partitions});
-    }
+    if (!result && may_fail == MayFail::no) judge_error(request, result.error(), partitions, began);
+    if (result && request.is_read() && is_below_quorum(request.consistency) && !application_.was_calm(began))
+        return fail(Errc::unavailable, "a fault began, so a read below a quorum may be stale");
     for (const auto* partition : partitions) {
         if (result) application_.failing.erase(partition);
         if (!result && !had_no_effect(result.error())) application_.failing.insert(partition);
     }
     return result;
+}
+
+void Session::judge_error(const Request& request, const Error& error, const std::vector<const Partition*>& partitions,
+                          Nanos began) {
+    const auto suspect = [&](const char* kind, const char* circumstance) {
+        const auto seconds = std::chrono::duration<double>(began).count();
+        const auto text = fmt::format("at {:.3f} s, {} at {} failed {}: {}", seconds, abbreviated(request.inlined()),
+                                      to_string(request.consistency), circumstance, error.what);
+        application_.suspicions.push_back({{kind, text, partitions.front()->name()}, partitions});
+    };
+    if (application_.was_calm(began)) return suspect("needless_error", "without a fault");
+    if (partitions.size() == 1 && application_.succeeds_directly(*partitions.front(), request, login_, began))
+        suspect("worse_than_direct", "while a direct client had an answer");
 }
 
 Result<ResultSet> Session::execute_paged(Request request, const std::vector<const Partition*>& partitions,
@@ -98,6 +128,7 @@ Result<ResultSet> Session::execute_paged(Request request, const std::vector<cons
 
 void Session::judge(const Partition& partition, const std::string& query, const ResultSet& result, Nanos began,
                     const std::string& kind) {
+    if (partition.is_excused) return;
     application_.history.count("reads judged");
     if (const auto wrong = partition.mismatch(query, result, began)) {
         const auto seconds = std::chrono::duration<double>(began).count();
@@ -110,9 +141,20 @@ void Session::send_random(Dice& dice) {
     const auto partitions = application_.tables.partitions();
     if (partitions.empty()) return;
     auto& partition = *dice.pick(partitions);
+    const bool may_write = !login_ || login_->user != kReader;
     if (partition.is_excused) return;
-    if (dice.percent(60) && is_writable(application_, partition)) return send_random_write(partition, dice);
+    if (dice.percent(60) && is_writable(application_, partition))
+        return may_write ? send_random_write(partition, dice) : write_without_right(partition, dice);
     send_random_read(partition, dice);
+}
+
+void Session::reset_excused(Dice& dice) {
+    for (auto* partition : application_.tables.partitions()) {
+        if (!partition->needs_reset || partition->is_being_written()) continue;
+        partition->was_reset = write(*partition, partition_deletion(partition->table()), dice);
+        if (!partition->was_reset) return;
+        partition->needs_reset = false;
+    }
 }
 
 void Session::send_random_write(Partition& partition, Dice& dice) {
@@ -127,14 +169,38 @@ void Session::send_random_write(Partition& partition, Dice& dice) {
     }
 }
 
+void Session::begin_write(Partition& partition, Mutation mutation, const Request& request) {
+    if (!mutation.condition.empty()) application_.with_conditions.insert(&partition);
+    if (mutation.is_backdated) application_.backdated.push_back(&partition);
+    if (mutation.is_postdated) application_.with_future_cells.insert(&partition);
+    if (mutation.is_invisible) application_.with_future_tombstones.push_back(&partition);
+    if (application_.features.has(Feature::skewed_clocks)) {
+        mutation.timestamp = request.timestamp;
+        // The first rows were written at the start.
+        auto& until =
+            application_.unmirrored_until.try_emplace(&partition, Micros(kEpoch + Seconds(1)).count()).first->second;
+        if (mutation.timestamp < until) application_.overtaken.push_back(&partition);
+        if (!application_.is_mirrored(partition)) until = std::max(until, mutation.timestamp.value());
+    }
+    partition.begin(std::move(mutation));
+}
+
+/// The model does not follow this write, so any later read shows its effect.
+void Session::write_without_right(Partition& partition, Dice& dice) {
+    const auto request = request_of(draw_simple_mutation(partition.table(), dice).text, partition.key(), dice);
+    const auto result = client_.execute(request);
+    const auto line = fmt::format("{} may not write: {} -> {}", login_->user, request.inlined(), answer_of(result));
+    application_.history.note(line, partition.name());
+    application_.history.count("forbidden writes sent");
+    application_.with_refused_writes.insert(&partition);
+    if (result) application_.history.violate({"gained_right", line, partition.name()});
+}
+
 bool Session::write(Partition& partition, Mutation mutation, Dice& dice) {
     const auto request = request_of(mutation.text + mutation.condition, partition.key(), dice);
     const bool is_conditional = !mutation.condition.empty();
     const bool is_refusable = mutation.is_backdated && application_.cleaned.contains(&partition);
-    if (mutation.is_backdated) application_.backdated.push_back(&partition);
-    if (mutation.is_postdated) application_.with_future_cells.insert(&partition);
-    if (mutation.is_invisible) application_.with_future_tombstones.push_back(&partition);
-    partition.begin(std::move(mutation));
+    begin_write(partition, std::move(mutation), request);
     const auto result = execute(request, {&partition}, is_refusable ? MayFail::yes : MayFail::no);
     const auto line = fmt::format("{} -> {}", request.inlined(), answer_of(result));
     application_.history.note(line, partition.name());
@@ -153,17 +219,23 @@ void Session::write_batch(Partition& first, Dice& dice) {
         return;
     std::string text = dice.percent(50) ? "BEGIN BATCH " : "BEGIN UNLOGGED BATCH ";
     std::vector<std::string> values;
+    std::vector<std::pair<Partition*, Mutation>> writes;
     for (auto* partition : {&first, &second}) {
-        auto mutation = draw_simple_mutation(partition->table(), dice);
-        text += mutation.text + "; ";
+        writes.emplace_back(partition, draw_simple_mutation(partition->table(), dice));
+        text += writes.back().second.text + "; ";
         values.insert(values.end(), partition->key().begin(), partition->key().end());
-        partition->begin(std::move(mutation));
     }
-    const auto request = request_of(text + "APPLY BATCH", std::move(values), dice);
+    auto request = request_of(text + "APPLY BATCH", std::move(values), dice);
+    const bool is_frame = application_.features.has(Feature::batch_frames) && dice.percent(70);
+    for (auto& [partition, mutation] : writes) {
+        if (is_frame) request.children.push_back({mutation.text, partition->key(), dice.percent(60)});
+        begin_write(*partition, std::move(mutation), request);
+    }
     const auto result = execute(request, {&first, &second}, MayFail::no);
     for (auto* partition : {&first, &second}) {
         application_.history.note(fmt::format("{} -> {}", request.inlined(), answer_of(result)), partition->name());
         partition->end(outcome_of(result));
+        if (!result && had_no_effect(result.error())) application_.with_refused_writes.insert(partition);
     }
 }
 
@@ -226,14 +298,14 @@ void Session::sum(AppTable& table, Dice& dice) {
         request_of(select + table.key_columns[0] + " IN (?, ?)", {first.key()[0], second.key()[0]}, dice);
     const auto began = elapsed();
     const auto result = execute(request, {&first, &second}, MayFail::yes);  // Two clusters cannot share a sum.
-    if (!result) return;
+    if (!result || !first.expiring_rows(began).empty() || !second.expiring_rows(began).empty()) return;
     const auto total_of = [](const ResultSet& one) { return int_of(one, one.rows.at(0), "total").value(); };
     std::set<int> totals;
     for (const auto& one : first.possible_results(first.bind(select + table.where()), began)) {
         for (const auto& other : second.possible_results(second.bind(select + table.where()), began))
             totals.insert(total_of(one) + total_of(other));
     }
-    if (totals.empty() || totals.contains(total_of(result.value()))) return;
+    if (totals.contains(total_of(result.value()))) return;
     const auto text = fmt::format("{} returned {} in place of {}", request.inlined(), total_of(result.value()),
                                   fmt::join(totals, " or "));
     application_.suspicions.push_back({{"wrong_sum", text, first.name()}, {&first, &second}});

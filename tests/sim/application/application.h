@@ -1,7 +1,9 @@
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -11,6 +13,11 @@
 #include "sim/world/history.h"
 
 namespace penumbra::sim::rounds {
+
+/// The users of a round with logins.
+inline const std::string kAdmin = "deploy";  ///< a superuser
+inline const std::string kWriter = "app";
+inline const std::string kReader = "reader";  ///< may not write
 
 /// A wrong answer. It becomes a violation unless a fault that is not known yet excuses one of its partitions.
 struct Suspicion {
@@ -35,6 +42,22 @@ struct Application {
     /// How long a request that began at this time may take.
     std::function<Nanos(Nanos began)> longest_wait = {};
 
+    /// Whether a direct client of the partition's authority would have had an answer to this request.
+    std::function<bool(const Partition&, const Request&, const Login*, Nanos began)> succeeds_directly = {};
+    /// Whether a proven shadow gets the partition's writes, and so their tombstones.
+    std::function<bool(const Partition&)> is_mirrored = {};
+
+    std::map<std::string, Login> logins = {};  ///< by user, with the present password; empty without Feature::logins
+    std::array<Nanos, 4> clock_offsets = {};   ///< by host; the first one is the operator's, and is right
+    int replication_factor = 1;
+    bool has_stale_replica = false;  ///< it has missed writes without hints, so only a quorum has them all
+
+    /// Null without Feature::logins.
+    const Login* login_of(const std::string& user) const {
+        const auto found = logins.find(user);
+        return found == logins.end() ? nullptr : &found->second;
+    }
+
     std::vector<Suspicion> suspicions = {};
     std::deque<Cursor> cursors = {};
     /// The last request for these partitions failed. They are only read until that works, which keeps the model exact.
@@ -43,6 +66,12 @@ struct Application {
     std::set<const Partition*> cleaned = {};
     /// These have got a backdated write since the last check.
     std::vector<Partition*> backdated = {};
+    /// The latest timestamp that a skewed client gave a write that was not mirrored.
+    std::map<const Partition*, std::int64_t> unmirrored_until = {};
+    /// These have got a write below that timestamp since the last check.
+    std::vector<Partition*> overtaken = {};
+    /// A server has dated a write of these, so the clusters may store different timestamps.
+    std::set<const Partition*> with_conditions = {};
     /// These have a Mutation::is_invisible.
     std::vector<Partition*> with_future_tombstones = {};
     std::set<const Partition*> with_future_cells = {};
@@ -55,13 +84,19 @@ struct Application {
 /// One client of the application. It judges every answer by the model, and blocks its thread.
 class Session {
   public:
-    Session(Application& application, std::vector<Endpoint> contact_points)
-        : application_(application), client_(std::move(contact_points)) {}
+    /// `host` indexes Application::clock_offsets.
+    Session(Application& application, std::vector<Endpoint> contact_points, const std::string& user, std::size_t host)
+        : application_(application),
+          login_(application.login_of(user)),
+          host_(host),
+          client_(std::move(contact_points), login_) {}
 
     void use(std::size_t contact_point) { client_.use(contact_point); }
 
     /// Sends any request that the features allow.
     void send_random(Dice& dice);
+    /// Deletes the partitions that stay wrong, so that they are judged again.
+    void reset_excused(Dice& dice);
     /// These return false after an error.
     bool read(Partition& partition, Dice& dice);
     bool read_view(Partition& partition, Dice& dice);
@@ -80,10 +115,15 @@ class Session {
     /// Follows the pages to the end.
     Result<ResultSet> execute_paged(Request request, const std::vector<const Partition*>& partitions, MayFail may_fail);
     Request request_of(std::string text, std::vector<std::string> values, Dice& dice) const;
+    void judge_error(const Request& request, const Error& error, const std::vector<const Partition*>& partitions,
+                     Nanos began);
     void judge(const Partition& partition, const std::string& query, const ResultSet& result, Nanos began,
                const std::string& kind);
 
     void send_random_write(Partition& partition, Dice& dice);
+    /// Applies the write to the model, which readers may see from now on.
+    void begin_write(Partition& partition, Mutation mutation, const Request& request);
+    void write_without_right(Partition& partition, Dice& dice);
     void write_batch(Partition& first, Dice& dice);
     void send_random_read(Partition& partition, Dice& dice);
     bool read_with(Partition& partition, const std::string& text, const std::string& kind, Dice& dice);
@@ -93,6 +133,8 @@ class Session {
     void resume_cursor(Dice& dice);
 
     Application& application_;
+    const Login* login_;
+    std::size_t host_;
     Client client_;
 };
 

@@ -48,7 +48,8 @@ std::string Request::inlined() const {
 }
 
 bool is_refusal(const Error& error) {
-    return error.code == Errc::server && error.detail >= static_cast<std::int32_t>(cql::ErrorCode::syntax_error);
+    return has_code(error, cql::ErrorCode::bad_credentials) ||
+           (error.code == Errc::server && error.detail >= static_cast<std::int32_t>(cql::ErrorCode::syntax_error));
 }
 
 bool had_no_effect(const Error& error) {
@@ -60,6 +61,15 @@ void Client::use(std::size_t contact_point) {
 }
 
 Result<ResultSet> Client::execute(const Request& request) {
+    auto first = attempt(request);
+    if (first || !request.is_retried || had_no_effect(first.error())) return first;
+    use((current_ + 1) % contact_points_.size());
+    auto second = attempt(request);
+    // The first attempt may have been applied, whatever the second one says.
+    return second ? std::move(second) : std::move(first);
+}
+
+Result<ResultSet> Client::attempt(const Request& request) {
     // A driver notices a closed connection before it uses it, and a silent one by its heartbeats.
     const auto idle_for = elapsed() - std::exchange(last_used_, elapsed());
     pollfd closed{socket_, POLLIN, 0};
@@ -70,6 +80,7 @@ Result<ResultSet> Client::execute(const Request& request) {
     auto result = send(request);
     if (!result && has_code(result.error(), cql::ErrorCode::unprepared)) {
         prepared_.erase(request.text);
+        for (const auto& child : request.children) prepared_.erase(child.text);
         result = send(request);
     }
     if (!result && has_code(result.error(), cql::ErrorCode::is_bootstrapping))
@@ -85,6 +96,7 @@ Status Client::connect() {
         disconnect();
         current_ = (current_ + 1) % contact_points_.size();
     }
+    if (has_code(connected.error(), cql::ErrorCode::bad_credentials)) return connected;
     return fail(Errc::unavailable, "no connection: " + connected.error().what);
 }
 
@@ -94,7 +106,13 @@ Status Client::connect_to(const Endpoint& endpoint) {
     Bytes startup;
     cql::encode_startup(startup, {}, {{"CQL_VERSION", "3.0.0"}});
     TRY(const auto answer, exchange(startup));
-    return cql::decode_ready(answer);
+    if (!login_ || answer.header.opcode != cql::Opcode::authenticate) return cql::decode_ready(answer);
+    const auto token = '\0' + login_->user + '\0' + login_->password;
+    Bytes response;
+    cql::encode_auth_response(response, {}, cql::CellView(bytes_of(token)));
+    TRY(const auto verdict, exchange(response));
+    TRY(cql::decode_auth_success(verdict));
+    return ok();
 }
 
 void Client::disconnect() {
@@ -116,26 +134,58 @@ Result<const Client::Prepared*> Client::prepare(const std::string& text) {
     return &prepared;
 }
 
+Result<const Client::Prepared*> Client::bind(const Request& request, std::vector<Bytes>& values) {
+    if (!request.is_prepared) return static_cast<const Prepared*>(nullptr);
+    TRY(const auto* const prepared, prepare(request.text));
+    for (const auto& literal : request.values) {
+        TRY(auto value, cql::from_literal(*prepared->types.at(values.size()), literal));
+        values.push_back(std::move(value));
+    }
+    return prepared;
+}
+
+Status Client::encode_statement(Bytes& frame, const Request& request, cql::Parameters parameters) {
+    std::vector<Bytes> values;
+    TRY(const auto* const prepared, bind(request, values));
+    if (!prepared) {
+        cql::encode_query(frame, {}, request.inlined(), parameters);
+        return ok();
+    }
+    const std::vector<cql::CellView> cells(values.begin(), values.end());
+    parameters.values = cells;
+    cql::encode_execute(frame, {}, prepared->id, {}, parameters);
+    return ok();
+}
+
+Status Client::encode_batch(Bytes& frame, const Request& request, const cql::Parameters& parameters) {
+    struct Child {
+        std::string text;
+        std::vector<Bytes> values;
+        std::vector<cql::CellView> cells;
+    };
+    std::vector<Child> children(request.children.size());
+    std::vector<cql::BatchStatement> statements;
+    for (const auto& statement : request.children) {
+        auto& child = children[statements.size()];
+        TRY(const auto* const prepared, bind(statement, child.values));
+        child.cells = {child.values.begin(), child.values.end()};
+        if (!prepared) child.text = statement.inlined();
+        statements.push_back({child.text, prepared ? BytesView(prepared->id) : BytesView(), child.cells});
+    }
+    const auto type = request.text.starts_with("BEGIN UNLOGGED") ? cql::BatchType::unlogged : cql::BatchType::logged;
+    cql::encode_batch(frame, {}, type, statements, parameters);
+    return ok();
+}
+
 Result<ResultSet> Client::send(const Request& request) {
     cql::Parameters parameters;
-    parameters.consistency = cql::Consistency::local_quorum;
+    parameters.consistency = request.consistency;
     parameters.page_size = request.page_size;
     parameters.timestamp = request.timestamp;
     if (request.paging_state) parameters.paging_state = *request.paging_state;
     Bytes frame;
-    if (request.is_prepared) {
-        TRY(const auto* const prepared, prepare(request.text));
-        std::vector<Bytes> values;
-        for (const auto& literal : request.values) {
-            TRY(auto value, cql::from_literal(*prepared->types.at(values.size()), literal));
-            values.push_back(std::move(value));
-        }
-        const std::vector<cql::CellView> cells(values.begin(), values.end());
-        parameters.values = cells;
-        cql::encode_execute(frame, {}, prepared->id, {}, parameters);
-    } else {
-        cql::encode_query(frame, {}, request.inlined(), parameters);
-    }
+    TRY(request.children.empty() ? encode_statement(frame, request, parameters)
+                                 : encode_batch(frame, request, parameters));
     TRY(const auto answer, exchange(frame));
     return result_of(answer);
 }

@@ -13,6 +13,11 @@
 
 namespace penumbra::sim::rounds {
 
+struct Login {
+    std::string user;
+    std::string password;
+};
+
 struct Request {
     std::string text;                      ///< has a `?` for each value
     std::vector<std::string> values = {};  ///< CQL literals
@@ -20,17 +25,25 @@ struct Request {
     std::optional<std::int64_t> timestamp = {};
     std::optional<std::int32_t> page_size = {};
     std::optional<Bytes> paging_state = {};
+    cql::Consistency consistency = cql::Consistency::local_quorum;
+    bool is_retried = false;  ///< once, on the next contact point, after an unknown outcome
+    /// If there are any, a BATCH frame carries these statements in place of the text.
+    std::vector<Request> children = {};
 
+    bool is_read() const { return text.starts_with("SELECT"); }
     /// The text with its values in place.
     std::string inlined() const;
 };
 
-/// A blocking driver with one connection and protocol v4. It sends nothing twice, except an UNPREPARED statement.
+/// A blocking driver with one connection and protocol v4. It repeats only an UNPREPARED statement, and a request
+/// that asks for it.
 class Client {
   public:
     static constexpr Seconds kTimeout{70};  ///< longer than any timeout of the proxy
 
-    explicit Client(std::vector<Endpoint> contact_points) : contact_points_(std::move(contact_points)) {}
+    /// Each new connection uses the present password of `login`.
+    explicit Client(std::vector<Endpoint> contact_points, const Login* login = nullptr)
+        : contact_points_(std::move(contact_points)), login_(login) {}
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
     ~Client() { disconnect(); }
@@ -47,15 +60,21 @@ class Client {
         std::vector<cql::TypePtr> types;
     };
 
+    Result<ResultSet> attempt(const Request& request);
     Status connect();
     Status connect_to(const Endpoint& endpoint);
     void disconnect();
     Result<const Prepared*> prepare(const std::string& text);
+    /// Prepares the request if it asks for that. `values` receives the bound values.
+    Result<const Prepared*> bind(const Request& request, std::vector<Bytes>& values);
+    Status encode_statement(Bytes& frame, const Request& request, cql::Parameters parameters);
+    Status encode_batch(Bytes& frame, const Request& request, const cql::Parameters& parameters);
     Result<ResultSet> send(const Request& request);
     /// The frame is valid until the next exchange.
     Result<cql::FrameView> exchange(const Bytes& frame);
 
     std::vector<Endpoint> contact_points_;
+    const Login* login_;
     std::size_t current_ = 0;
     int socket_ = -1;
     Nanos last_used_{};

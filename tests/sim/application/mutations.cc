@@ -98,13 +98,27 @@ Mutation draw_conditional(const AppTable& table, int row, Dice& dice) {
     return mutation;
 }
 
+RowStatements expiring_statements(const AppTable& table, int row, Seconds ttl) {
+    return {table, row, fmt::format(" USING TTL {}", ttl.count())};
+}
+
+/// A key-only row is nothing but its marker, so there the marker is judged.
+Mutation with_ttl(Mutation mutation, const AppTable& table, Seconds ttl) {
+    mutation.ttl = ttl;
+    mutation.blurs_marker = table.columns != Columns::none;
+    return mutation;
+}
+
 Mutation draw_expiring(const AppTable& table, int row, Dice& dice) {
     const Seconds ttl(dice.pick({10, 30, 90}));
-    const RowStatements statements(table, row, fmt::format(" USING TTL {}", ttl.count()));
-    auto mutation = dice.percent(50) ? statements.fill(dice) : statements.change(dice);
-    mutation.ttl = ttl;
-    mutation.blurs_marker = true;
-    return mutation;
+    const auto statements = expiring_statements(table, row, ttl);
+    return with_ttl(dice.percent(50) ? statements.fill(dice) : statements.change(dice), table, ttl);
+}
+
+/// Cassandra 4.1 does not report the TTL of a collection's element, and no release that of a row marker.
+bool has_hidden_ttls(const AppTable& table, const Features& features) {
+    return (table.columns == Columns::none && features.has(Feature::ttl_locks)) ||
+           (table.columns == Columns::collections && features.has(Feature::ttl_elements));
 }
 
 Mutation draw_dated(const AppTable& table, int row, Micros timestamp, Dice& dice) {
@@ -126,6 +140,14 @@ Mutation insertion(const AppTable& table, int row, Dice& dice) {
     return RowStatements(table, row).fill(dice);
 }
 
+Mutation first_insertion(const AppTable& table, int row, const Features& features, Dice& dice) {
+    Seconds ttl{};
+    if (has_hidden_ttls(table, features)) ttl = Seconds(dice.pick({0, 40, 90}));
+    if (table.columns == Columns::plain && features.has(Feature::ttls) && row == 0) ttl = std::chrono::hours(20);
+    if (ttl == Seconds(0)) return insertion(table, row, dice);
+    return with_ttl(expiring_statements(table, row, ttl).fill(dice), table, ttl);
+}
+
 Mutation large_insertion(const AppTable& table, int row, Dice& dice) {
     return RowStatements(table, row)
         .insert(", item", fmt::format(", '{}{}'", std::string(50'000, 'x'), draw_value(dice)));
@@ -139,6 +161,10 @@ Mutation partition_deletion(const AppTable& table) {
     return {.text = fmt::format("DELETE FROM {} WHERE {}", table.full_name(), table.where()), .deletes = true};
 }
 
+Mutation void_deletion(const AppTable& table) {
+    return deletion(table, -1);
+}
+
 Mutation draw_simple_mutation(const AppTable& table, Dice& dice) {
     return RowStatements(table, dice.between(0, kRows - 1)).draw(dice);
 }
@@ -149,8 +175,7 @@ Mutation draw_mutation(const AppTable& table, const Features& features, Dice& di
     if (table.columns == Columns::counters) return insertion(table, row, dice);
     if (dice.percent(3)) return partition_deletion(table);
     if (draws(Feature::conditions, 30)) return draw_conditional(table, row, dice);
-    // A copy cannot see the TTL of a row without cells, and a row's marker shows among statics.
-    // Cassandra 4.1 does not report the TTL of a collection's element.
+    if (has_hidden_ttls(table, features) && dice.percent(20)) return draw_expiring(table, row, dice);
     if (draws(Feature::ttls, 15) && table.columns == Columns::plain) return draw_expiring(table, row, dice);
     const auto offset =
         std::chrono::duration_cast<Micros>(dice.between(std::chrono::hours(25), std::chrono::hours(48)));

@@ -9,10 +9,14 @@ inline constexpr int kRows = 6;
 
 /// Creates or overwrites a row, with values that no other write has.
 Mutation insertion(const AppTable& table, int row, Dice& dice);
-/// The same with a value of 50 kB. Requires Columns::plain.
+/// A row that the source has before Penumbra starts. Some have a TTL, if the features allow one.
+Mutation first_insertion(const AppTable& table, int row, const Features& features, Dice& dice);
+/// An insertion with a value of 50 kB. Requires Columns::plain.
 Mutation large_insertion(const AppTable& table, int row, Dice& dice);
 Mutation deletion(const AppTable& table, int row);
 Mutation partition_deletion(const AppTable& table);
+/// Requires the right to write, and changes nothing: it deletes a row that never exists.
+Mutation void_deletion(const AppTable& table);
 /// A write with no condition, TTL or timestamp.
 Mutation draw_simple_mutation(const AppTable& table, Dice& dice);
 /// Any write that the features allow.

@@ -23,6 +23,7 @@ struct Mutation {
     bool is_backdated = false;  ///< has a timestamp from before the round
     bool is_postdated = false;  ///< has a timestamp from after the round
     bool is_invisible = false;  ///< leaves a tombstone or a row marker in the future, whose timestamp no read shows
+    std::optional<std::int64_t> timestamp = {};  ///< of the request, if its client's clock is skewed
 };
 
 enum class Outcome : std::uint8_t { applied, not_applied, unknown };
@@ -43,11 +44,15 @@ class Partition {
     std::string bind(const std::string& text) const;
     /// Reads the whole partition.
     std::string select() const;
+    /// Whether a key in Penumbra's reports, such as "tenant_id=acme, id=3", lies in this partition.
+    bool has_key(std::string_view text) const;
 
     bool is_being_written() const { return write_.has_value(); }
     /// A write of unknown outcome may be applied at any time.
     bool may_have_changed_since(Nanos time) const { return write_ || last_write_ended_ >= time || states_.size() > 1; }
     bool was_deleted_since(Nanos time) const { return last_deletion_ended_ >= time; }
+    /// A copy had to guess whether this row has a marker, so only one cluster may keep it without its cells.
+    bool was_blurred(int row) const { return ever_blurred_rows_.contains(row); }
     bool has_unknown_write() const { return states_.size() > 1; }
     /// More writes of unknown outcome would leave little to judge.
     bool is_vague() const { return states_.size() >= 8; }
@@ -61,15 +66,23 @@ class Partition {
     /// No read may be in flight.
     void forget_past() { past_.clear(); }
 
-    /// What `query` may have returned at some time from `since` until now. Empty if a TTL makes that uncertain.
+    /// What `query` may have returned at some time from `since` until now.
     std::vector<ResultSet> possible_results(const std::string& query, Nanos since) const;
+    /// The rows in which a TTL may have ended since that time. They are not compared.
+    std::set<int> expiring_rows(Nanos since) const;
     /// Empty if `result` is a right answer to `query`. Otherwise it describes the difference.
     std::optional<std::string> mismatch(const std::string& query, const ResultSet& result, Nanos since) const;
     /// The rows that every state has and that cannot expire.
     std::set<int> certain_rows() const;
+    /// The rows that some state may have.
+    std::set<int> possible_rows() const;
 
-    /// A fault that Penumbra does not promise to survive has hit this partition. It is no longer written or judged.
+    /// A fault that Penumbra does not promise to survive has hit this partition. It is not written or judged until it
+    /// is right again.
     bool is_excused = false;
+    /// The excused partition stays wrong, so the application deletes it and starts again.
+    bool needs_reset = false;
+    bool was_reset = false;  ///< since its latest excuse
 
   private:
     struct Write {
@@ -78,18 +91,19 @@ class Partition {
         std::vector<Database> states;  ///< if it is applied
         bool may_apply = true;
         bool may_fail = true;
+        bool is_overtaken = false;  ///< an earlier write has a later timestamp
     };
     struct PastState {
         Nanos until;
         Database database;
     };
     struct Expiry {
+        int row;
         Nanos earliest;
         Nanos latest;
     };
 
-    bool may_expire(Nanos since) const;
-    std::vector<std::string> comparable_rows(const ResultSet& result) const;
+    std::vector<std::string> comparable_rows(const ResultSet& result, const std::set<int>& expiring) const;
 
     AppTable* table_;
     std::string tenant_;
@@ -98,14 +112,16 @@ class Partition {
     std::optional<Write> write_;
     Nanos last_write_ended_{};
     Nanos last_deletion_ended_{};  ///< of the whole partition
+    std::int64_t newest_timestamp_ = 0;
     std::vector<PastState> past_;
     std::vector<Expiry> expiries_;
     std::set<int> blurred_rows_;  ///< may or may not exist while they have no cells
+    std::set<int> ever_blurred_rows_;
 };
 
 /// The value of an int column of a row. Empty if it is null.
 std::optional<int> int_of(const ResultSet& result, const ResultRow& row, std::string_view column);
 /// Runs a statement on the model at the present time. A refusal is a fault of the simulation, and throws.
-ResultSet run_on_model(Database& database, const std::string& statement);
+ResultSet run_on_model(Database& database, const std::string& statement, std::optional<std::int64_t> timestamp = {});
 
 }  // namespace penumbra::sim::rounds

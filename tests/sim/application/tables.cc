@@ -99,7 +99,7 @@ std::string Tables::literal_of(const std::string& tenant) const {
 AppTable& Tables::add(std::string keyspace, std::string name, Columns columns, KeyForm key_form) {
     auto& table = tables_.emplace_back(
         AppTable{std::move(keyspace), std::move(name), columns, key_form, key_columns_of(key_form)});
-    std::string_view type = features_.has(Feature::uuid_tenants) ? "uuid" : "text";
+    auto type = tenant_type();
     if (key_form == KeyForm::prefix) type = "text";
     if (key_form == KeyForm::other_type || key_form == KeyForm::no_tenant) type = "int";
     table.definition = fmt::format("CREATE TABLE {} ({} {}, {}id int, {}PRIMARY KEY (({}), id))", table.full_name(),

@@ -40,6 +40,7 @@ struct AppTable {
     bool has_view = false;
     bool has_index = false;
     bool has_extra_column = false;
+    Seconds default_ttl{};
     bool is_in_use = true;  ///< false once it is dropped, or a change of it has an unknown outcome
 
     std::string full_name() const { return keyspace + "." + name; }
@@ -64,18 +65,20 @@ class Tables {
     /// As the operator names them.
     const std::vector<std::string>& tenants() const { return tenants_; }
     std::string keyspace_definition(const std::string& keyspace) const;
+    std::string_view tenant_type() const { return features_.has(Feature::uuid_tenants) ? "uuid" : "text"; }
+    std::string literal_of(const std::string& tenant) const;
 
     /// Adds a table to the model alone.
     AppTable& add(std::string keyspace, std::string name, Columns columns, KeyForm key_form);
     /// Adds a table of a form that the features allow, under a new name.
     AppTable& add_random(Dice& dice);
 
+    const std::deque<AppTable>& all() const { return tables_; }
     std::vector<AppTable*> in_use();
     /// Those of the tables in use, excused ones included.
     std::vector<Partition*> partitions();
 
   private:
-    std::string literal_of(const std::string& tenant) const;
     void add_partitions(AppTable& table) const;
 
     Features features_;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
+#include "cql/types/scalars.h"
 #include "cql/types/value.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
+#include "sim/round/only_copies.h"
+#include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
 
@@ -49,12 +51,29 @@ bool is_refused_after_cleanup(const World& world, const Violation& violation, co
                                [&](const Partition* cleaned) { return world.owner_of(*cleaned) == owner; });
 }
 
+/// The remaining TTL and the timestamp of the column `n`, by row.
+std::map<int, std::pair<int, std::int64_t>> times_on(Site& site, const Partition& partition) {
+    const auto& table = partition.table();
+    const auto result = site.cluster().read(partition.bind(
+        fmt::format("SELECT id, ttl(n) AS life, writetime(n) FROM {} WHERE {}", table.full_name(), table.where())));
+    std::map<int, std::pair<int, std::int64_t>> times;
+    if (!result) return times;  // The comparison of the values reports that.
+    for (const auto& row : result.value().rows) {
+        if (!row.front() || !row.back()) continue;
+        times[int_of(result.value(), row, "id").value()] = {int_of(result.value(), row, "life").value_or(0),
+                                                            cql::decode_bigint(*row.back()).value()};
+    }
+    return times;
+}
+
 }  // namespace
 
-Checkers::Checkers(World& world) : world_(world) {
-    for (const auto side : routing::kSides)
-        world.site(side).cluster().observe(
-            {is_background, [this, side](const Change& change) { observe(side, change); }});
+Checkers::Checkers(World& world) : world_(world), excuses_(world), background_(world) {
+    for (const auto side : routing::kSides) {
+        world.site(side).cluster().observe({.wants = is_background,
+                                            .on_change = [this, side](const Change& change) { observe(side, change); },
+                                            .on_read = [this](const Read& read) { background_.observe(read); }});
+    }
 }
 
 void Checkers::observe(Side side, const Change& change) {
@@ -65,19 +84,29 @@ void Checkers::observe(Side side, const Change& change) {
     world_.history.note(fmt::format("Penumbra writes to the {}: {}", to_string(side), change.statement),
                         partition->name());
     if (world_.is_restoring || partition->mismatch(partition->select(), change.before, elapsed())) return;
-    if (const auto wrong = partition->mismatch(partition->select(), change.after, elapsed()))
-        damages_.push_back({partition, side, fmt::format("{} left {}", change.statement, *wrong)});
+    const auto wrong = partition->mismatch(partition->select(), change.after, elapsed());
+    if (!wrong) return;
+    const auto text = fmt::format("{} left {}", change.statement, *wrong);
+    if (!partition->is_excused) damages_.push_back({partition, side, text});
+    if (const auto copy = world_.only_copies.find(partition);
+        copy != world_.only_copies.end() && copy->second.whole_on == side) {
+        world_.history.report({"only_copy_repaired",
+                               fmt::format("only the {} had all acknowledged writes, and {}", to_string(side), text),
+                               partition->name()});
+    }
 }
 
 void Checkers::check() {
     check_processes();
     // Without a view, the excuses of a failover are not known yet.
     if (!world_.refresh()) return;
-    excuse_dated_writes();
+    excuses_.grant();
     check_authorities();
     check_answers();
     check_shadows();
-    check_only_copies();
+    check_only_copies(world_);
+    background_.check();
+    excuses_.review();
     previous_view_ = world_.view;
 }
 
@@ -101,47 +130,48 @@ void Checkers::check_processes() {
     }
 }
 
-/// No CQL read shows a tombstone or the timestamp of a row marker, so no copy can carry them.
-void Checkers::excuse_dated_writes() {
-    auto& application = world_.application;
-    for (const auto* partition : application.tables.partitions()) {
-        if (world_.authority_of(*partition) == Side::target) moved_.insert(partition);
-    }
-    for (auto* partition : std::exchange(application.backdated, {})) {
-        if (moved_.contains(partition)) world_.excuse(*partition, "a write from before the copy came after the switch");
-    }
-    for (auto* partition : application.with_future_tombstones)
-        world_.excuse(*partition, "it may have a tombstone or a row marker from the future");
+std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {
+    const auto& [violation, partitions] = suspicion;
+    if (violation.kind != "needless_error" && violation.kind != "worse_than_direct" && violation.kind != "lost_right")
+        return {};
+    const auto lacks = [this](Side side, const Partition* partition) {
+        return !world_.site(side).cluster().catalog().table(partition->table().keyspace, partition->table().name);
+    };
+    const auto lacks_a_table = [&, &named = partitions](Side side) {
+        return std::ranges::any_of(named, std::bind_front(lacks, side));
+    };
+    const auto is_lost = [&](const Partition* partition) { return lacks(world_.authority_of(*partition), partition); };
+    if (partitions.size() > 1 && std::ranges::all_of(routing::kSides, lacks_a_table)) return "batch_without_cluster";
+    if (world_.has_lost_disk && std::ranges::any_of(partitions, is_lost)) return "create_lost_with_disk";
+    if (is_refused_after_cleanup(world_, violation, *partitions.front())) return "old_write_after_cleanup";
+    return {};
 }
 
 void Checkers::check_answers() {
-    for (auto& [violation, partitions] : std::exchange(world_.application.suspicions, {})) {
-        const auto is_explained = [this, kind = violation.kind](const Partition* partition) {
-            const auto& table = partition->table();
-            const auto& catalog = world_.site(world_.authority_of(*partition)).cluster().catalog();
-            return kind == "needless_error" && world_.has_lost_disk && !catalog.table(table.keyspace, table.name);
-        };
-        const auto lacks_a_table = [this, &named = partitions](routing::Side side) {
-            return std::ranges::any_of(named, [&](const Partition* one) {
-                return !world_.site(side).cluster().catalog().table(one->table().keyspace, one->table().name);
-            });
-        };
-        if (violation.text.find("neither cluster can prepare") != std::string::npos &&
-            std::ranges::all_of(routing::kSides, lacks_a_table))
-            continue;
-        if (is_refused_after_cleanup(world_, violation, *partitions.front())) continue;
-        if (std::ranges::none_of(partitions, &Partition::is_excused) && std::ranges::none_of(partitions, is_explained))
-            world_.history.violate(std::move(violation));
+    for (auto& suspicion : std::exchange(world_.application.suspicions, {})) {
+        if (std::ranges::any_of(suspicion.partitions, &Partition::is_excused)) continue;
+        if (const auto excuse = excuse_of_error(suspicion); !excuse.empty()) {
+            world_.history.count_excuse(excuse);
+        } else if (suspicion.violation.kind != "worse_than_direct") {
+            world_.history.violate(std::move(suspicion.violation));
+        } else if (kept_authority(*suspicion.partitions.front())) {  // Otherwise the wrong cluster was asked.
+            world_.history.report(std::move(suspicion.violation));
+        }
     }
 }
 
-/// A cluster was the authority throughout if no phase has changed since the previous view.
+/// Whether its phase has not changed since the previous view.
+bool Checkers::kept_authority(const Partition& partition) const {
+    const auto* const owner = world_.owner_of(partition);
+    const auto* const before = owner ? previous_view_.find(owner->name) : nullptr;
+    return !owner || (before && before->epoch == owner->epoch);
+}
+
 void Checkers::check_authorities() {
     for (const auto& [partition, side, text] : std::exchange(damages_, {})) {
-        if (partition->is_excused || !partition->table().is_in_use || world_.authority_of(*partition) != side) continue;
-        const auto* const owner = world_.owner_of(*partition);
-        const auto* const before = owner ? previous_view_.find(owner->name) : nullptr;
-        if (owner && (!before || before->epoch != owner->epoch)) continue;
+        if (partition->is_excused || !partition->table().is_in_use || world_.authority_of(*partition) != side ||
+            !kept_authority(*partition))
+            continue;
         world_.history.violate(
             {"authority_changed", fmt::format("on the {}, {}", to_string(side), text), partition->name()});
     }
@@ -155,13 +185,18 @@ void Checkers::check_shadows() {
             world_.disturbances.has_fault(to_string(shadow)))
             continue;
         world_.history.count("claims of in_step judged");
+        if (world_.features.has(Feature::cold_table)) check_cold_table(migration);
         for (const auto* partition : world_.partitions_of(migration.name)) {
             // A repair removes an unacknowledged write from the shadow cell by cell.
             if (partition->is_excused || (migration.has_job && partition->has_unknown_write())) continue;
             const auto stored = world_.site(shadow).cluster().read(partition->select());
             const auto wrong = stored ? partition->mismatch(partition->select(), stored.value(), elapsed())
                                       : "the error " + stored.error().what;
-            if (!wrong) continue;
+            if (!wrong) {
+                // A primary that has just lost its files may have the same values from earlier writes.
+                if (!world_.disturbances.has_fault(to_string(migration.primary()))) check_times(*partition);
+                continue;
+            }
             const auto text = fmt::format("{} is in_step, but on the {} {} gives {}", migration.name, to_string(shadow),
                                           partition->select(), *wrong);
             world_.history.violate({"false_in_step", text, partition->name()});
@@ -169,25 +204,48 @@ void Checkers::check_shadows() {
     }
 }
 
-void Checkers::check_only_copies() {
-    for (auto& [partition, rows] : world_.only_copies) {
-        if (!partition->table().is_in_use) continue;
-        auto lost = rows;
-        for (const auto side : routing::kSides) {
-            for (const auto row : world_.rows_on(side, *partition)) lost.erase(row);
-        }
-        if (lost.empty()) continue;
-        for (const auto row : lost) rows.erase(row);
-        // A fleet keeps the undo log on the proxy that made the repair.
-        const auto* const owner = world_.owner_of(*partition);
-        const auto saved =
-            owner ? world_.deployment.get(fmt::format("/v1/migrations/{}/undo", owner->name)) : std::nullopt;
-        if (world_.deployment.is_fleet() ||
-            (saved && serialize(*saved).find(partition->table().full_name()) != std::string::npos))
-            continue;
-        const auto text = fmt::format("the acknowledged rows {} of {} are on neither cluster, and not in the undo log",
-                                      fmt::join(lost, ", "), partition->name());
-        world_.history.violate({"only_copy_lost", text, partition->name()});
+/// The model has no exact times, so the clusters are compared with each other.
+void Checkers::check_times(const Partition& partition) {
+    // Each cluster counts a TTL from the moment at which it accepts the write.
+    constexpr int kTtlTolerance = 6;
+    const auto columns = partition.table().columns;
+    if (columns == Columns::none || columns == Columns::counters || partition.has_unknown_write()) return;
+    // A server dates a conditional write. A repair, the resync after a refused write and a copy after a cleanup use
+    // later timestamps.
+    const bool has_own_timestamps = world_.application.with_conditions.contains(&partition) ||
+                                    world_.application.with_refused_writes.contains(&partition) ||
+                                    world_.ever_differed.contains(&partition);
+    const auto on_target = times_on(world_.site(Side::target), partition);
+    for (const auto& [row, times] : times_on(world_.site(Side::source), partition)) {
+        const auto found = on_target.find(row);
+        if (found == on_target.end()) continue;
+        world_.history.count("times of cells judged");
+        const auto [ttl, timestamp] = found->second;
+        const bool has_same_life = (ttl == 0) == (times.first == 0) && std::abs(ttl - times.first) <= kTtlTolerance;
+        if (has_same_life && (has_own_timestamps || timestamp == times.second)) continue;
+        const auto text = fmt::format("row {} has TTL {} and timestamp {} on the source, but {} and {} on the target",
+                                      row, times.first, times.second, ttl, timestamp);
+        world_.history.violate({"false_in_step", text, partition.name()});
+    }
+}
+
+void Checkers::check_cold_table(const MigrationView& migration) {
+    const auto& tables = world_.application.tables;
+    const auto rows_on = [&](Side side, const std::string& tenant) {
+        const auto rows = world_.site(side).cluster().read(fmt::format(
+            "SELECT * FROM shop.{} WHERE tenant_id = {} ALLOW FILTERING", kColdTable, tables.literal_of(tenant)));
+        return rows ? rows.value().rows : std::vector<ResultRow>();
+    };
+    if (!is_healthy(world_)) return;  // The primary may just have lost its files.
+    for (const auto& tenant : tables.tenants()) {
+        if (world_.view.owner_of("shop", kColdTable, tenant) != &migration) continue;
+        const auto on_source = rows_on(Side::source, tenant);
+        const auto on_target = rows_on(Side::target, tenant);
+        if (on_source == on_target) continue;
+        world_.history.violate(
+            {"false_in_step", fmt::format("shop.{} has {} rows of {} on the source, and {} others on "
+                                          "the target",
+                                          kColdTable, on_source.size(), tenant, on_target.size())});
     }
 }
 

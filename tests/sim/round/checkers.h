@@ -2,6 +2,8 @@
 
 #include <vector>
 
+#include "sim/round/background_checker.h"
+#include "sim/round/excuses.h"
 #include "sim/steps/world.h"
 
 namespace penumbra::sim::rounds {
@@ -9,7 +11,7 @@ namespace penumbra::sim::rounds {
 /// Judges Penumbra by what the simulated clusters hold. It reports to the world's history.
 class Checkers {
   public:
-    /// Observes the background writes to both clusters from now on.
+    /// Observes the background reads and writes of both clusters from now on.
     explicit Checkers(World& world);
 
     /// Runs every check. No request of the application may be in flight.
@@ -25,14 +27,18 @@ class Checkers {
 
     void observe(routing::Side side, const Change& change);
     void check_processes();
-    void excuse_dated_writes();
     void check_answers();
+    /// The entry of excuses.toml that allows this error, or nothing.
+    std::string_view excuse_of_error(const Suspicion& suspicion);
+    bool kept_authority(const Partition& partition) const;
     void check_authorities();
     void check_shadows();
-    void check_only_copies();
+    void check_times(const Partition& partition);
+    void check_cold_table(const MigrationView& migration);
 
     World& world_;
-    std::set<const Partition*> moved_;  ///< the target has been their authority
+    Excuses excuses_;
+    BackgroundChecker background_;
     View previous_view_;
     Nanos supervised_at_{};  ///< an exit may have happened at any time since
     std::vector<Damage> damages_;

@@ -19,7 +19,8 @@ namespace json = boost::json;
 
 constexpr const char* kUsage =
     "usage: sim_round SEED [--features A,B] [--steps NAME:SEED,NAME:SEED] [--log]\n"
-    "       sim_round --list\n";
+    "       sim_round --list\n"
+    "       sim_round --seeds FIRST COUNT A,B     the next seeds that draw these features\n";
 
 Words split(const std::string& list) {
     Words words;
@@ -29,9 +30,23 @@ Words split(const std::string& list) {
 
 DrawnStep parse_step(const std::string& text) {
     const auto colon = text.find(':');
-    const auto step = std::ranges::find(all_steps(), text.substr(0, colon), &Step::name);
-    if (step == all_steps().end()) throw std::invalid_argument("there is no step " + text);
-    return {&*step, std::stoull(text.substr(colon + 1))};
+    return {&step_named(text.substr(0, colon)), std::stoull(text.substr(colon + 1))};
+}
+
+Features parse_features(const std::string& list) {
+    const auto features = Features::parse(split(list));
+    if (!features) throw std::invalid_argument(features.error().what);
+    return features.value();
+}
+
+json::object list_seeds(std::uint64_t first, std::size_t count, const Features& wanted) {
+    constexpr std::uint64_t kMostTried = 100'000'000;
+    json::array seeds;
+    for (auto seed = first; seeds.size() < count; ++seed) {
+        if (seed - first == kMostTried) throw std::invalid_argument("too few seeds draw these features together");
+        if (Features::draw(seed).includes(wanted)) seeds.emplace_back(seed);
+    }
+    return {{"seeds", seeds}};
 }
 
 json::object list_steps() {
@@ -52,30 +67,34 @@ json::object play(Script script, const SimulationOptions& options) {
     json::array steps;
     for (const auto& [step, seed] : script.steps.value_or(std::vector<DrawnStep>()))
         steps.emplace_back(fmt::format("{}:{}", step->name, seed));
-    json::object report{{"seed", script.seed},
-                        {"features", json::value_from(script.features.value_or(Features()).names())},
-                        {"steps", steps},
-                        {"seconds", std::chrono::duration<double>(summary.elapsed).count()},
-                        {"trace", fmt::format("{:016x}", summary.trace_hash)},
-                        {"figures", json::value_from(history.figures())},
-                        {"runbook", json::value_from(history.runbook())},
-                        {"violation", nullptr}};
-    if (const auto& violation = history.violation())
-        report["violation"] = json::object{{"kind", violation->kind}, {"text", abbreviated(violation->text, 900)}};
-    return report;
+    json::array violations;
+    for (const auto& [violation, runbook] : history.records()) {
+        violations.push_back(json::object{{"kind", violation.kind},
+                                          {"text", abbreviated(violation.text, 900)},
+                                          {"subject", violation.subject},
+                                          {"runbook", json::value_from(runbook)}});
+    }
+    return {{"seed", script.seed},
+            {"features", json::value_from(script.features.value_or(Features()).names())},
+            {"steps", steps},
+            {"seconds", std::chrono::duration<double>(summary.elapsed).count()},
+            {"trace", fmt::format("{:016x}", summary.trace_hash)},
+            {"figures", json::value_from(history.figures())},
+            {"runbook", json::value_from(history.runbook())},
+            {"violations", violations}};
 }
 
 json::object run(const Words& words) {
     if (words.at(0) == "--list") return list_steps();
+    if (words[0] == "--seeds")
+        return list_seeds(std::stoull(words.at(1)), std::stoull(words.at(2)), parse_features(words.at(3)));
     Script script{std::stoull(words[0])};
     SimulationOptions options;
     for (std::size_t at = 1; at < words.size(); ++at) {
         if (words[at] == "--log") {
             options.echo_output = true;
         } else if (words[at] == "--features") {
-            const auto features = Features::parse(split(words.at(++at)));
-            if (!features) throw std::invalid_argument(features.error().what);
-            script.features = features.value();
+            script.features = parse_features(words.at(++at));
         } else if (words[at] == "--steps") {
             std::ranges::transform(split(words.at(++at)), std::back_inserter(script.steps.emplace()), parse_step);
         } else {

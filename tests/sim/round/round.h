@@ -22,7 +22,8 @@ struct Script {
     std::optional<std::vector<DrawnStep>> steps = {};
 };
 
-/// Plays a script inside a simulation: its steps, and then the end of the move. It stops at the first violation.
+/// Plays a script inside a simulation: its steps, and then the end of the move. It stops at a violation that
+/// leaves the model in doubt.
 class Round {
   public:
     /// Fills in what the script leaves open, so that it repeats the round.
@@ -32,7 +33,10 @@ class Round {
 
   private:
     bool has_failed() const { return world_.history.violation().has_value(); }
+    void start();
     void play_drawn_steps();
+    /// Adds the step to the script, and plays it.
+    void play_new_step(const Step& step);
     void play_step(const DrawnStep& drawn);
     void read_everything(Dice& dice);
     /// Ends the faults, and requires Penumbra to recover.
@@ -40,7 +44,6 @@ class Round {
     /// False if Penumbra refuses, because rows exist only in a backup. The simulation has none.
     bool adopt_rebuilt();
     void await_replay();
-    void finish_move(const std::string& name);
 
     Script& script_;
     Dice dice_;

@@ -21,8 +21,10 @@ void send_requests(Session* session, Dice dice, int count, Nanos longest_pause) 
 }  // namespace
 
 Traffic::Traffic(World& world) : proxies_(world.deployment.proxies().size()) {
-    for (int client = 0; client < (world.features.has(Feature::concurrent_clients) ? 3 : 1); ++client)
-        sessions_.emplace_back(world.application, world.deployment.contact_points());
+    const auto proxies = world.deployment.contact_points();
+    for (std::size_t host = 1; host <= (world.features.has(Feature::concurrent_clients) ? 3 : 1); ++host)
+        sessions_.emplace_back(world.application, proxies, kWriter, host);
+    if (world.features.has(Feature::logins)) sessions_.emplace_back(world.application, proxies, kReader, 0);
 }
 
 void Traffic::start(Dice& dice) {

@@ -15,16 +15,21 @@ class KnownFailure:
     kind: str  # A pattern that the violation's kind matches in full.
     runbook: list[str] = field(default_factory=list)  # Patterns that the runbook contains, in this order.
     text: str = ""  # A pattern that the violation's text matches.
-    feature: str = ""  # One that the round has.
+    subject: str = ""  # A pattern that its partition matches.
+    requires: str = ""  # A feature of the round.
+    seed: int = 0  # These three are the script of a round that shows the failure.
+    features: str = ""
+    steps: str = ""
 
-    def explains(self, report):
-        if not re.fullmatch(self.kind, report.kind) or not re.search(self.text, report.text):
+    def explains(self, report, violation):
+        if not re.fullmatch(self.kind, violation.kind) or not re.search(self.text, violation.text):
             return False
-        if self.feature and self.feature not in report.features:
+        if not re.search(self.subject, violation.subject) or (self.requires and self.requires not in report.features):
             return False
-        runbook, position = "\n".join(report.runbook), 0
+        runbook, position = "\n".join(violation.runbook), 0
+        table = re.escape(violation.subject.partition(" ")[0]) or r"\S+"
         for pattern in self.runbook:
-            found = re.compile(pattern, re.MULTILINE).search(runbook, position)
+            found = re.compile(pattern.replace("{table}", table), re.MULTILINE).search(runbook, position)
             if not found:
                 return False
             position = found.end()
@@ -35,5 +40,9 @@ def load_known():
     return [KnownFailure(name, **entry) for name, entry in tomllib.loads(LIST.read_text()).items()]
 
 
-def find_known(known, report):
-    return next((failure for failure in known if failure.explains(report)), None)
+def find_known(known, report, violation):
+    return next((failure for failure in known if failure.explains(report, violation)), None)
+
+
+def new_violations(known, report):
+    return [violation for violation in report.violations if not find_known(known, report, violation)]

@@ -19,16 +19,17 @@ def without_some(items, still_fails):
         size //= 2
 
 
-def shrink(program, report):
-    """Returns the report of a shorter round that has the same kind of violation."""
+def shrink(program, report, is_wanted, fault=""):
+    """Returns the report of a shorter round that still has a violation which `is_wanted(report, violation)` selects."""
     best = report
 
     def still_fails(features, steps):
         nonlocal best
-        attempt = play(program, report.seed, *script_flags(features, steps))
-        if attempt.kind == report.kind:
+        attempt = play(program, report.seed, *script_flags(features, steps), fault=fault)
+        fails = any(is_wanted(attempt, violation) for violation in attempt.violations)
+        if fails:
             best = attempt
-        return attempt.kind == report.kind
+        return fails
 
     for _ in range(2):  # A step that is gone may free a feature, and the reverse.
         before = len(best.steps) + len(best.features)

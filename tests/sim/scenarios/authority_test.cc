@@ -180,6 +180,7 @@ TEST(Authority, ASourceThatLostRowsExpiresNoneOnTheTarget) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
         scenario.begin("acme", Phase::target_primary);
+        world.explain_differences();
         // The search for expired rows has to read the source before Penumbra notices the restart.
         for (int restart = 0; restart < 8; ++restart) {
             world.site(Side::source).kill_all();

@@ -96,6 +96,7 @@ TEST(Recovery, AVerifyConfirmsNoPhaseWithoutARenamedTable) {
         };
         rename("tenant_id TO customer");
         restore_on_new_disk(world);
+        world.explain_differences();
         const auto verify = world.command({"verify", "acme"});
         EXPECT_THAT(verify.output + verify.errors, HasSubstr("Rename the column back"));
         EXPECT_TRUE(scenario.migration("acme").is_unconfirmed());

@@ -204,6 +204,7 @@ TEST(Repair, TheVerifyAfterACrashWaitsForLateWrites) {
         Dice dice(1);
         ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
         world.deployment.kill(world.deployment.proxies().front());
+        world.explain_differences();
         world.deployment.start_all();
         scenario.change_primary("acme");
         std::this_thread::sleep_for(kLateWrites);
@@ -315,6 +316,24 @@ TEST(Repair, ACopyKeepsTheMarkerOfAnInsertPastTheQuota) {
         await_replay(scenario);
         acknowledge(world, partition, {"DELETE item FROM shop.orders WHERE tenant_id = ? AND id = 0"});
         EXPECT_TRUE(world.rows_on(Side::target, partition).contains(0));
+    });
+}
+
+TEST(Repair, ASwitchStopsIfTheProofEndsAfterItsGates) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        world.disturbances.mark();
+        world.site(Side::source).cluster().refuse_writes(Seconds(5));
+        world.site(Side::source).cluster().overload(0, Millis(200));
+        fill(world, scenario.partition("acme"));
+        // The writes are pending at the gates, and are rejected while the reverse waits for them.
+        std::thread reverse([&world] { EXPECT_FALSE(world.command({"reverse", "acme"}).succeeded()); });
+        std::this_thread::sleep_for(Millis(1500));
+        world.explain_differences();
+        succeed(world, {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
+        reverse.join();
+        scenario.expect_nothing_lost("acme");
     });
 }
 

@@ -48,7 +48,8 @@ void Scenario::play(Words features, const std::function<void(Scenario&)>& story)
     } catch (const std::exception& error) {
         ADD_FAILURE() << error.what();
     }
-    if (const auto& violation = history.violation()) ADD_FAILURE() << violation->kind << ": " << violation->text;
+    for (const auto& record : history.records())
+        ADD_FAILURE() << record.violation.kind << ": " << record.violation.text;
     if (testing::Test::HasFailure()) fmt::print("{}\n", fmt::join(history.runbook(), "\n"));
     ::_exit(std::fflush(nullptr) != 0 || testing::Test::HasFailure() ? 1 : 0);
 }
@@ -78,7 +79,8 @@ void Scenario::expect_nothing_lost(const std::string& tenant) {
         EXPECT_TRUE(world_.session.read(*partition, dice_)) << partition->name();
     checkers_.check();
     EXPECT_TRUE(world_.is_view_fresh);
-    for (const auto* partition : world_.partitions_of(tenant)) EXPECT_FALSE(partition->is_excused) << partition->name();
+    for (const auto* partition : world_.partitions_of(tenant))
+        EXPECT_FALSE(world_.ever_excused.contains(partition)) << partition->name();
 }
 
 void Scenario::expect_right_or_refused() {

@@ -61,13 +61,26 @@ void lose_links(World& world, Dice& dice, Side side) {
     });
 }
 
-/// No proxy can help the rows whose authority loses them.
-void restart_damaged(World& world, Side side, const char* why) {
+/// No proxy can help the rows whose authority loses them. A shadow that has them is their only copy.
+void restart_damaged(World& world, Side side) {
     const bool is_known = world.refresh();
-    for (auto* partition : world.application.tables.partitions()) {
-        if (!is_known || world.authority_of(*partition) == side) world.excuse(*partition, why);
-    }
     world.only_copies.clear();
+    world.explain_differences();
+    for (auto* partition : world.application.tables.partitions()) {
+        const bool is_authority = world.authority_of(*partition) == side;
+        if ((is_known && !is_authority) || partition->is_excused) continue;
+        const bool do_values_tell = !partition->is_being_written() && !world.may_hide_times(*partition);
+        const bool has_values = world.is_right_on(side, *partition);
+        if (do_values_tell && has_values) continue;
+        world.excuse_gap(*partition, "authority_lost_writes");
+        const auto* const owner = world.owner_of(*partition);
+        if (is_authority && !has_values && owner && owner->is_shadowed() &&
+            world.is_right_on(other(side), *partition)) {
+            world.only_copies[partition].whole_on = other(side);
+        } else {
+            world.only_copies.erase(partition);
+        }
+    }
     world.site(side).start();
 }
 
@@ -83,7 +96,7 @@ void lose_power(World& world, Dice& dice, Side side) {
     world.site(side).cluster().lose_last_writes(Seconds(10));
     world.only_copies.clear();
     world.has_lost_tombstones = true;
-    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority lost power"); });
+    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side); });
 }
 
 void return_from_files(World& world, Dice& dice, Side side) {
@@ -94,23 +107,27 @@ void return_from_files(World& world, Dice& dice, Side side) {
     world.site(side).cluster().restore(files);
     world.only_copies.clear();
     world.has_lost_tombstones = true;
-    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority has older files"); });
+    begin_outage(world, dice, side, [&world, side] {
+        restart_damaged(world, side);
+        world.allow_scans();
+    });
 }
 
 void rebuild(World& world, Dice& dice, Side side) {
     world.history.note(fmt::format("the {} is lost, and will be rebuilt empty", to_string(side)));
     world.site(side).kill_all();
     world.site(side).cluster().rebuild();
+    for (const auto& statement : world.role_statements) world.site(side).execute(statement);
     world.give_up(side);
     world.older_files = {};
     world.is_cluster_rebuilt = true;
-    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side, "its authority was rebuilt"); });
+    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side); });
 }
 
 void reset_links(World& world, Dice& dice, Side side) {
     std::this_thread::sleep_for(dice.between(Millis(0), Millis(30)));
     world.history.note(fmt::format("the connections to the {} are reset", to_string(side)));
-    world.disturbances.mark();
+    world.disturbances.mark(name_of(side));
     world.change_links(side, network::reset);
 }
 
@@ -135,7 +152,7 @@ void fail_writes(World& world, Dice& dice, Side side) {
     auto& cluster = world.site(side).cluster();
     const auto form = dice.between(0, 2);
     constexpr std::array kForms{"is overloaded", "writes time out", "writes time out and are applied late"};
-    if (form == 0) cluster.overload(dice.below(cluster.size()), Seconds(5));
+    if (form == 0) cluster.overload(dice.pick(world.site(side).members()), Seconds(5));
     if (form == 1) cluster.time_out_writes(dice.between(1, 4), std::nullopt);
     if (form == 2) cluster.time_out_writes(dice.between(1, 4), dice.between(Millis(0), kLateWrites));
     begin_trouble(world, dice, side, kForms[form]);
@@ -148,11 +165,12 @@ void fill_disks(World& world, Dice& dice, Side side) {
 
 void disturb_replica(World& world, Dice& dice, Side side) {
     auto& site = world.site(side);
-    const auto node = dice.below(site.cluster().size());
+    const auto node = std::size_t{dice.pick(site.members())};
     const auto form = dice.between(0, 3);
     constexpr std::array kForms{"is killed", "misses writes", "applies writes late", "answers no reads"};
     if (form == 0) site.kill(node);
     if (form == 1) site.cluster().miss_writes(node, Seconds(60));
+    if (form == 1) world.application.has_stale_replica = true;
     if (form == 2) site.cluster().delay_writes(node, dice.between(Millis(1), Seconds(3)), Seconds(60));
     if (form == 3) site.cluster().miss_reads(node, Seconds(60));
     begin_trouble(world, dice, side, fmt::format("node {} {}", node + 1, kForms[form]));

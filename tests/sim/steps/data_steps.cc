@@ -60,9 +60,21 @@ void bypass(World& world, Dice& dice) {
     world.history.note(fmt::format("another writer adds a row of {} on the {}", partition.name(), to_string(side)));
     world.write_directly(side, partition, mutation);
     if (side != migration->primary()) world.strays.push_back({&partition, mutation, std::to_string(row), elapsed()});
+    const auto earlier_job = JobView::last_id(world.deployment).value_or(0);
     const auto verified = world.command({"verify", migration->name});
-    if (verified.status != 1 || verified.output.find("difference") == std::string::npos)
-        world.excuse(partition, "no verify saw another writer's row");
+    world.refresh();
+    bool is_seen = false;
+    for (auto id = JobView::last_id(world.deployment).value_or(0); id > earlier_job && !is_seen; --id) {
+        const auto job = JobView::fetch(world.deployment, id);
+        is_seen = job && job->migration == migration->name && !job->differences.empty();
+    }
+    // A resync of the partition may have repaired the row before the verify came.
+    const bool differs = world.rows_on(routing::Side::source, partition).contains(row) !=
+                         world.rows_on(routing::Side::target, partition).contains(row);
+    if (is_seen || !differs) return;
+    if (!verified.succeeded()) return world.excuse(partition, "stray_row_unverified");
+    world.history.violate({"missed_difference", fmt::format("a verify is clean, but only one cluster has row {}", row),
+                           partition.name()});
 }
 
 }  // namespace

@@ -7,19 +7,29 @@
 
 namespace penumbra::sim::rounds {
 
-void Disturbances::mark() {
+void Disturbances::mark(std::string_view subject) {
+    mark_survivable();
+    for (const auto side : routing::kSides) {
+        auto& from = spared_from_[static_cast<std::size_t>(side)];
+        if (subject != to_string(other(side))) from = std::max<Nanos>(from, elapsed() + kRecovery);
+    }
+}
+
+void Disturbances::mark_survivable() {
     calm_from_ = std::max<Nanos>(calm_from_, elapsed() + kRecovery);
+    last_event_ = elapsed();
 }
 
 void Disturbances::begin(Fault fault) {
     faults_.push_back(std::move(fault));
+    last_event_ = elapsed();
 }
 
 void Disturbances::end(std::string_view subject) {
     const auto fault = std::ranges::find(faults_, subject, &Fault::subject);
     fault->end();
     if (fault->stalls_proxy) stalled_until_ = elapsed();
-    mark();
+    fault->is_survivable ? mark_survivable() : mark(subject);
     faults_.erase(fault);
 }
 
@@ -38,6 +48,13 @@ void Disturbances::end_all() {
 
 bool Disturbances::has_fault(std::string_view subject) const {
     return std::ranges::find(faults_, subject, &Fault::subject) != faults_.end();
+}
+
+bool Disturbances::was_spared_since(routing::Side side, Nanos time) const {
+    const auto spares = [side](const Fault& fault) {
+        return fault.is_survivable || fault.subject == to_string(other(side));
+    };
+    return time >= spared_from_[static_cast<std::size_t>(side)] && std::ranges::all_of(faults_, spares);
 }
 
 bool Disturbances::was_proxy_stalled_since(Nanos time) const {

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <array>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
+#include "routing/phase.h"
 
 namespace penumbra::sim::rounds {
 
@@ -18,13 +20,16 @@ class Disturbances {
         std::string subject;  ///< a cluster, "etcd" or "penumbra"; each has one lasting fault at a time
         int steps_left = 0;
         std::function<void()> end;
-        bool stalls_proxy = false;  ///< a proxy cannot keep its own timeouts
+        bool stalls_proxy = false;   ///< a proxy cannot keep its own timeouts
+        bool is_survivable = false;  ///< it costs a direct client of that cluster at most its writes in flight
     };
 
     /// Something happened that may cause errors.
-    void mark();
+    void mark(std::string_view subject = "penumbra");
+    /// The same for an event that a direct client survives.
+    void mark_survivable();
     /// Errors are legal from now on.
-    void mark_for_good() { calm_from_ = Nanos::max(); }
+    void mark_for_good() { calm_from_ = spared_from_[0] = spared_from_[1] = Nanos::max(); }
     void begin(Fault fault);
     /// Ends the faults that are due.
     void finish_step();
@@ -34,6 +39,10 @@ class Disturbances {
     bool has_fault() const { return !faults_.empty(); }
     bool has_fault(std::string_view subject) const;
     bool was_calm_since(Nanos time) const { return faults_.empty() && time >= calm_from_; }
+    /// Whether the faults since then were survivable, or concerned only the other cluster.
+    bool was_spared_since(routing::Side side, Nanos time) const;
+    /// When the last fault began or ended.
+    Nanos last_event() const { return last_event_; }
     bool was_proxy_stalled_since(Nanos time) const;
     /// Sleeps until requests must succeed again.
     void await_calm() const;
@@ -41,6 +50,8 @@ class Disturbances {
   private:
     std::vector<Fault> faults_;
     Nanos calm_from_{};
+    std::array<Nanos, 2> spared_from_{};  ///< by Side
+    Nanos last_event_{};
     Nanos stalled_until_{-1};
 };
 

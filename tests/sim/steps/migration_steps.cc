@@ -76,7 +76,10 @@ std::string draw_tenant(World& world, Dice& dice) {
 void create(World& world, Dice& dice) {
     Words words{"migration", "create", "m" + std::to_string(++world.migrations_created)};
     const auto form = dice.between(0, 99);
-    if (form < (world.view.migrations.empty() ? 85 : 55)) {
+    if (const auto tables = world.application.tables.in_use();
+        world.features.has(Feature::table_moves) && !tables.empty()) {
+        words.insert(words.end(), {"--table", dice.pick(tables)->full_name()});
+    } else if (form < (world.view.migrations.empty() ? 85 : 55)) {
         words.insert(words.end(), {"--tenant", draw_tenant(world, dice)});
         if (dice.percent(15)) words.insert(words.end(), {"--tenant", draw_tenant(world, dice)});
         if (dice.percent(30)) words.insert(words.end(), {"--table", "shop.*"});
@@ -107,6 +110,23 @@ void clean_up(World& world, Dice& dice, const MigrationTest& test) {
     Words words{"cleanup", migration->name, "--confirm", migration->name};
     std::ranges::copy(draw_pace(dice), std::back_inserter(words));
     world.command(words);
+}
+
+/// The operator gives a migration up, and may add its tenants or tables to another one.
+void regroup(World& world, Dice& dice) {
+    const auto given_up = pick_migration(world, dice, is_idle_in_shadow);
+    if (!given_up || !world.command({"cancel", given_up->name}).succeeded() || !world.refresh()) return;
+    for (const auto* partition : world.partitions_of(given_up->name)) world.application.cleaned.insert(partition);
+    world.command({"cleanup", given_up->name, "--confirm", given_up->name});
+    if (!world.command({"migration", "delete", given_up->name}).succeeded() || !world.refresh()) return;
+    const auto heir = pick_migration(world, dice, is_in(Phase::source_only));
+    if (!heir) return;
+    Words words{"migration", "edit", heir->name};
+    for (const auto& tenant : given_up->tenants) words.insert(words.end(), {"--add-tenant", tenant});
+    for (const auto* patterns : {&heir->allowed, &given_up->allowed}) {
+        for (const auto& pattern : *patterns) words.insert(words.end(), {"--table", pattern.text()});
+    }
+    if (words.size() > 3) world.command(words);
 }
 
 bool may_need_cleanup(const MigrationView& migration) {
@@ -193,6 +213,7 @@ Steps migration_steps() {
         command_step("reverse", 50, 10, is_in(Phase::target_primary), {"reverse"}, "reverse"),
         command_step("complete", 60, 15, is_in(Phase::target_primary), {"complete"}, "complete"),
         command_step("cancel", 45, 10, is_shadowed, {"cancel"}, "cancel"),
+        {"regroup", 20, 10, some_migration(is_idle_in_shadow), regroup},
         {"cleanup",
          60,
          30,

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
@@ -36,17 +37,21 @@ void begin_absence(World& world, Dice& dice, Proxy& proxy, const char* what, boo
 }
 
 void terminate(World& world, Dice& dice, Proxy& proxy) {
+    // A write that has timed out may be applied after the stop.
+    if (!world.disturbances.was_calm_since(elapsed())) world.explain_differences();
     begin_absence(world, dice, proxy, "gets SIGTERM", false);
     if (!world.deployment.stop(proxy)) world.history.violate({"slow_stop", "the proxy still runs 16 s after SIGTERM"});
 }
 
 void kill(World& world, Dice& dice, Proxy& proxy) {
     begin_absence(world, dice, proxy, "is killed", false);
+    world.explain_differences();
     world.deployment.kill(proxy);
 }
 
 void lose_power(World& world, Dice& dice, Proxy& proxy) {
     begin_absence(world, dice, proxy, "loses power", true);
+    world.explain_differences();
     proxy.is_wanted = false;
     proxy.host.power_loss();
 }
@@ -56,6 +61,8 @@ void lose_disk(World& world, Dice& dice, Proxy& proxy) {
     proxy.is_wanted = false;
     proxy.host.lose_disk();
     world.has_lost_disk = true;
+    world.explain_differences();
+    world.allow_scans();
     world.only_copies.clear();  // The undo log is lost, too.
 }
 
@@ -69,6 +76,7 @@ void stall(World& world, Dice& dice, const std::string& what, Nanos longest, con
 }
 
 void freeze(World& world, Dice& dice, Proxy& proxy) {
+    if (world.deployment.is_fleet()) world.explain_differences();  // The others take it for dead.
     proxy.process->freeze();
     stall(world, dice, proxy.host.name() + " is frozen", Seconds(20), [&proxy] { proxy.process->thaw(); });
 }
@@ -88,6 +96,7 @@ void isolate(World& world, Dice& dice, Proxy& proxy) {
     if (loses_etcd) others.push_back(world.deployment.etcd().host());
     world.history.note(
         fmt::format("{} is cut off from the other proxies{}", proxy.host.name(), loses_etcd ? " and etcd" : ""));
+    world.explain_differences();
     for (const auto other : others) network::blackhole(proxy.host, other);
     const auto reconnect = [&world, host = proxy.host, others] {
         world.history.note(host.name() + " is connected again");

@@ -67,6 +67,7 @@ Step rejected_step(std::string_view name, const char* verb, std::vector<std::str
         const bool is_named = dice.percent(50);
         if (is_named) words.push_back(migration->name);
         if (words[1] == "drop") words.insert(words.end(), {"--all", "--confirm", is_named ? migration->name : "all"});
+        world.explain_differences();
         world.command(words);
     };
     return {name, 100, 20, some_migration(has_rejected), run, std::move(operations)};
@@ -103,15 +104,14 @@ void restore_saved(World& world, Dice& dice) {
     const auto kept = saved_values(world, *name);
     for (auto* partition : world.partitions_of(*name)) {
         if (before.find(partition->table().full_name()) == std::string::npos) continue;
-        if (world.has_lost_tombstones)
-            world.excuse(*partition, "the operator restored a value whose deletion neither cluster remembers");
+        if (world.has_lost_tombstones) world.excuse(*partition, "undo_after_lost_tombstones");
         if (world.application.with_refused_writes.contains(partition))
-            world.excuse(*partition, "the operator may have restored a refused write that only the shadow had");
+            world.excuse(*partition, "undo_of_refused_write");
     }
     std::erase_if(world.strays, [&](const StrayRow& stray) {
         if (before.find(stray.value) == std::string::npos || stray.partition->is_excused) return false;
         if (kept.find(stray.value) != std::string::npos && !stray.may_be_deleted()) {
-            world.excuse(*stray.partition, "a restore kept some values of another writer's row");
+            world.excuse(*stray.partition, "undo_kept_a_part");
             return true;
         }
         stray.partition->begin(stray.mutation);

@@ -40,7 +40,11 @@ void add_column(World& world, Dice& /*dice*/, AppTable& table) {
 
 /// Removes the values of a column.
 void replace_column(World& world, Dice& /*dice*/, AppTable& table) {
+    // A node dates the DROP by its own clock, so even one cluster misjudges the writes within its drift.
+    constexpr Millis kDrift{500};
+    if (world.has_drifted_node) std::this_thread::sleep_for(kDrift);
     if (!world.session.change_schema(table, fmt::format("ALTER TABLE {} DROP item", table.full_name()))) return;
+    if (world.has_drifted_node) std::this_thread::sleep_for(kDrift);
     table.is_in_use =
         world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD item text", table.full_name()));
 }
@@ -67,7 +71,7 @@ void truncate(World& world, Dice& /*dice*/, AppTable& table) {
         world.only_copies.erase(&partition);
         if (world.application.with_future_cells.contains(&partition))
             world.application.with_truncated_future_cells.insert(&partition);
-        if (has_late_writes) world.excuse(partition, "a replica may apply an earlier write after the TRUNCATE");
+        if (has_late_writes) world.excuse(partition, "write_after_truncate");
     }
 }
 
@@ -105,6 +109,7 @@ void load_table(World& world, Dice& dice) {
         for (int row = 0; row < kRows; row += 2)
             world.write_directly(Side::source, partition, insertion(table, row, dice));
     }
+    world.explain_differences();
     std::this_thread::sleep_for(kNoticed);
     table.is_in_use = world.command({"schema", "copy"}).succeeded();
 }
@@ -132,6 +137,7 @@ void drop_where_unused(World& world, Dice& /*dice*/, AppTable& table) {
                                    table.full_name(), to_string(side)));
     world.site(side).execute("DROP TABLE " + table.full_name());
     world.only_copies.clear();
+    world.explain_differences();
     std::this_thread::sleep_for(kNoticed);
 }
 

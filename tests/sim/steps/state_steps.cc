@@ -123,13 +123,14 @@ void lose_all_and_restore(World& world, Dice& dice) {
         const auto own = world.partitions_of(migration.name);
         const auto is_gone = [&](const Partition* one) { return world.rows_on(routing::Side::target, *one).empty(); };
         if (migration.phase != routing::Phase::target_only || !std::ranges::all_of(own, is_gone)) continue;
-        for (auto* partition : own) world.excuse(*partition, "its migration has no row that shows that it moved");
+        for (auto* partition : own) world.excuse(*partition, "restore_without_evidence");
     }
     world.history.note(deployment.is_in_etcd() ? "Penumbra's hosts and etcd are lost" : "Penumbra's host is lost");
     world.disturbances.begin({.subject = "penumbra", .end = [] {}, .stalls_proxy = true});
     for (auto& proxy : deployment.proxies()) proxy.host.lose_disk();
     deployment.etcd().restore({});
     world.etcd_snapshot.reset();
+    world.explain_differences();
     world.only_copies.clear();  // The undo log is lost, too.
     world.command(state_command(world, "restore", {"--from", backup_file()}));
     // The restored record names members that are gone, and a new one cannot tell that from a partition.
@@ -172,7 +173,7 @@ void lose_site(World& world, Dice& dice) {
         if (const auto* const owner = world.owner_of(*partition); owner && survives_site_loss(*owner)) {
             promised.push_back(partition);
         } else if (world.authority_of(*partition) == lost) {
-            world.excuse(*partition, "its authority and the journal are lost");
+            world.excuse(*partition, "site_lost");
         }
     }
 
@@ -227,7 +228,11 @@ void move(World& world, Dice& /*dice*/) {
 
 Steps state_steps() {
     const auto can_back_up = [](World& world) { return world.is_view_fresh && !world.view.migrations.empty(); };
-    const auto can_restore = [](World& world) { return world.has_backup && is_settled(world); };
+    // The operator who confirms the phases knows only the tables that have a model.
+    const auto can_restore = [](World& world) {
+        return world.has_backup && is_settled(world) && !world.features.has(Feature::cold_table) &&
+               !world.features.is_never_quiet();
+    };
     const auto is_in_etcd = [](World& world) { return is_healthy(world) && world.deployment.is_in_etcd(); };
     const auto has_snapshot = [](World& world) { return is_settled(world) && world.etcd_snapshot.has_value(); };
     const auto is_single = [](World& world) { return is_settled(world) && !world.deployment.is_fleet(); };

@@ -1,12 +1,15 @@
 #include "sim/steps/step.h"
 
 #include <algorithm>
+#include <thread>
 
 #include <boost/algorithm/string.hpp>
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
 #include "cli/text/json_view.h"
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
 #include "sim/os/simulation.h"
 
 namespace penumbra::sim::rounds {
@@ -43,17 +46,43 @@ std::vector<Words> remedies_in(const CommandResult& result, const std::string& m
     return remedies;
 }
 
+/// A full undo log stops a repair, until the operator gives its values up.
+CommandResult run_freeing_undo(World& world, const Words& words) {
+    auto result = world.command(words);
+    if (result.errors.find("the undo log is full") == std::string::npos) return result;
+    world.only_copies.clear();
+    for (const auto& migration : world.view.migrations) world.command({"undo", "drop", migration.name, "--all"});
+    return result;
+}
+
 }  // namespace
 
 const Steps& all_steps() {
     static const Steps steps = [] {
+        using enum Step::InStandby;
         Steps all;
-        for (const auto& part : {migration_steps(), recovery_steps(), state_steps(), cluster_faults(), proxy_faults(),
-                                 schema_steps(), data_steps()})
+        const auto add = [&all](Steps part, Step::InStandby in_standby) {
+            for (auto& step : part) step.in_standby = in_standby;
             all.insert(all.end(), part.begin(), part.end());
+        };
+        for (const auto& part : {migration_steps(), recovery_steps(), state_steps(), race_steps()}) add(part, never);
+        for (const auto& part : {cluster_faults(), proxy_faults(), schema_steps(), data_steps()}) add(part, drawn);
+        for (const auto& part : {role_steps(), node_steps(), option_steps(), clock_steps()}) add(part, frequent);
+        add(standby_steps(), never);
         return all;
     }();
     return steps;
+}
+
+const Step& step_named(std::string_view name) {
+    const auto step = std::ranges::find(all_steps(), name, &Step::name);
+    if (step == all_steps().end()) throw std::invalid_argument(fmt::format("there is no step {}", name));
+    return *step;
+}
+
+bool is_at_rest(World& world) {
+    return is_healthy(world) && !world.is_cluster_rebuilt && !world.view.has_running_rollout() &&
+           std::ranges::none_of(world.view.migrations, &MigrationView::has_job);
 }
 
 bool is_healthy(World& world) {
@@ -96,6 +125,22 @@ CommandResult run_predicted(World& world, Dice& dice, Words words) {
     return result;
 }
 
+void leave_writes_pending(World& world, Dice& dice, const MigrationView& migration) {
+    const auto shadow = other(migration.primary());
+    world.history.note(fmt::format("the {} refuses connections for a moment", to_string(shadow)));
+    world.disturbances.mark(to_string(shadow));
+    world.change_links(shadow, network::cut);
+    std::this_thread::sleep_for(Millis(10));
+    for (auto* partition : world.partitions_of(migration.name)) {
+        if (partition->is_excused || partition->is_vague() || world.application.failing.contains(partition)) continue;
+        for (int count = 0; count < 3; ++count)
+            world.session.write(*partition, draw_mutation(partition->table(), world.features, dice), dice);
+    }
+    std::this_thread::sleep_for(dice.between(Millis(0), Seconds(2)));
+    world.change_links(shadow, network::open);
+    world.disturbances.mark(to_string(shadow));
+}
+
 void fail_over(World& world, Words words) {
     words.insert(words.end(), {"-o", "json"});
     // The new primary refuses reads of a view or an index until it has built it.
@@ -117,9 +162,10 @@ void fail_over(World& world, Words words) {
     for (const auto& migration : world.view.migrations) {
         if (verdicts.empty() && migration.sync == "unknown") accepted_gaps.push_back(migration.name);
     }
+    // The operator does not rely on a shadow that is not safe, and gives it what it lacks.
+    if (!accepted_gaps.empty()) world.apply_remedies();
     for (const auto& name : accepted_gaps) {
-        for (auto* partition : world.partitions_of(name))
-            world.excuse_gap(*partition, "the operator accepted a failover to an unknown shadow");
+        for (auto* partition : world.partitions_of(name)) world.excuse_gap(*partition, "failover_to_unknown");
     }
 }
 
@@ -131,7 +177,7 @@ std::string follow_advice(World& world, const MigrationView& migration) {
         fail_over(world, words);
         return {};
     }
-    auto result = world.command(words);
+    auto result = run_freeing_undo(world, words);
     // A list asks for a decision.
     if (words[0] == "at-risk") result = world.command({"at-risk", "drop", migration.name});
     if (words[0] == "rejected") {
@@ -139,7 +185,7 @@ std::string follow_advice(World& world, const MigrationView& migration) {
         result = world.command({"rejected", "retry", migration.name});
     }
     for (const auto& remedy : remedies_in(result, migration.name)) {
-        if (!result.succeeded() && remedy != words) world.command(remedy);
+        if (!result.succeeded() && remedy != words) run_freeing_undo(world, remedy);
     }
     return result.errors + result.output;
 }

@@ -25,6 +25,10 @@ struct Step {
     Traffic traffic = Traffic::runs;
     /// It is mostly refused while a cluster is down, so it is seldom drawn then.
     bool wants_both_clusters = false;
+    /// What a round with Feature::standby does with it.
+    enum class InStandby : std::uint8_t { never, drawn, frequent };
+    InStandby in_standby = InStandby::never;
+    std::optional<Feature> favoured_by = {};  ///< half of the rounds with this feature have the step
 };
 
 using Steps = std::vector<Step>;
@@ -36,9 +40,18 @@ Steps cluster_faults();
 Steps proxy_faults();
 Steps schema_steps();
 Steps data_steps();
+Steps race_steps();
+Steps role_steps();
+Steps node_steps();
+Steps option_steps();
+Steps clock_steps();
+/// No round draws these. They begin and end the steps of a standby.
+Steps standby_steps();
 
 /// All of the above.
 const Steps& all_steps();
+/// Throws if there is none.
+const Step& step_named(std::string_view name);
 
 using MigrationTest = std::function<bool(const MigrationView&)>;
 
@@ -47,6 +60,8 @@ inline bool always(World& /*world*/) {
 }
 /// Whether Penumbra answers, and no fault lasts.
 bool is_healthy(World& world);
+/// Whether it is healthy, and no job or rollout runs beside the step.
+bool is_at_rest(World& world);
 /// A step is possible if a migration passes the test.
 std::function<bool(World&)> some_migration(MigrationTest test);
 /// A migration that passes the test, and now and then any other. Empty if there is none.
@@ -54,6 +69,8 @@ std::optional<MigrationView> pick_migration(World& world, Dice& dice, const Migr
 
 /// Runs a command. If nothing else changes Penumbra's state, its dry run comes first and must predict it.
 CommandResult run_predicted(World& world, Dice& dice, Words words);
+/// The application writes while the shadow is unreachable for a moment. Returns before the replay begins.
+void leave_writes_pending(World& world, Dice& dice, const MigrationView& migration);
 /// Runs `penumbra failover`. The partitions of a migration that moves as `unknown` are excused.
 void fail_over(World& world, Words words);
 /// Runs a command that Penumbra has advised, and the commands that its output advises in turn. Returns what

@@ -1,6 +1,7 @@
 #include "sim/steps/world.h"
 
 #include <algorithm>
+#include <ranges>
 #include <thread>
 
 #include <fmt/format.h>
@@ -8,12 +9,25 @@
 #include "cli/text/json_view.h"
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
+#include "sim/world/capacities.h"
 
 namespace penumbra::sim::rounds {
 
 namespace {
 
 using routing::Side;
+
+/// A direct client, too, loses the writes that are in flight when a node fails, and Penumbra takes 3 s to notice one.
+constexpr Seconds kWritesMayFail{5};
+
+std::map<std::string, Login> logins_of(const Features& features) {
+    std::map<std::string, Login> logins;
+    for (const auto& user : {kAdmin, kWriter, kReader}) {
+        if (features.has(Feature::logins)) logins[user] = {user, kFirstPassword};
+    }
+    return logins;
+}
 
 Words flags_of(const Features& features, Dice& dice, const Site& source, const Site& target) {
     const auto seconds = [](Seconds duration) { return fmt::format("{}s", duration.count()); };
@@ -37,6 +51,15 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     if (features.has(Feature::deferred_indexes)) set("--defer-indexes", "on");
     if (features.has(Feature::intent_durability)) set("--durability", "intent");
     if (features.has(Feature::continuous_verify)) set("--verify.continuous", "30s");
+    if (features.has(Feature::small_capacities)) set("--max-pools", dice.pick({"4", "256"}));
+    if (features.has(Feature::logins)) set("--shadow-login", dice.pick({"service", "client"}));
+    if (features.has(Feature::tuning)) {
+        set("--shadow-reads", dice.pick({"0%", "50%"}));
+        set("--source-compression", dice.pick({"none", "lz4"}));
+        set("--background.shards", dice.pick({"1", "2"}));
+        set("--replay.writes-per-second", dice.pick({"0", "200"}));
+        set("--connections", dice.pick({"1", "2"}));
+    }
     return flags;
 }
 
@@ -53,19 +76,32 @@ std::string verb_of(const Words& words) {
 World::World(const Features& chosen, Dice& dice, History& notes)
     : features(chosen),
       history(notes),
-      application{chosen, Tables(chosen, dice), notes},
+      application{.features = chosen, .tables = Tables(chosen, dice), .history = notes, .logins = logins_of(chosen)},
       source_(Side::source, chosen, dice.next()),
       target_(Side::target, chosen, dice.next()),
       deployment(chosen, flags_of(chosen, dice, source_, target_)),
-      session(application, deployment.contact_points()) {
+      session(application, deployment.contact_points(), kAdmin, 0) {
     const auto far_side = dice.pick(routing::kSides);
     const auto distance = dice.between(Millis(1), Millis(150));
-    if (features.has(Feature::distance)) set_distance(far_side, distance);
+    // Appends are always pending if their resyncs take longer than their pauses.
+    if (features.has(Feature::steady_appends)) {
+        set_distance(far_side, Millis(100));
+    } else if (features.has(Feature::distance)) {
+        set_distance(far_side, distance);
+    }
+    application.replication_factor = features.has(Feature::replicas) ? 3 : 1;
+    application.succeeds_directly = std::bind_front(&World::succeeds_directly, this);
+    application.is_mirrored = [this](const Partition& partition) {
+        const auto* const owner = owner_of(partition);
+        return owner && owner->is_shadowed() && owner->sync == "in_step";
+    };
     application.was_calm = [this](Nanos began) { return disturbances.was_calm_since(began); };
     application.longest_wait = [this](Nanos began) {
         if (disturbances.was_proxy_stalled_since(began)) return Nanos::max();
+        // A login waits for a cluster, and after its failure the client tries the next proxy.
+        const auto logins = features.has(Feature::logins) ? std::ssize(deployment.proxies()) : 0;
         // A follower waits for a leader, and a new connection prepares its statement first.
-        return kRequestTimeout + kHoldTimeout + kShadowTimeout + Seconds(deployment.is_fleet() ? 3 : 1) +
+        return (1 + logins) * kRequestTimeout + kHoldTimeout + kShadowTimeout + Seconds(deployment.is_fleet() ? 3 : 1) +
                4 * round_trip;
     };
 
@@ -82,9 +118,69 @@ World::World(const Features& chosen, Dice& dice, History& notes)
     }
     for (auto* partition : application.tables.partitions()) {
         for (int row = 0; row < kRows; ++row) {
-            if (dice.percent(60)) write_directly(Side::source, *partition, insertion(partition->table(), row, dice));
+            if (dice.percent(60))
+                write_directly(Side::source, *partition, first_insertion(partition->table(), row, features, dice));
         }
     }
+    create_side_tables();
+    if (features.has(Feature::logins)) create_users();
+    if (features.has(Feature::small_capacities)) history.note("small capacities:" + draw_capacities(Dice(dice.next())));
+    if (features.has(Feature::skewed_clocks)) {
+        for (auto& offset : application.clock_offsets | std::views::drop(1))
+            offset = dice.between(Seconds(-2), Seconds(2));
+    }
+}
+
+/// The operator brings the application's users to the target with `penumbra roles copy`.
+void World::create_users() {
+    const auto creation = [](const std::string& user, bool is_superuser) {
+        return fmt::format("CREATE ROLE IF NOT EXISTS {} WITH LOGIN = true AND SUPERUSER = {} AND PASSWORD = '{}'",
+                           user, is_superuser, kFirstPassword);
+    };
+    role_statements = {creation(kOwnUser, true),
+                       creation(kAdmin, true),
+                       creation(kWriter, false),
+                       creation(kReader, false),
+                       "GRANT SELECT ON ALL KEYSPACES TO " + kWriter,
+                       "GRANT MODIFY ON ALL KEYSPACES TO " + kWriter,
+                       "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
+    for (const auto& statement : role_statements) source_.execute(statement);
+    target_.execute(role_statements.front());
+}
+
+void World::create_side_tables() {
+    const auto type = application.tables.tenant_type();
+    if (features.is_never_quiet()) {
+        source_.execute(
+            fmt::format("CREATE TABLE shop.{} (tenant_id {}, id int, events list<int>, PRIMARY KEY (tenant_id, id))",
+                        kBusyTable, type));
+    }
+    if (!features.has(Feature::cold_table)) return;
+    source_.execute(fmt::format(
+        "CREATE TABLE shop.{} (tenant_id {}, bucket int, id int, n int, PRIMARY KEY ((tenant_id, bucket), id))",
+        kColdTable, type));
+    // A scan changes its method at 32 partitions, and at 64 rows of one.
+    for (const auto& tenant : application.tables.tenants()) {
+        for (int row = 0; row < 82; ++row) {
+            source_.execute(fmt::format("INSERT INTO shop.{} (tenant_id, bucket, id, n) VALUES ({}, {}, {}, {})",
+                                        kColdTable, application.tables.literal_of(tenant), std::max(row - 70, 0), row,
+                                        row));
+        }
+    }
+}
+
+bool World::succeeds_directly(const Partition& partition, const Request& request, const Login* login, Nanos began) {
+    const auto side = authority_of(partition);
+    if (!disturbances.was_spared_since(side, began)) return false;
+    if (!request.is_read() && began < disturbances.last_event() + kWritesMayFail) return false;
+    auto twin = request;
+    if (!request.is_read()) {
+        twin = {.text = void_deletion(partition.table()).text, .values = partition.key()};
+        twin.consistency = request.consistency;
+    }
+    history.count("errors compared with a direct client");
+    const auto nodes = site(side).responsive_nodes();
+    return !nodes.empty() && Client(nodes, login).execute(twin).has_value();
 }
 
 const MigrationView* World::owner_of(const Partition& partition) const {
@@ -118,22 +214,39 @@ bool World::refresh() {
         history.count(fmt::format("reached {}", to_string(now.phase)));
     }
     view = std::move(*fetched);
-    if (std::ranges::none_of(view.migrations, &MigrationView::at_risk_listed)) return true;
+    return is_view_fresh =
+               std::ranges::none_of(view.migrations, &MigrationView::at_risk_listed) || excuse_writes_at_risk();
+}
+
+/// Penumbra lists a write by its key. Only a gap has a token range, a whole table or no table.
+bool World::excuse_writes_at_risk() {
     const auto listed = deployment.get("/v1/at-risk");
-    if (!listed) return is_view_fresh = false;
+    if (!listed) return false;
     for (const auto& entry : cli::list(*listed, "at_risk")) {
+        if (!seen_at_risk_.insert(serialize(entry)).second) continue;
         const auto table = cli::text(entry, "table");
+        const auto key = cli::text(entry, "key");
+        const bool is_gap = key.find('=') == std::string::npos;
         for (auto* partition : partitions_of(cli::text(entry, "migration"))) {
-            if (table == partition->table().full_name() || table.find('.') == std::string::npos)
-                excuse_gap(*partition, "it is listed as at risk");
+            const bool has_table = table == partition->table().full_name() || table.find('.') == std::string::npos;
+            if (has_table && (is_gap || partition->has_key(key)))
+                excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
         }
     }
     return true;
 }
 
 CommandResult World::command(const Words& words, Nanos patience) {
-    auto result = deployment.run(words, patience);
     const bool is_dry_run = std::ranges::find(words, "--dry-run") != words.end();
+    const bool may_repair = words[0] == "run" || words[0] == "copy" || words[0] == "verify" || words[0] == "cleanup";
+    for (auto& [partition, copy] : only_copies) {
+        if (may_repair && !is_dry_run) copy.whole_on.reset();
+    }
+    if (words[0] == "cleanup") {
+        for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
+    }
+    auto result = deployment.run(words, patience);
+    if (!is_dry_run) allow_scans();
     const auto* const verdict = result.succeeded() ? "accepted" : result.status ? "refused" : "interrupted";
     const auto said = result.errors.empty() ? result.output : result.errors;
     history.note(
@@ -164,26 +277,69 @@ void World::write_directly(Side side, Partition& partition, const Mutation& muta
     const auto text = partition.bind(mutation.text);
     site(side).execute(text);
     history.note(fmt::format("directly on the {}: {}", to_string(side), text), partition.name());
+    if (const auto* const owner = owner_of(partition); owner && owner->is_shadowed()) {
+        may_differ.insert(&partition);
+        ever_differed.insert(&partition);
+    }
     if (side != authority_of(partition)) return;
     partition.begin(mutation);
     partition.end(Outcome::applied);
 }
 
-void World::excuse(Partition& partition, const std::string& why) {
+void World::excuse(Partition& partition, std::string_view name) {
     only_copies.erase(&partition);
+    may_differ.insert(&partition);
+    ever_differed.insert(&partition);
+    ever_excused.insert(&partition);
+    partition.was_reset = false;
     if (std::exchange(partition.is_excused, true)) return;
-    history.note("no longer judged, because " + why, partition.name());
-    history.count("partitions excused");
+    history.note(fmt::format("excused: {}", name), partition.name());
+    history.count_excuse(name);
 }
 
-void World::excuse_gap(Partition& partition, const std::string& why) {
+void World::excuse_gap(Partition& partition, std::string_view name) {
     if (partition.is_excused) return;
-    auto rows = partition.certain_rows();
-    auto stored = rows_on(Side::source, partition);
-    stored.merge(rows_on(Side::target, partition));
-    std::erase_if(rows, [&](int row) { return !stored.contains(row); });
-    excuse(partition, why);
-    only_copies[&partition] = std::move(rows);
+    const auto on_source = rows_on(Side::source, partition);
+    const auto on_target = rows_on(Side::target, partition);
+    const auto certain = partition.certain_rows();
+    const auto possible = partition.possible_rows();
+    OnlyCopy copy;
+    for (int row = 0; row < kRows; ++row) {
+        const auto copies = on_source.count(row) + on_target.count(row);
+        if (certain.contains(row) && copies > 0) copy.rows.insert(row);
+        if (!possible.contains(row) && copies == 1 && !retired) copy.deleted_rows.insert(row);
+    }
+    excuse(partition, name);
+    only_copies[&partition] = std::move(copy);
+}
+
+bool World::is_right_on(Side side, const Partition& partition) {
+    // A cluster that lacks a change of the schema may refuse the read.
+    const auto stored = site(side).cluster().read(partition.select());
+    return stored && !partition.mismatch(partition.select(), stored.value(), elapsed());
+}
+
+bool World::may_hide_times(const Partition& partition) const {
+    using enum Feature;
+    constexpr std::array kWithTimes{ttls, ttl_locks, ttl_elements, old_timestamps, future_timestamps, skewed_clocks};
+    const auto is_on = [this](Feature feature) { return features.has(feature); };
+    return partition.table().columns != Columns::counters &&
+           (has_default_ttls || std::ranges::any_of(kWithTimes, is_on));
+}
+
+void World::explain_differences() {
+    for (const auto* partition : application.tables.partitions()) {
+        may_differ.insert(partition);
+        ever_differed.insert(partition);
+    }
+}
+
+void World::allow_scans() {
+    scans_allowed_at = elapsed();
+}
+
+void World::apply_remedies() {
+    for (const auto& remedy : std::exchange(remedies, {})) remedy();
 }
 
 void World::give_up(Side side) {
@@ -191,7 +347,7 @@ void World::give_up(Side side) {
     for (auto* partition : application.tables.partitions()) {
         const auto* const owner = owner_of(*partition);
         if (authority_of(*partition) == side && !(owner && owner->is_shadowed()))
-            excuse_gap(*partition, "its only authority is lost");
+            excuse_gap(*partition, "only_authority_lost");
     }
 }
 

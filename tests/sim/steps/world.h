@@ -4,11 +4,13 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "sim/application/application.h"
 #include "sim/steps/disturbances.h"
+#include "sim/steps/habits.h"
 #include "sim/world/deployment.h"
 #include "sim/world/site.h"
 #include "sim/world/view.h"
@@ -25,6 +27,23 @@ struct StrayRow {
     /// A later write of the application wins over the restored row.
     bool may_be_deleted() const { return partition->was_deleted_since(written_at); }
 };
+
+/// What only one cluster has of an excused partition. Penumbra may replace it only after it has saved it.
+struct OnlyCopy {
+    std::set<int> rows = {};
+    std::set<int> deleted_rows = {};  ///< one cluster still has them
+    /// The primary has lost writes and this cluster has all, so it must not change before an operator says so.
+    std::optional<routing::Side> whole_on = {};
+
+    bool empty() const { return rows.empty() && deleted_rows.empty() && !whole_on; }
+};
+
+/// With Feature::cold_table. It is larger than a page of a scan, is never written, and has no model.
+inline const std::string kColdTable = "archive";
+/// The table of the clients that are never quiet. It has no model.
+inline const std::string kBusyTable = "feeds";
+/// Another team's keyspace on the target.
+inline const std::string kForeignKeyspace = "payroll";
 
 /// The target builds an index or a view in up to this time.
 inline constexpr Seconds kLongestBuild{20};
@@ -51,10 +70,20 @@ class World {
     void change_links(routing::Side side, void (*change)(Host proxy, Host node));
     /// Writes a row past Penumbra. The model follows if that cluster is the row's authority.
     void write_directly(routing::Side side, Partition& partition, const Mutation& mutation);
-    /// Stops judging the partition. `why` is a fault that Penumbra does not promise to survive.
-    void excuse(Partition& partition, const std::string& why);
-    /// The same after a failover that lost writes. Its rows must still exist on one of the clusters.
-    void excuse_gap(Partition& partition, const std::string& why);
+    /// Stops judging the partition until it is right again. `name` is an entry of excuses.toml.
+    void excuse(Partition& partition, std::string_view name);
+    /// The same after a loss of writes. What one cluster still has must stay there, or in the undo log.
+    void excuse_gap(Partition& partition, std::string_view name);
+    /// Whether the cluster holds the partition as the model does.
+    bool is_right_on(routing::Side side, const Partition& partition);
+    /// Whether equal values may still differ in a TTL, a timestamp or a tombstone that a later read depends on.
+    bool may_hide_times(const Partition& partition) const;
+    /// A fault can have made the clusters differ in any partition, so a verify may find that.
+    void explain_differences();
+    /// An operator's command, or the loss of a whole disk, lets Penumbra read every table.
+    void allow_scans();
+    /// The operator makes on both clusters the changes that only one has.
+    void apply_remedies();
     /// The cluster is gone for good. The other one may have the only copy of rows that it no longer serves.
     void give_up(routing::Side side);
     /// The ids of the partition's rows on one cluster.
@@ -84,10 +113,27 @@ class World {
     bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes
     bool has_lost_disk = false;        ///< of a proxy, with its pending schema changes
     bool is_restoring = false;         ///< `undo restore` runs, which may change an authority
+    bool has_default_ttls = false;     ///< a table has or had one
+    bool has_drifted_node = false;
     std::optional<EtcdStore> etcd_snapshot;
     std::array<Snapshot, 2> older_files;  ///< by Side; taken since the last change of the schema
     std::vector<StrayRow> strays;
-    std::map<const Partition*, std::set<int>> only_copies;  ///< see excuse_gap()
+    std::map<const Partition*, OnlyCopy> only_copies;  ///< see excuse_gap()
+    std::set<const Partition*> may_differ;             ///< since a fault, until both clusters are right again
+    std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
+    std::set<const Partition*> ever_excused;
+    Nanos scans_allowed_at{};
+    Habits habits;
+    std::vector<std::string> role_statements;  ///< which a rebuilt cluster needs again
+    std::vector<std::function<void()>> remedies;
+
+  private:
+    void create_users();
+    void create_side_tables();
+    bool succeeds_directly(const Partition& partition, const Request& request, const Login* login, Nanos began);
+    bool excuse_writes_at_risk();
+
+    std::set<std::string> seen_at_risk_;
 };
 
 }  // namespace penumbra::sim::rounds

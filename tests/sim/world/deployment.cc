@@ -23,6 +23,10 @@ std::string tokens_file() {
     return Host::current().directory() / "tokens.yaml";
 }
 
+std::string password_file(routing::Side side) {
+    return Host::current().directory() / fmt::format("{}.password", to_string(side));
+}
+
 std::string admin_of(const Deployment::Proxy& proxy) {
     return proxy.host.address() + ":8080";
 }
@@ -57,6 +61,20 @@ Deployment::Deployment(const Features& features, Words flags)
     std::ofstream(tokens_file()) << fmt::format("operator: {{role: operator, token: {}}}\n", kToken);
     ::setenv("PENUMBRA_TOKEN", kToken, 1);  // NOLINT(concurrency-mt-unsafe): the simulation has one real thread
     etcd_.start();
+    if (!features.has(Feature::logins)) return;
+    for (const auto side : routing::kSides) {
+        set_password(side, kFirstPassword);
+        flags_.insert(flags_.end(), {fmt::format("--{}-user", to_string(side)), kOwnUser,
+                                     fmt::format("--{}-password-file", to_string(side)), password_file(side)});
+    }
+}
+
+void Deployment::set_password(routing::Side side, const std::string& password) {
+    std::ofstream(password_file(side)) << password;
+    for (const auto& proxy : proxies_) {
+        if (proxy.is_running()) proxy.process->signal(SIGHUP);
+    }
+    if (worker_.is_running()) worker_.process->signal(SIGHUP);
 }
 
 std::vector<Endpoint> Deployment::contact_points() const {

@@ -6,6 +6,7 @@
 
 #include <boost/json/value.hpp>
 
+#include "routing/phase.h"
 #include "runtime/endpoint.h"
 #include "sim/etcd/server.h"
 #include "sim/os/process.h"
@@ -23,6 +24,10 @@ inline constexpr Seconds kLateWrites{5};
 inline constexpr Seconds kFailoverAfter{5};
 /// A new fleet moves no tenant for 15 s.
 inline constexpr Seconds kFleetStart{16};
+
+/// Penumbra's own user on both clusters, with Feature::logins.
+inline const std::string kOwnUser = "penumbra";
+inline const std::string kFirstPassword = "first-password";
 
 struct CommandResult {
     std::optional<int> status;  ///< empty: the operator interrupted the command
@@ -59,6 +64,9 @@ class Deployment {
     static std::string directory_of(const Proxy& proxy) { return proxy.host.directory() / "penumbra"; }
     /// --state, and --data if the state is in etcd.
     Words state_flags(const Proxy& proxy) const;
+
+    /// Writes the password of Penumbra's own user into its file, and tells the processes that run.
+    void set_password(routing::Side side, const std::string& password);
 
     /// Returns at once.
     void launch(Proxy& proxy, const Words& more_flags = {});

@@ -41,13 +41,56 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::old_timestamps, "old_timestamps", 15},
     {Feature::future_timestamps, "future_timestamps", 8},
     {Feature::concurrent_clients, "concurrent_clients", 50},
+    {Feature::logins, "logins", 20},           // both clusters check passwords and permissions
+    {Feature::spare_nodes, "spare_nodes", 0},  // two more hosts for each cluster of three nodes
+    {Feature::consistency_levels, "consistency_levels", 35},
+    {Feature::skewed_clocks, "skewed_clocks", 6},  // of the application's hosts
+    {Feature::retries, "retries", 20},             // the driver repeats an idempotent request
+    {Feature::batch_frames, "batch_frames", 0},    // a driver's batch objects
+    {Feature::ttl_locks, "ttl_locks", 3},          // TTLs on key-only rows
+    {Feature::ttl_elements, "ttl_elements", 3},    // TTLs on collections
+    {Feature::cold_table, "cold_table", 8},        // a larger table that is never written
+    {Feature::small_capacities, "small_capacities", 20},
+    {Feature::standby, "standby", 15},  // lives through the clusters' events, and then loses its primary
+    {Feature::slow_reads, "slow_reads", 2},
+    {Feature::steady_timeouts, "steady_timeouts", 2},
+    {Feature::steady_appends, "steady_appends", 2},
+    {Feature::table_moves, "table_moves", 10},  // migrations name single tables
+    {Feature::tuning, "tuning", 20},            // settings that must not change any response
+});
+
+/// A feature gives another one a further chance. The rules apply in this order.
+struct Companion {
+    Feature feature;
+    Feature companion;
+    int percent;
+};
+
+constexpr auto kCompanions = std::to_array<Companion>({
+    {Feature::standby, Feature::logins, 40},
+    {Feature::standby, Feature::replicas, 40},
+    {Feature::standby, Feature::cold_table, 25},
+    {Feature::standby, Feature::ttls, 40},
+    {Feature::steady_appends, Feature::ttl_locks, 60},
+    {Feature::ttl_locks, Feature::key_only_tables, 100},
+    {Feature::ttl_elements, Feature::collections, 100},
+    {Feature::replicas, Feature::spare_nodes, 60},
+    {Feature::batches, Feature::batch_frames, 70},
+    {Feature::table_moves, Feature::shared_tables, 70},
 });
 
 }  // namespace
 
-Features Features::draw(Dice& dice) {
+Features Features::draw(std::uint64_t seed) {
+    Dice dice(seed ^ 0xFEA7);
     Features features;
-    for (const auto& odds : kOdds) features.on_[static_cast<std::size_t>(odds.feature)] = dice.percent(odds.percent);
+    const auto bit = [&features](Feature feature) { return features.on_[static_cast<std::size_t>(feature)]; };
+    for (const auto& odds : kOdds) bit(odds.feature) = dice.percent(odds.percent);
+    for (const auto& [feature, companion, percent] : kCompanions) {
+        if (dice.percent(percent) && features.has(feature)) bit(companion) = true;
+    }
+    // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.
+    if (features.has(Feature::skewed_clocks)) bit(Feature::conditions) = false;
     return features;
 }
 

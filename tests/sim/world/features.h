@@ -40,15 +40,35 @@ enum class Feature : std::uint8_t {
     old_timestamps,
     future_timestamps,
     concurrent_clients,
+    logins,
+    spare_nodes,
+    consistency_levels,
+    skewed_clocks,
+    retries,
+    batch_frames,
+    ttl_locks,
+    ttl_elements,
+    cold_table,
+    small_capacities,
+    standby,
+    slow_reads,
+    steady_timeouts,
+    steady_appends,
+    table_moves,
+    tuning,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.
 class Features {
   public:
-    static Features draw(Dice& dice);
+    static Features draw(std::uint64_t seed);
     static Result<Features> parse(const std::vector<std::string>& names);
 
     bool has(Feature feature) const { return on_[static_cast<std::size_t>(feature)]; }
+    bool includes(const Features& other) const { return (on_ & other.on_) == other.on_; }
+    bool is_never_quiet() const {
+        return has(Feature::slow_reads) || has(Feature::steady_timeouts) || has(Feature::steady_appends);
+    }
     std::vector<std::string_view> names() const;
 
   private:

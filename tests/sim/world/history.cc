@@ -1,5 +1,7 @@
 #include "sim/world/history.h"
 
+#include <algorithm>
+
 #include <boost/algorithm/string/trim_all.hpp>
 #include <fmt/format.h>
 
@@ -12,13 +14,22 @@ void History::note(std::string line, std::string subject) {
 }
 
 void History::violate(Violation violation) {
-    if (!violation_) violation_ = std::move(violation);
+    if (violation_) return;
+    records_.push_back({violation, runbook_of(violation.subject)});
+    violation_ = std::move(violation);
 }
 
-std::vector<std::string> History::runbook() const {
+void History::report(Violation violation) {
+    const auto has_kind = [&](const Record& record) { return record.violation.kind == violation.kind; };
+    if (violation_ || std::ranges::any_of(records_, has_kind)) return;
+    auto runbook = runbook_of(violation.subject);
+    records_.push_back({std::move(violation), std::move(runbook)});
+}
+
+std::vector<std::string> History::runbook_of(std::string_view wanted) const {
     std::vector<std::string> lines;
     for (const auto& [at, line, subject] : entries_) {
-        if (!subject.empty() && (!violation_ || subject != violation_->subject)) continue;
+        if (!subject.empty() && subject != wanted) continue;
         const auto seconds = std::chrono::duration<double>(at).count();
         lines.push_back(fmt::format("{:8.3f} s  {}{}", seconds, subject.empty() ? "" : "    ", abbreviated(line)));
     }

@@ -8,6 +8,10 @@ namespace penumbra::sim::rounds {
 
 namespace {
 
+std::size_t spares_of(const Features& features) {
+    return features.has(Feature::replicas) && features.has(Feature::spare_nodes) ? 2 : 0;
+}
+
 std::vector<Host> add_hosts(routing::Side side, std::size_t count) {
     std::vector<Host> hosts;
     for (std::size_t node = 1; node <= count; ++node) {
@@ -25,6 +29,8 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
     options.release = is_4_1 ? Release::v4_1 : Release::v5_0;
     options.seed = seed;
     options.tokens_per_node = 2;
+    options.has_passwords = features.has(Feature::logins);
+    options.spare_nodes = spares_of(features);
     for (const auto& host : hosts) options.nodes.push_back(Endpoint::parse(host.address(), 9042).value());
     return options;
 }
@@ -32,7 +38,7 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
 }  // namespace
 
 Site::Site(routing::Side side, const Features& features, std::uint64_t seed)
-    : hosts_(add_hosts(side, features.has(Feature::replicas) ? 3 : 1)),
+    : hosts_(add_hosts(side, features.has(Feature::replicas) ? 3 + spares_of(features) : 1)),
       cluster_(options_of(side, features, hosts_, seed)),
       nodes_(hosts_.size()) {
     start();
@@ -41,11 +47,29 @@ Site::Site(routing::Side side, const Features& features, std::uint64_t seed)
 std::string Site::contact_points() const {
     std::vector<std::string> points;
     for (const auto& node : cluster_.options().nodes) points.push_back(to_string(node));
+    points.resize(points.size() - cluster_.options().spare_nodes);
     return fmt::to_string(fmt::join(points, ","));
 }
 
-void Site::start() {
+std::vector<Endpoint> Site::responsive_nodes() const {
+    std::vector<Endpoint> endpoints;
+    for (const auto node : members()) {
+        if (nodes_[node] && node != frozen_) endpoints.push_back(cluster_.options().nodes[node]);
+    }
+    return endpoints;
+}
+
+std::vector<std::size_t> Site::members() const {
+    std::vector<std::size_t> members;
     for (std::size_t node = 0; node < nodes_.size(); ++node) {
+        if (cluster_.is_member(node)) members.push_back(node);
+    }
+    return members;
+}
+
+void Site::start() {
+    if (const auto node = std::exchange(frozen_, std::nullopt); node && nodes_[*node]) nodes_[*node]->thaw();
+    for (const auto node : members()) {
         if (nodes_[node] || is_abandoned_) continue;
         nodes_[node] = Process::spawn(hosts_[node], "cassandra", [this, node] { return cluster_.serve(node); });
     }
@@ -54,6 +78,11 @@ void Site::start() {
 void Site::kill(std::size_t node) {
     if (const auto process = std::exchange(nodes_[node], std::nullopt)) process->kill();
     cluster_.mark_down(node);
+}
+
+void Site::freeze(std::size_t node) {
+    frozen_ = node;
+    nodes_[node].value().freeze();
 }
 
 void Site::kill_all() {

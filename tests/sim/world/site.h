@@ -17,12 +17,19 @@ class Site {
     Site(routing::Side side, const Features& features, std::uint64_t seed);
 
     Cluster& cluster() { return cluster_; }
+    const Cluster& cluster() const { return cluster_; }
+    /// The spare hosts are the last ones.
     const std::vector<Host>& hosts() const { return hosts_; }
+    /// Penumbra's setting: the first members of the ring.
     std::string contact_points() const;
+    /// The nodes that run and are not frozen, which a driver with speculative executions would reach.
+    std::vector<Endpoint> responsive_nodes() const;
+    std::vector<std::size_t> members() const;
 
-    /// Starts the nodes that do not run.
+    /// Starts the members that do not run, and thaws a frozen one.
     void start();
     void kill(std::size_t node);
+    void freeze(std::size_t node);
     void kill_all();
     /// Kills the nodes. start() no longer starts them.
     void abandon();
@@ -34,6 +41,7 @@ class Site {
     std::vector<Host> hosts_;
     Cluster cluster_;
     std::vector<std::optional<Process>> nodes_;
+    std::optional<std::size_t> frozen_;
     bool is_abandoned_ = false;
 };
 

@@ -38,10 +38,34 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.has_switched = cli::text(json, "last_switch/to") != "-";
     migration.has_job = cli::text(json, "job/state") == "running";
     migration.is_job_paused = cli::truth(json, "job/paused");
+    migration.is_copied = cli::text(json, "copy/state") == "done" && cli::text(json, "copy/outdated") == "-";
     return migration;
 }
 
+DifferenceView difference_of(const boost::json::value& json) {
+    constexpr std::string_view kId = ", id=";
+    DifferenceView difference{cli::text(json, "table"), cli::text(json, "key"), std::nullopt, serialize(json)};
+    if (const auto at = difference.key.find(kId); at != std::string::npos && cli::text(json, "column") == "-")
+        difference.whole_row = std::stoi(difference.key.substr(at + kId.size()));
+    return difference;
+}
+
 }  // namespace
+
+std::optional<JobView> JobView::fetch(Deployment& deployment, std::uint64_t id) {
+    const auto json = deployment.get("/v1/jobs/" + std::to_string(id));
+    if (!json) return std::nullopt;
+    JobView job{cli::text(*json, "migration"), cli::text(*json, "kind"), cli::text(*json, "state") == "running"};
+    for (const auto& sample : cli::list(*json, "result/samples")) job.differences.push_back(difference_of(sample));
+    return job;
+}
+
+std::optional<std::uint64_t> JobView::last_id(Deployment& deployment) {
+    const auto newest = deployment.get("/v1/jobs?limit=1");
+    if (!newest) return std::nullopt;
+    const auto& jobs = cli::list(*newest, "jobs");
+    return jobs.empty() ? 0 : cli::count(jobs.front(), "id");
+}
 
 bool MigrationView::names_table(std::string_view keyspace, std::string_view table) const {
     const auto matches = [&](const routing::TablePattern& pattern) { return pattern.matches(keyspace, table); };
@@ -71,6 +95,8 @@ std::optional<View> View::fetch(Deployment& deployment) {
     view.leader = leader.substr(0, leader.find(':'));
     view.pending = cli::count(*overview, "status/journal/owed");
     view.rejected = cli::count(*overview, "status/journal/set_aside");
+    const std::chrono::duration<double> age(cli::number(*overview, "status/journal/oldest_owed_seconds"));
+    view.oldest_pending = std::chrono::duration_cast<Nanos>(age);
     return view;
 }
 

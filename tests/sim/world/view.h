@@ -11,6 +11,25 @@
 
 namespace penumbra::sim::rounds {
 
+/// A row that a verify found different, as its report names it.
+struct DifferenceView {
+    std::string table;
+    std::string key;
+    std::optional<int> whole_row;  ///< its id, if only one cluster has the row
+    std::string text;
+};
+
+struct JobView {
+    std::string migration;
+    std::string kind;
+    bool is_running = false;
+    std::vector<DifferenceView> differences;
+
+    static std::optional<JobView> fetch(Deployment& deployment, std::uint64_t id);
+    /// Jobs are numbered from 1. Empty if the admin API does not answer.
+    static std::optional<std::uint64_t> last_id(Deployment& deployment);
+};
+
 struct MigrationView {
     std::string name;
     Words tenants;  ///< in lower case
@@ -30,6 +49,7 @@ struct MigrationView {
     bool has_switched = false;
     bool has_job = false;
     bool is_job_paused = false;
+    bool is_copied = false;
 
     routing::Side primary() const { return routing::primary_of(phase); }
     bool is_shadowed() const { return routing::is_shadowed(phase); }
@@ -54,6 +74,7 @@ struct View {
     std::string leader;                         ///< the host's address, in a fleet
     std::uint64_t pending = 0;
     std::uint64_t rejected = 0;
+    Nanos oldest_pending{};
 
     /// Empty if the admin API does not answer.
     static std::optional<View> fetch(Deployment& deployment);

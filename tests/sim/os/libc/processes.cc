@@ -12,6 +12,9 @@
 // <cassert> declares it only without NDEBUG.
 // NOLINTNEXTLINE(readability-redundant-declaration)
 extern "C" [[gnu::noreturn]] void __assert_fail(const char*, const char*, unsigned, const char*) noexcept;
+// Only a build that counts lines has it.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming)
+extern "C" [[gnu::weak]] int __llvm_profile_write_file();
 
 namespace penumbra::sim::libc {
 
@@ -56,6 +59,7 @@ void __assert_fail(const char* expression, const char* file, unsigned line, cons
 
 void _exit(int code) {
     if (auto* system = system_of_thread()) system->exit({ExitStatus::Kind::exited, code});
+    if (__llvm_profile_write_file && __llvm_profile_write_file() != 0) code = EXIT_FAILURE;
     REAL(_exit)(code);
     __builtin_unreachable();
 }

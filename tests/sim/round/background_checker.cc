@@ -1,0 +1,112 @@
+#include "sim/round/background_checker.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "sim/os/simulation.h"
+#include "sim/steps/step.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+using routing::Side;
+
+/// Penumbra starts the verify that follows a copy after 10 s.
+constexpr Seconds kFollowUp{15};
+/// A sample stays below this, and the verify of one tenant does not.
+constexpr std::size_t kMostColdRows = 80;
+
+}  // namespace
+
+void BackgroundChecker::observe(const Read& read) {
+    if (read.keyspace == kForeignKeyspace)
+        world_.history.violate({"foreign_data_touched", "Penumbra reads another team's rows: " + read.statement});
+    if (read.table == kColdTable && !may_scan_) cold_rows_read_ += read.rows;
+}
+
+void BackgroundChecker::check() {
+    if (world_.site(Side::source).cluster().catalog().table(kForeignKeyspace, "wages"))
+        world_.history.violate({"foreign_data_touched", "Penumbra has created another team's table on the source"});
+    check_jobs();
+    update_explanations();
+    check_scans();
+}
+
+void BackgroundChecker::check_jobs() {
+    const auto newest = JobView::last_id(world_.deployment).value_or(last_job_);
+    last_job_ = std::min(last_job_, newest);  // A restored state repeats numbers.
+    while (last_job_ < newest) running_jobs_.insert(++last_job_);
+    std::set<std::string> copied_later;
+    for (const auto id : std::vector(running_jobs_.rbegin(), running_jobs_.rend())) {
+        const auto job = JobView::fetch(world_.deployment, id);
+        if (!job || !job->is_running) running_jobs_.erase(id);
+        if (job && job->kind == "copy") copied_later.insert(job->migration);
+        if (job && job->kind == "verify" && !copied_later.contains(job->migration)) check_differences(*job);
+    }
+}
+
+void BackgroundChecker::check_differences(const JobView& job) {
+    const auto* const migration = world_.view.find(job.migration);
+    if (!migration || job.differences.empty()) return;
+    world_.history.count("verifies with differences judged");
+    for (const auto* partition : world_.partitions_of(job.migration)) {
+        const bool was_copied = migration->is_copied || copied_.contains(partition);
+        if (!was_copied || migration->rejected > 0 || world_.may_differ.contains(partition)) continue;
+        for (const auto& [table, key, whole_row, text] : job.differences) {
+            if (table != partition->table().full_name() || !partition->has_key(key)) continue;
+            if (whole_row && partition->was_blurred(*whole_row)) {
+                world_.history.count_excuse("hidden_row_marker");
+            } else {
+                world_.history.report({"unexplained_difference", "a verify found " + text, partition->name()});
+            }
+        }
+    }
+}
+
+void BackgroundChecker::update_explanations() {
+    const bool is_calm = world_.disturbances.was_calm_since(elapsed());
+    copied_.clear();
+    for (const auto* partition : world_.application.tables.partitions()) {
+        const auto* const owner = world_.owner_of(*partition);
+        if (!owner || !owner->is_shadowed()) {
+            // The target keeps the rows of an earlier attempt. It gets no write, not even one that is applied late.
+            if (!shadowed_.contains(partition) && !partition->has_unknown_write()) continue;
+            world_.may_differ.insert(partition);
+            world_.ever_differed.insert(partition);
+            continue;
+        }
+        shadowed_.insert(partition);
+        if (owner->rejected > 0) world_.may_differ.insert(partition);
+        if (owner->sync != "in_step") continue;
+        copied_.insert(partition);
+        if (is_calm && !owner->has_job && owner->pending == 0 && !partition->is_excused &&
+            !partition->has_unknown_write())
+            world_.may_differ.erase(partition);
+    }
+}
+
+/// Nothing writes the cold table, so only a command or the loss of a whole disk is a reason to read it again.
+void BackgroundChecker::check_scans() {
+    const auto& migrations = world_.view.migrations;
+    // In `target_primary` the search for expired rows reads every table all the time.
+    const bool scans_always = world_.features.has(Feature::continuous_verify) ||
+                              std::ranges::count(migrations, routing::Phase::target_primary, &MigrationView::phase) > 0;
+    const auto is_working = [](const MigrationView& migration) {
+        return migration.has_job || (migration.is_shadowed() && migration.sync != "in_step");
+    };
+    if (scans_always || elapsed() < world_.scans_allowed_at + kFollowUp || world_.scans_allowed_at != allowed_at_) {
+        may_scan_ = true;
+        cold_rows_read_ = 0;
+    } else if (!world_.view.has_running_rollout() && std::ranges::none_of(migrations, is_working)) {
+        may_scan_ = false;
+    }
+    allowed_at_ = world_.scans_allowed_at;
+    if (!may_scan_ && world_.features.has(Feature::cold_table)) world_.history.count("steps with scans judged");
+    if (cold_rows_read_ <= kMostColdRows) return;
+    world_.history.report({"needless_scan", fmt::format("Penumbra has read {} rows of shop.{}, which no event touched",
+                                                        cold_rows_read_, kColdTable)});
+}
+
+}  // namespace penumbra::sim::rounds

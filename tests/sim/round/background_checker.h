@@ -1,0 +1,35 @@
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "sim/steps/world.h"
+
+namespace penumbra::sim::rounds {
+
+/// Judges what background work reads, and what its verifies find. An automatic repair would otherwise hide a bug.
+class BackgroundChecker {
+  public:
+    explicit BackgroundChecker(World& world) : world_(world) {}
+
+    void observe(const Read& read);
+    /// Requires a fresh view.
+    void check();
+
+  private:
+    void check_jobs();
+    void check_differences(const JobView& job);
+    void update_explanations();
+    void check_scans();
+
+    World& world_;
+    std::uint64_t last_job_ = 0;
+    std::set<std::uint64_t> running_jobs_;
+    std::set<const Partition*> shadowed_;  ///< at some time, so the target may have their rows
+    std::set<const Partition*> copied_;    ///< at the previous check
+    Nanos allowed_at_{};                   ///< World::scans_allowed_at at the previous check
+    bool may_scan_ = true;
+    std::size_t cold_rows_read_ = 0;  ///< while no scan was allowed
+};
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,66 @@
+#include "sim/round/excuses.h"
+
+#include <algorithm>
+
+namespace penumbra::sim::rounds {
+
+using routing::Side;
+
+/// No CQL read shows a tombstone or the timestamp of a row marker, so no copy can carry them.
+void Excuses::grant() {
+    auto& application = world_.application;
+    for (const auto* partition : application.tables.partitions()) {
+        if (world_.authority_of(*partition) == Side::target) moved_.insert(partition);
+    }
+    for (auto* partition : std::exchange(application.backdated, {})) {
+        if (moved_.contains(partition)) world_.excuse(*partition, "old_write_after_switch");
+    }
+    for (auto* partition : std::exchange(application.overtaken, {})) {
+        const auto* const owner = world_.owner_of(*partition);
+        if (owner && owner->phase != routing::Phase::source_only) world_.excuse(*partition, "skewed_write_after_copy");
+    }
+    for (auto* partition : application.with_future_tombstones) world_.excuse(*partition, "future_tombstone");
+}
+
+void Excuses::review() {
+    for (auto* partition : world_.application.tables.partitions()) {
+        world_.history.count("partitions checked");
+        if (!partition->is_excused) continue;
+        world_.history.count("partitions checked while excused");
+        // No reset removes a tombstone or a cell from the future, which one cluster alone may have.
+        const bool is_for_good = std::ranges::count(world_.application.with_future_tombstones, partition) > 0 ||
+                                 world_.application.with_future_cells.contains(partition);
+        if (!is_for_good && is_settled(*partition)) review(*partition);
+    }
+}
+
+/// Whether the cause of the excuse can no longer change the partition's authority.
+bool Excuses::is_settled(const Partition& partition) {
+    const auto side = world_.authority_of(partition);
+    const auto* const owner = world_.owner_of(partition);
+    return side != world_.retired && world_.view.state_of(side) == "up" &&
+           !world_.disturbances.has_fault(to_string(side)) && !world_.disturbances.has_fault("penumbra") &&
+           world_.site(side).cluster().pending_writes() == 0 && (!owner || owner->is_served);
+}
+
+void Excuses::review(Partition& partition) {
+    const auto side = world_.authority_of(partition);
+    const auto* const owner = world_.owner_of(partition);
+    const bool is_shadowed = owner && owner->is_shadowed();
+    const bool is_proven = is_shadowed && (owner->sync == "in_step" || owner->sync == "behind");
+    const bool do_values_tell = partition.was_reset || !world_.may_hide_times(partition);
+    if (do_values_tell && world_.is_right_on(side, partition) &&
+        (!is_proven || world_.is_right_on(other(side), partition))) {
+        partition.is_excused = partition.needs_reset = false;
+        world_.only_copies.erase(&partition);
+        world_.history.note("it is right again", partition.name());
+        world_.history.count("excuses ended");
+        return;
+    }
+    // The reset waits for Penumbra's repair, so that the only copy is judged first. A deleted counter stays deleted.
+    const auto copy = world_.only_copies.find(&partition);
+    const bool is_watched = copy != world_.only_copies.end() && !copy->second.empty();
+    partition.needs_reset = partition.table().columns != Columns::counters && (is_proven || !is_watched);
+}
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <set>
+
+#include "sim/steps/world.h"
+
+namespace penumbra::sim::rounds {
+
+/// Excuses the partitions whose timestamps no copy can carry, and ends each excuse when its partition is right again.
+/// Steps grant the other excuses, and excuses.toml lists them all.
+class Excuses {
+  public:
+    explicit Excuses(World& world) : world_(world) {}
+
+    /// Runs before the checks.
+    void grant();
+    /// Runs after the checks, so that an excuse covers every answer that it was granted for.
+    void review();
+
+  private:
+    bool is_settled(const Partition& partition);
+    void review(Partition& partition);
+
+    World& world_;
+    std::set<const Partition*> moved_;  ///< the target has been their authority
+};
+
+}  // namespace penumbra::sim::rounds

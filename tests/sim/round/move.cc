@@ -1,0 +1,115 @@
+#include "sim/round/move.h"
+
+#include <algorithm>
+#include <set>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "cql/types/scalars.h"
+#include "sim/os/simulation.h"
+#include "sim/steps/step.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+using routing::Side;
+
+/// Advice that has not changed is followed this often. The pauses double from 1 s, since some gates open by time alone.
+constexpr int kMostRepeats = 7;
+constexpr int kMostAdvice = 30;
+/// After so many refusals the operator gives each cluster the changes that it lacks.
+constexpr int kRepeatsBeforeRemedies = 2;
+
+/// The timestamps of the partition's postdated cells on one cluster.
+std::set<std::int64_t> future_timestamps(World& world, Side side, const Partition& partition) {
+    const auto& table = partition.table();
+    const auto result = world.site(side).cluster().read(
+        partition.bind(fmt::format("SELECT writetime(n) FROM {} WHERE {}", table.full_name(), table.where())));
+    std::set<std::int64_t> timestamps;
+    if (!result) return timestamps;  // The table is gone.
+    for (const auto& row : result.value().rows) {
+        const auto timestamp = row.front() ? cql::decode_bigint(*row.front()).value() : 0;
+        if (Micros(timestamp) > kEpoch + std::chrono::hours(24)) timestamps.insert(timestamp);
+    }
+    return timestamps;
+}
+
+std::optional<Words> columns_on(World& world, Side side, const AppTable& table) {
+    const auto found = world.site(side).cluster().catalog().table(table.keyspace, table.name);
+    if (!found) return std::nullopt;
+    Words names;
+    for (const auto& column : found->columns) names.push_back(column.name);
+    return names;
+}
+
+std::string_view obstacle_of_timestamps(World& world, const Partition& partition, Side primary) {
+    const auto& application = world.application;
+    if (std::ranges::count(application.with_future_tombstones, &partition) > 0) return "move_with_future_tombstone";
+    if (!application.with_future_cells.contains(&partition)) return {};
+    const auto on_primary = future_timestamps(world, primary, partition);
+    const auto on_shadow = future_timestamps(world, other(primary), partition);
+    const bool may_differ = application.with_truncated_future_cells.contains(&partition) ||
+                            partition.has_unknown_write() || world.ever_differed.contains(&partition);
+    if (may_differ && !std::ranges::includes(on_primary, on_shadow)) return "move_with_future_cell_on_shadow";
+    const auto has_condition = [&](const Partition& one) { return application.with_conditions.contains(&one); };
+    if (std::ranges::any_of(partition.table().partitions, has_condition)) return "move_with_future_cell_and_conditions";
+    return {};
+}
+
+/// The entry of excuses.toml that lets the migration stay, or nothing.
+std::string_view obstacle_of(World& world, const MigrationView& migration) {
+    bool has_table = false;
+    for (const auto& table : world.application.tables.all()) {
+        for (const auto& partition : table.partitions) {
+            const auto* const owner = world.owner_of(partition);
+            if (!owner || owner->name != migration.name) continue;
+            const auto on_primary = columns_on(world, migration.primary(), table);
+            const auto on_shadow = columns_on(world, other(migration.primary()), table);
+            has_table |= on_primary.has_value();
+            if (!on_primary && (on_shadow || table.is_in_use)) return "move_without_table_on_primary";
+            if (on_primary && on_shadow && on_primary != on_shadow && (!table.is_in_use || world.has_lost_disk))
+                return "move_with_half_a_schema_change";
+            if (const auto obstacle = obstacle_of_timestamps(world, partition, migration.primary()); !obstacle.empty())
+                return obstacle;
+            if (table.columns == Columns::collections && world.features.has(Feature::ttl_elements))
+                return "move_with_hidden_ttls";
+            const bool may_expire = table.default_ttl > Seconds(60) ||
+                                    (table.columns == Columns::none && world.features.has(Feature::ttl_locks));
+            if (may_expire && migration.phase == routing::Phase::target_primary) return "move_with_hidden_ttls";
+        }
+    }
+    return has_table ? "" : "move_without_tables";
+}
+
+}  // namespace
+
+void finish_move(World& world, Checkers& checkers, const std::string& name) {
+    std::string last_advice;
+    std::string last_answer;
+    for (int count = 0, repeats = 0; !world.history.violation(); ++count) {
+        const auto* const found = world.view.find(name);
+        if (!found || found->phase == routing::Phase::target_only) return;
+        const auto migration = *found;
+        if (migration.is_standby) {
+            if (migration.next_command.starts_with("penumbra complete"))
+                return world.history.violate({"advice_ends_nowhere", name + " is a standby; next: complete"});
+            world.command({"migration", "edit", name, "--purpose", "move"});
+        }
+        repeats = std::exchange(last_advice, migration.next_command) == migration.next_command ? repeats + 1 : 0;
+        if (count == kMostAdvice || repeats > kMostRepeats) {
+            if (const auto obstacle = obstacle_of(world, migration); !obstacle.empty())
+                return world.history.count_excuse(obstacle);
+            const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
+                                          migration.sync, migration.next_command, one_line(last_answer));
+            return world.history.violate({"advice_ends_nowhere", text});
+        }
+        if (repeats == kRepeatsBeforeRemedies || count == kMostAdvice / 2) world.apply_remedies();
+        if (repeats > 0) std::this_thread::sleep_for(Seconds(1 << (repeats - 1)));
+        if (!migration.next_command.empty()) last_answer = follow_advice(world, migration);
+        checkers.check();
+    }
+}
+
+}  // namespace penumbra::sim::rounds

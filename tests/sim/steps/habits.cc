@@ -1,0 +1,52 @@
+#include "sim/steps/habits.h"
+
+#include <fmt/format.h>
+
+#include "sim/application/mutations.h"
+#include "sim/steps/world.h"
+
+namespace penumbra::sim::rounds {
+
+Request Habits::Habit::request() const {
+    const auto& table = partition->table();
+    if (kind == Kind::write) return {void_deletion(table).text, partition->key()};
+    const auto alias = kind == Kind::nightly_read ? " AS " + kNightlyWord : "";
+    return {fmt::format("SELECT id{} FROM {} WHERE {}", alias, table.full_name(), table.where()), partition->key()};
+}
+
+void Habits::add(const std::string& user, const Partition& partition, Kind kind) {
+    habits_.push_back({user, &partition, kind});
+}
+
+void Habits::learn(World& world, const std::string& user) {
+    for (auto& habit : habits_) {
+        if (habit.user != user || !habit.partition->table().is_in_use) continue;
+        const auto& site = world.site(world.authority_of(*habit.partition));
+        const auto& table = habit.partition->table();
+        const auto* const login = world.application.login_of(user);
+        const auto right = habit.kind == Kind::write ? Right::modify : Right::select;
+        habit.is_accepted = !login || (site.cluster().accepts_login(user, login->password) &&
+                                       site.cluster().allows(user, right, table.keyspace, table.name));
+        check(world, habit);
+    }
+}
+
+void Habits::check(World& world) const {
+    for (const auto& habit : habits_) check(world, habit);
+}
+
+void Habits::check(World& world, const Habit& habit) {
+    if (!habit.partition->table().is_in_use || habit.partition->is_excused) return;
+    const auto request = habit.request();
+    const auto result =
+        Client(world.deployment.contact_points(), world.application.login_of(habit.user)).execute(request);
+    if (!result && !is_refusal(result.error())) return;
+    world.history.count("rights judged");
+    if (result.has_value() == habit.is_accepted) return;
+    const auto text = fmt::format("{} sends {}, which its authority {}; now: {}", habit.user, request.inlined(),
+                                  habit.is_accepted ? "accepted" : "refused", result ? "ok" : result.error().what);
+    world.application.suspicions.push_back(
+        {{habit.is_accepted ? "lost_right" : "gained_right", text, habit.partition->name()}, {habit.partition}});
+}
+
+}  // namespace penumbra::sim::rounds

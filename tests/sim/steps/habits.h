@@ -1,0 +1,44 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "sim/application/client.h"
+#include "sim/application/partition.h"
+
+namespace penumbra::sim::rounds {
+
+class World;
+
+/// Requests that the application sends seldom, such as those of a nightly job. Each keeps the answer that its authority
+/// gave: through Penumbra, and after every change of the primary. Each uses a new connection, and so logs in.
+class Habits {
+  public:
+    enum class Kind : std::uint8_t { read, write, nightly_read };
+
+    /// Adds a request. learn() must follow.
+    void add(const std::string& user, const Partition& partition, Kind kind);
+    /// Asks the authorities which of the user's requests they accept, and then judges Penumbra.
+    void learn(World& world, const std::string& user);
+    /// Sends every request through Penumbra. An error that is no refusal decides nothing.
+    void check(World& world) const;
+
+  private:
+    struct Habit {
+        std::string user;
+        const Partition* partition;
+        Kind kind;
+        bool is_accepted = false;
+
+        Request request() const;
+    };
+
+    static void check(World& world, const Habit& habit);
+
+    std::vector<Habit> habits_;
+};
+
+/// Only the nightly read has this word, so that a guardrail can refuse it alone.
+inline const std::string kNightlyWord = "nightly";
+
+}  // namespace penumbra::sim::rounds

@@ -1,0 +1,200 @@
+// The maintenance of a cluster's nodes. A direct client survives all of it.
+
+#include <algorithm>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "sim/steps/place.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+using routing::Side;
+using NodeChange = void (*)(World&, Dice&, Side);
+
+void note(World& world, Side side, std::size_t node, std::string_view what) {
+    world.history.note(fmt::format("node {} of the {} {}", node + 1, to_string(side), what));
+}
+
+/// The node's absence ends with the step, or some steps later.
+void begin_absence(World& world, Side side, int steps) {
+    const auto end = [&world, side] {
+        world.site(side).start();
+        world.history.note(fmt::format("all nodes of the {} run", to_string(side)));
+    };
+    world.disturbances.begin(
+        {.subject = std::string(to_string(side)), .steps_left = steps, .end = end, .is_survivable = true});
+}
+
+void restart_node(World& world, Dice& dice, Side side) {
+    const std::size_t node = dice.pick(world.site(side).members());
+    note(world, side, node, "is drained and restarted");
+    begin_absence(world, side, dice.between(0, 1));
+    world.site(side).kill(node);
+    std::this_thread::sleep_for(dice.between(Seconds(1), Seconds(20)));
+}
+
+void restart_each_node(World& world, Dice& dice, Side side) {
+    begin_absence(world, side, 0);
+    for (const auto node : world.site(side).members()) {
+        note(world, side, node, "is drained and restarted");
+        world.disturbances.mark_survivable();
+        world.site(side).kill(node);
+        std::this_thread::sleep_for(dice.between(Seconds(1), Seconds(5)));
+        world.site(side).start();
+        std::this_thread::sleep_for(dice.between(Seconds(10), Seconds(20)));
+    }
+}
+
+void stall_node(World& world, Dice& dice, Side side) {
+    const std::size_t node = dice.pick(world.site(side).members());
+    note(world, side, node, "stalls");
+    begin_absence(world, side, 0);
+    world.site(side).freeze(node);
+    // The node applies its waiting writes afterwards, and `late-writes` must cover that.
+    std::this_thread::sleep_for(dice.between(Seconds(1), kLateWrites));
+    world.site(side).start();
+}
+
+void drop_connections(World& world, Dice& /*dice*/, Side side) {
+    world.history.note(fmt::format("the nodes of the {} close their clients' connections", to_string(side)));
+    // A direct client repeats a read only if there is another node.
+    world.features.has(Feature::replicas) ? world.disturbances.mark_survivable()
+                                          : world.disturbances.mark(to_string(side));
+    for (const auto node : world.site(side).members()) {
+        world.site(side).cluster().drop_connections(node);
+        std::this_thread::sleep_for(Seconds(2));
+    }
+}
+
+std::optional<std::size_t> pick_spare(const Site& site, Dice& dice) {
+    std::vector<std::size_t> spares;
+    for (std::size_t node = 0; node < site.cluster().size(); ++node) {
+        if (!site.cluster().is_member(node)) spares.push_back(node);
+    }
+    if (spares.empty()) return std::nullopt;
+    return dice.pick(spares);
+}
+
+/// The first node stays, because it is one of Penumbra's contact points.
+std::size_t pick_leaver(const Site& site, Dice& dice) {
+    const auto members = site.members();
+    return members[1 + dice.below(members.size() - 1)];
+}
+
+bool serves_rows(World& world, Side side) {
+    return side == Side::source || std::ranges::any_of(world.view.migrations, [side](const MigrationView& migration) {
+               return migration.primary() == side;
+           });
+}
+
+void join_node(World& world, Dice& dice, Side side) {
+    auto& site = world.site(side);
+    const auto node = pick_spare(site, dice);
+    if (!node) return;
+    // An administrator skips the streaming only on a cluster that seems unused.
+    const bool streams = serves_rows(world, side) || !is_at_rest(world) || dice.percent(60);
+    note(world, side, *node, streams ? "joins" : "joins without streaming");
+    world.disturbances.mark_survivable();
+    site.cluster().join(*node, streams ? Streaming::yes : Streaming::no);
+    site.start();
+    if (!streams) return await_notice();
+    if (dice.percent(50)) site.cluster().cleanup();
+}
+
+void remove_node(World& world, Dice& dice, Side side) {
+    auto& site = world.site(side);
+    if (site.members().size() <= 3) return join_node(world, dice, side);
+    const auto node = pick_leaver(site, dice);
+    world.disturbances.mark_survivable();
+    if (dice.percent(50)) {
+        note(world, side, node, "is decommissioned");
+        site.cluster().decommission(node);
+        return site.kill(node);
+    }
+    note(world, side, node, "dies and is removed");
+    site.kill(node);
+    std::this_thread::sleep_for(dice.between(Seconds(1), Seconds(10)));
+    site.cluster().remove(node);
+    world.disturbances.mark_survivable();
+}
+
+void replace_node(World& world, Dice& dice, Side side) {
+    auto& site = world.site(side);
+    const auto spare = pick_spare(site, dice);
+    if (!spare) return;
+    const auto dead = pick_leaver(site, dice);
+    note(world, side, dead, fmt::format("dies, and node {} replaces it", *spare + 1));
+    begin_absence(world, side, 0);
+    site.kill(dead);
+    std::this_thread::sleep_for(dice.between(Seconds(1), Seconds(10)));
+    site.cluster().replace(dead, *spare);
+}
+
+void repair(World& world, Dice& /*dice*/, Side side) {
+    world.history.note(fmt::format("the {} is repaired", to_string(side)));
+    world.site(side).cluster().repair();
+}
+
+/// The administrator repairs only the clusters that serve the application, as on one cluster.
+void change_replication(World& world, Dice& dice) {
+    auto& factor = world.application.replication_factor;
+    factor = factor == 3 ? 1 : 3;
+    const auto place = dice.pick({Place::proxy, Place::both});
+    for (const auto side : routing::kSides) {
+        if (factor == 1) world.site(side).cluster().repair();
+    }
+    for (const auto& keyspace : kKeyspaces) {
+        administer(world, place,
+                   fmt::format("ALTER KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy', "
+                               "'datacenter1': {}}}",
+                               keyspace, factor));
+        for (const auto side : routing::kSides) {
+            if (factor == 1) world.site(side).cluster().cleanup();
+            if (factor == 3 && serves_rows(world, side)) repair(world, dice, side);
+        }
+    }
+    world.application.cursors.clear();  // Their consistency level may require three replicas.
+    if (factor == 3) await_notice();
+}
+
+Step node_step(std::string_view name, int percent, int weight, Feature feature, NodeChange change) {
+    const auto is_possible = [feature](World& world) {
+        return world.features.has(Feature::replicas) && world.features.has(feature) && is_healthy(world) &&
+               !world.is_cluster_rebuilt && world.application.replication_factor == 3;
+    };
+    const auto run = [change](World& world, Dice& dice) {
+        world.older_files = {};  // The files of another ring would be another fault.
+        std::this_thread::sleep_for(dice.between(Millis(0), Millis(30)));
+        change(world, dice, dice.pick(routing::kSides));
+    };
+    return {name, percent, weight, is_possible, run};
+}
+
+}  // namespace
+
+Steps node_steps() {
+    const auto can_change_replication = [](int factor) {
+        return [factor](World& world) {
+            return world.features.has(Feature::replicas) && world.application.replication_factor == factor &&
+                   is_at_rest(world) && world.view.pending == 0 && !world.features.is_never_quiet();
+        };
+    };
+    const auto drop = [](World& world, Dice& dice) { drop_connections(world, dice, dice.pick(routing::kSides)); };
+    return {
+        node_step("node_restarts", 30, 6, Feature::replicas, restart_node),
+        node_step("rolling_restart", 15, 4, Feature::replicas, restart_each_node),
+        node_step("node_stalls", 20, 5, Feature::replicas, stall_node),
+        node_step("node_joins", 30, 6, Feature::spare_nodes, join_node),
+        node_step("node_leaves", 30, 6, Feature::spare_nodes, remove_node),
+        node_step("node_replaced", 30, 6, Feature::spare_nodes, replace_node),
+        node_step("cluster_repaired", 15, 3, Feature::replicas, repair),
+        {"connections_dropped", 15, 6, is_healthy, drop},
+        {"replication_lowered", 12, 8, can_change_replication(3), change_replication, {}, Step::Traffic::waits},
+        {"replication_raised", 100, 10, can_change_replication(1), change_replication, {}, Step::Traffic::waits},
+    };
+}
+
+}  // namespace penumbra::sim::rounds

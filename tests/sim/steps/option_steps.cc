@@ -1,0 +1,218 @@
+// What administrators and other teams do to a cluster's tables, options and guardrails.
+
+#include <algorithm>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "sim/application/mutations.h"
+#include "sim/steps/place.h"
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+using routing::Side;
+using TableTest = bool (*)(World&, const AppTable&);
+
+bool is_on(World& world, Side side, const AppTable& table) {
+    return world.site(side).cluster().catalog().table(table.keyspace, table.name) != nullptr;
+}
+
+/// The cluster that serves all of the table's rows, if the other one has the table too.
+std::optional<Side> only_authority(World& world, const AppTable& table) {
+    const auto side = world.authority_of(table.partitions.front());
+    const auto is_served = [&](const Partition& partition) { return world.authority_of(partition) == side; };
+    if (!std::ranges::all_of(table.partitions, is_served) || !is_on(world, other(side), table)) return std::nullopt;
+    return side;
+}
+
+bool is_plain(World& world, const AppTable& table) {
+    return table.columns == Columns::plain && !table.has_view && !world.retired;
+}
+
+/// A change on the source alone reaches the application only while the source describes the schema and serves the rows.
+bool is_on_source_at_rest(World& world, const AppTable& table) {
+    return is_plain(world, table) && is_at_rest(world) && only_authority(world, table) == Side::source;
+}
+
+bool is_any_at_rest(World& world, const AppTable& table) {
+    return is_at_rest(world) && is_on(world, Side::source, table) && is_on(world, Side::target, table);
+}
+
+void change_default_ttl(World& world, Dice& dice, AppTable& table) {
+    const Seconds ttl(table.default_ttl == Seconds(20) ? dice.pick({0, 3600}) : dice.pick({20, 20, 3600}));
+    const auto statement = fmt::format("ALTER TABLE {} WITH default_time_to_live = {}", table.full_name(), ttl.count());
+    world.older_files = {};
+    world.has_default_ttls = true;
+    if (dice.percent(25) && is_any_at_rest(world, table) && world.view.pending == 0) {
+        administer(world, Place::both, statement);
+        table.change_schema(statement);
+    } else if (!world.session.change_schema(table, statement)) {
+        return;
+    }
+    table.default_ttl = ttl;
+}
+
+/// None of these changes what a read returns.
+void change_option(World& world, Dice& dice, AppTable& table) {
+    const auto* const option =
+        dice.pick({"comment = 'reviewed'", "speculative_retry = 'ALWAYS'",
+                   "caching = {'keys': 'NONE', 'rows_per_partition': 'NONE'}",
+                   "compaction = {'class': 'LeveledCompactionStrategy'}", "compression = {'class': 'ZstdCompressor'}",
+                   "bloom_filter_fp_chance = 0.1", "gc_grace_seconds = 7200"});
+    const auto object =
+        dice.percent(50) && table.has_view ? "MATERIALIZED VIEW " + table.view_name() : "TABLE " + table.full_name();
+    administer(world, dice.pick({Place::proxy, Place::source, Place::target, Place::both}),
+               fmt::format("ALTER {} WITH {}", object, option));
+}
+
+/// The grace is lowered on both clusters, and a compaction then forgets the table's tombstones.
+void purge_tombstones(World& world, Dice& dice, AppTable& table) {
+    administer(world, Place::proxy, fmt::format("ALTER TABLE {} WITH gc_grace_seconds = 30", table.full_name()));
+    std::this_thread::sleep_for(Seconds(31));
+    const auto side = dice.pick(routing::kSides);
+    world.history.note(fmt::format("the {} is repaired and compacted", to_string(side)));
+    world.site(side).cluster().repair();
+    world.site(side).cluster().purge();
+    world.has_lost_tombstones = true;
+    administer(world, Place::proxy, fmt::format("ALTER TABLE {} WITH gc_grace_seconds = 864000", table.full_name()));
+}
+
+bool can_purge(World& world, const AppTable& table) {
+    // A tombstone that is purged no longer hides a write with an older timestamp, which the model does not follow.
+    const auto& features = world.features;
+    return is_plain(world, table) && is_any_at_rest(world, table) && !features.has(Feature::old_timestamps) &&
+           !features.has(Feature::future_timestamps) && !features.has(Feature::skewed_clocks);
+}
+
+/// A schema tool still has the source's address.
+void add_column_directly(World& world, Dice& dice, AppTable& table) {
+    const auto statement = fmt::format("ALTER TABLE {} ADD note{} text", table.full_name(), dice.between(0, 999'999));
+    const auto place = dice.pick({Place::source, Place::source, Place::both});
+    administer(world, place, statement);
+    table.change_schema(statement);
+    world.application.cursors.clear();
+    await_notice();
+}
+
+void drop_index(World& world, Dice& /*dice*/, AppTable& table) {
+    world.older_files = {};
+    if (world.session.change_schema(table, fmt::format("DROP INDEX {}_n", table.full_name()))) table.has_index = false;
+}
+
+void drop_view(World& world, Dice& /*dice*/, AppTable& table) {
+    world.older_files = {};
+    if (world.session.change_schema(table, "DROP MATERIALIZED VIEW " + table.view_name())) table.has_view = false;
+}
+
+/// An administrator mistakes the target for a scratch cluster.
+void truncate_target(World& world, Dice& /*dice*/, AppTable& table) {
+    world.history.note(fmt::format("directly on the target alone: TRUNCATE {}", table.full_name()));
+    world.site(Side::target).execute("TRUNCATE " + table.full_name());
+    world.only_copies.clear();
+    world.explain_differences();
+    await_notice();
+}
+
+/// Somebody tried the target with the same keys, and deleted the rows again.
+void leave_tombstones(World& world, Dice& /*dice*/, AppTable& table) {
+    world.history.note(fmt::format("the target has tombstones in {} from an earlier trial", table.full_name()));
+    for (auto& partition : table.partitions) {
+        const auto* const owner = world.owner_of(partition);
+        if (owner && owner->phase != routing::Phase::source_only) continue;
+        world.write_directly(Side::target, partition, partition_deletion(table));
+        world.may_differ.insert(&partition);
+        world.ever_differed.insert(&partition);
+    }
+}
+
+/// The application has a statement that it seldom sends, and a guardrail of the target refuses it.
+void add_guardrail(World& world, Dice& dice, AppTable& table) {
+    world.history.note("a guardrail of the target refuses a nightly statement");
+    auto& cluster = world.site(Side::target).cluster();
+    cluster.refuse_statements_with(kNightlyWord);
+    world.remedies.emplace_back([&world, &cluster] {
+        world.history.note("the guardrail is removed");
+        cluster.refuse_statements_with("");
+    });
+    world.habits.add(kWriter, dice.pick(table.partitions), Habits::Kind::nightly_read);
+    world.habits.learn(world, kWriter);
+    await_notice();
+}
+
+bool can_add_guardrail(World& world, const AppTable& table) {
+    const auto is_switched = [](const MigrationView& migration) { return migration.primary() == Side::target; };
+    return is_on_source_at_rest(world, table) && std::ranges::none_of(world.view.migrations, is_switched);
+}
+
+/// Objects that no request of the application uses.
+void change_unused_objects(World& world, Dice& dice) {
+    const auto number = dice.between(0, 999'999);
+    const auto statements = dice.pick<Words>({
+        {"CREATE TYPE IF NOT EXISTS shop.address{0} (street text)", "ALTER TYPE shop.address{0} ADD city text"},
+        {"CREATE TYPE IF NOT EXISTS shop.address{0} (street text)", "DROP TYPE IF EXISTS shop.address{0}"},
+        {"CREATE TABLE IF NOT EXISTS shop.day{0} (id int PRIMARY KEY, n int)"},
+        {"CREATE KEYSPACE IF NOT EXISTS scratch WITH replication = {{'class': 'SimpleStrategy', "
+         "'replication_factor': 1}}"},
+        {"DROP KEYSPACE IF EXISTS scratch"},
+        {"ALTER KEYSPACE ref WITH durable_writes = true"},
+    });
+    const auto place = dice.pick({Place::proxy, Place::source, Place::both});
+    for (const auto& statement : statements) administer(world, place, fmt::format(fmt::runtime(statement), number));
+}
+
+void add_foreign_keyspace(World& world, Dice& /*dice*/) {
+    world.history.note("another team has the keyspace " + kForeignKeyspace + " on the target");
+    world.older_files = {};
+    for (const auto* statement :
+         {"CREATE KEYSPACE {} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+          "CREATE TABLE {}.wages (id int PRIMARY KEY, cents int)", "INSERT INTO {}.wages (id, cents) VALUES (1, 100)"})
+        world.site(Side::target).execute(fmt::format(fmt::runtime(statement), kForeignKeyspace));
+}
+
+Step option_step(std::string_view name, int percent, int weight, TableTest test,
+                 void (*change)(World&, Dice&, AppTable&)) {
+    const auto candidates = [test](World& world) {
+        auto tables = world.application.tables.in_use();
+        std::erase_if(tables, [&](const AppTable* table) { return !test(world, *table); });
+        return tables;
+    };
+    const auto run = [candidates, change](World& world, Dice& dice) {
+        change(world, dice, *dice.pick(candidates(world)));
+    };
+    return {name,
+            percent,
+            weight,
+            [candidates](World& world) { return !candidates(world).empty(); },
+            run,
+            {},
+            Step::Traffic::waits};
+}
+
+}  // namespace
+
+Steps option_steps() {
+    const TableTest has_index = [](World&, const AppTable& table) { return table.has_index; };
+    const TableTest has_view = [](World&, const AppTable& table) { return table.has_view; };
+    const auto has_no_foreign_keyspace = [](World& world) {
+        return is_at_rest(world) && !world.site(Side::target).cluster().catalog().table(kForeignKeyspace, "wages");
+    };
+    auto guardrail = option_step("guardrail", 6, 6, can_add_guardrail, add_guardrail);
+    guardrail.favoured_by = Feature::small_capacities;
+    return {
+        option_step("default_ttl_changes", 8, 8, is_plain, change_default_ttl),
+        option_step("table_option_changes", 15, 4, is_any_at_rest, change_option),
+        option_step("tombstones_purged", 5, 4, can_purge, purge_tombstones),
+        option_step("column_added_directly", 3, 5, is_on_source_at_rest, add_column_directly),
+        option_step("drop_index", 30, 4, has_index, drop_index),
+        option_step("drop_view", 10, 3, has_view, drop_view),
+        option_step("target_truncated", 2, 4, is_on_source_at_rest, truncate_target),
+        option_step("target_has_tombstones", 3, 30, is_on_source_at_rest, leave_tombstones),
+        guardrail,
+        {"unused_objects_change", 15, 6, is_at_rest, change_unused_objects, {}, Step::Traffic::waits},
+        {"foreign_keyspace", 3, 20, has_no_foreign_keyspace, add_foreign_keyspace},
+    };
+}
+
+}  // namespace penumbra::sim::rounds

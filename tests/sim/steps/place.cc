@@ -1,0 +1,47 @@
+#include "sim/steps/place.h"
+
+#include <thread>
+
+#include <fmt/format.h>
+
+namespace penumbra::sim::rounds {
+
+namespace {
+
+void run_directly(World& world, Place place, const std::string& statement) {
+    world.history.note(fmt::format("directly on {}: {}",
+                                   place == Place::both     ? "both clusters"
+                                   : place == Place::source ? "the source alone"
+                                                            : "the target alone",
+                                   statement));
+    for (const auto side : routing::kSides) {
+        if (place != Place::both && place != place_of(side)) continue;
+        // A cluster that lacks the statement's role or table has nothing to change.
+        const auto done = world.site(side).cluster().execute(statement);
+        if (!done && done.error().code != Errc::server) throw std::logic_error(statement + ": " + done.error().what);
+        if (!done) world.history.note(fmt::format("    the {} refuses: {}", to_string(side), done.error().what));
+    }
+}
+
+}  // namespace
+
+void administer(World& world, Place place, const std::string& statement) {
+    world.older_files = {};  // Older roles or options would be another fault.
+    const bool is_healthy_before = is_healthy(world);
+    if (place != Place::proxy) {
+        run_directly(world, place, statement);
+    } else if (world.session.send_ddl(statement) != Outcome::applied) {
+        place = Place::both;
+        run_directly(world, place, statement);
+    }
+    // Remedies run in order, so an earlier one must not undo this statement.
+    const bool is_everywhere = place == Place::both || (place == Place::proxy && is_healthy_before);
+    if (!is_everywhere || !world.remedies.empty())
+        world.remedies.emplace_back([&world, statement] { run_directly(world, Place::both, statement); });
+}
+
+void await_notice() {
+    std::this_thread::sleep_for(Seconds(61));
+}
+
+}  // namespace penumbra::sim::rounds

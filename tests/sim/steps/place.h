@@ -1,0 +1,23 @@
+#pragma once
+
+#include <string>
+
+#include "sim/steps/step.h"
+
+namespace penumbra::sim::rounds {
+
+/// Where an administrator sends a statement.
+enum class Place : std::uint8_t { proxy, source, target, both };
+
+inline Place place_of(routing::Side side) {
+    return side == routing::Side::source ? Place::source : Place::target;
+}
+
+/// Runs a statement that can be repeated. If Penumbra does not acknowledge it, the administrator runs it on both
+/// clusters. A cluster that may still lack it gets it with the remedies.
+void administer(World& world, Place place, const std::string& statement);
+
+/// Penumbra has a minute to name a change that only one cluster has.
+void await_notice();
+
+}  // namespace penumbra::sim::rounds

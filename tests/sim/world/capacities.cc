@@ -1,0 +1,37 @@
+#include "sim/world/capacities.h"
+
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "base/capacities.h"
+
+namespace penumbra::sim::rounds {
+
+std::string draw_capacities(Dice dice) {
+    Capacities values;
+    std::string drawn;
+    // Most capacities keep their value, so that one small capacity does not hide the code behind another.
+    const auto draw = [&](std::string_view name, auto& capacity, int low, int high) {
+        if (!dice.percent(30)) return;
+        capacity = static_cast<std::size_t>(dice.between(low, high));
+        drawn += fmt::format(" {}={}", name, capacity);
+    };
+    draw("statement_shapes", values.statement_shapes, 2, 8);
+    draw("users", values.users, 1, 2);
+    draw("observations_per_kind", values.observations_per_kind, 1, 2);
+    draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
+    draw("pending_lookup_entries", values.pending_lookup_entries, 1, 4);
+    draw("replay_batch_entries", values.replay_batch_entries, 1, 4);
+    draw("resync_named_rows", values.resync_named_rows, 1, 1);
+    draw("pending_entries", values.pending_entries, 4, 32);
+    draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);
+    draw("row_marker_expiries", values.row_marker_expiries, 1, 2);
+    draw("undo_bytes", values.undo_bytes, 65536, 98304);
+    draw("scan_rows_per_partition", values.scan_rows_per_partition, 1, 5);
+    draw("scan_sample_keys", values.scan_sample_keys, 1, 4);
+    set_capacities(values);
+    return drawn;
+}
+
+}  // namespace penumbra::sim::rounds

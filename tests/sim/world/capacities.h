@@ -1,0 +1,13 @@
+#pragma once
+
+#include <string>
+
+#include "sim/world/dice.h"
+
+namespace penumbra::sim::rounds {
+
+/// Gives some of Penumbra's capacities values that a round exceeds, and returns their names and values. Penumbra must
+/// not run yet.
+std::string draw_capacities(Dice dice);
+
+}  // namespace penumbra::sim::rounds
