@@ -43,10 +43,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
                          help=f"use this running cluster as the {side}; tests create and drop keyspaces in it")
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "cassandra_only(reason): says nothing about a cluster that is no Cassandra")
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     kinds = {config.getoption("--source-kind"), config.getoption("--target-kind")}
     for side in ("source", "target"):

@@ -18,4 +18,3 @@ source, target, connect, keyspace, both = (_fixtures.source, _fixtures.target, _
                                            _fixtures.both)
 etcd = importlib.import_module("test_fleet").etcd
 pytest_addoption = _fixtures.pytest_addoption
-pytest_configure = _fixtures.pytest_configure
