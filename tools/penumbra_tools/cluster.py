@@ -75,7 +75,8 @@ class Cluster:
                 started.append(node)
                 node.start(lib, java)
                 what = f"node {node.spec.number} of {self.name} ({RELEASES[self.shape['version']]})"
-                wait_until(lambda node=node: self._answers(node), probe.NotReady, node.died, START_TIMEOUT, what)
+                wait_until(lambda node=node: self._answers(node, is_last=node is nodes[-1]), probe.NotReady, node.died,
+                           START_TIMEOUT, what)
                 say(f"{self.name}: node {node.spec.number} accepts CQL on {node.spec.address}:{node.spec.port} "
                     f"after {time.monotonic() - begin:.1f} s")
             if len(self.nodes) > 1:
@@ -90,8 +91,11 @@ class Cluster:
                 node.forget()
             raise
 
-    def _answers(self, node: Node) -> None:
+    def _answers(self, node: Node, is_last: bool) -> None:
         with self._connect(node) as connection:
+            if self.shape["auth"] and not is_last:
+                connection.start()  # A login may require replicas of system_auth that have yet to start.
+                return
             login = (USER, PASSWORD) if self.shape["auth"] else (None, None)
             connection.start(*login)
             connection.query("SELECT key FROM system.local")
