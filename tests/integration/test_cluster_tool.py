@@ -87,6 +87,7 @@ def test_unknown_cluster_names_the_known(source: CassandraCluster) -> None:
     assert "there is no cluster 'no-such'" in done.stderr and source.name in done.stderr
 
 
+@pytest.mark.slow
 def test_a_node_that_cannot_start_shows_its_log(spare: list[str]) -> None:
     spare.append(SPARE_NAME)
     done = run_tool("up", SPARE_NAME, "--version", "5.0", "--address", SPARE_ADDRESS, "--set", "num_tokens=-1",
@@ -135,6 +136,7 @@ def test_a_reused_pid_is_not_ours(tmp_path: Path) -> None:
         assert node.signal(signal.SIGKILL) is False
 
 
+@pytest.mark.slow
 def test_kill_and_restart_keep_data_pause_and_resume(spare: list[str], connect) -> None:
     spare.append(SPARE_NAME)
     cluster = CassandraCluster.up(SPARE_NAME, "--version", "5.0", "--address", SPARE_ADDRESS)
@@ -167,6 +169,7 @@ def test_kill_and_restart_keep_data_pause_and_resume(spare: list[str], connect) 
     assert run_tool("status", SPARE_NAME, check=False).returncode == 1
 
 
+@pytest.mark.slow
 def test_passwords_and_tls(spare: list[str], connect) -> None:
     spare.append(SPARE_NAME)
     cluster = CassandraCluster.up(SPARE_NAME, "--version", "4.1", "--address", SPARE_ADDRESS, "--auth", "--tls")

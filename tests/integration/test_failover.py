@@ -19,7 +19,7 @@ from tenants import failure, rows
 
 
 @either_cluster
-@pytest.mark.parametrize("crash", [False, True], ids=["running", "proxy_killed"])
+@pytest.mark.parametrize("crash", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["running", "proxy_killed"])
 def test_pending_writes_of_every_kind_survive(start_site, crash) -> None:
     site = start_site()
     session = site.connect()
@@ -56,6 +56,7 @@ def test_pending_writes_of_every_kind_survive(start_site, crash) -> None:
     site.assert_equal(ledger)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_a_write_over_several_migrations_is_applied_once(start_site) -> None:
     site = start_site()
@@ -79,6 +80,7 @@ def test_a_write_over_several_migrations_is_applied_once(start_site) -> None:
     assert all(" IN " in each["cql"] for each in listed)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_a_silent_primary_under_load_and_its_late_answers(start_site) -> None:
     site = start_site()
@@ -105,6 +107,7 @@ def test_a_silent_primary_under_load_and_its_late_answers(start_site) -> None:
     site.assert_equal(ledgers[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lost", "link"), [("source", "deaf"), ("source", "mute"), ("target", "deaf")])
 def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) -> None:
     """A mute shadow applies a write and a deaf one does not. The proxy cannot tell them apart."""
@@ -144,6 +147,7 @@ def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) ->
     assert not ledger.losses(session)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_a_dry_run_and_tenants_that_the_survivor_does_not_hold(start_site, lost) -> None:
     site = start_site()
@@ -183,6 +187,7 @@ def test_a_dry_run_and_tenants_that_the_survivor_does_not_hold(start_site, lost)
         rows(session, f"SELECT id FROM {site.keyspace}.items")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lost", "commands", "phase"),
     [
@@ -205,6 +210,7 @@ def test_no_command_discards_writes_for_the_cluster_that_stays(start_site, comma
     assert not ledger.losses(session)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_health_follows_an_outage_until_the_cluster_is_retired(start_site, lost) -> None:
     site = start_site()

@@ -55,6 +55,7 @@ def test_sessions_statements_schema_changes_and_a_restart(start_site, lost) -> N
     assert not ledger.losses(returned)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> None:
     site = start_site()

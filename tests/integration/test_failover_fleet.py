@@ -26,6 +26,7 @@ def set_links(sites: list[Site], side: str, mode: str) -> None:
         site.relays[side].set(mode)
 
 
+@pytest.mark.slow
 @either_cluster
 def test_failover_through_a_follower(start_fleet, lost) -> None:
     leader, *followers = fleet = start_fleet()

@@ -101,6 +101,7 @@ def metric(member: Member, name: str = "penumbra_leased_rows_total") -> float:
         return float(page.read().decode().partition(f"\n{name} ")[2].split()[0])
 
 
+@pytest.mark.slow
 def test_followers_and_a_worker_copy_at_the_jobs_rate_and_one_may_die(fleet, etcd, tmp_path, source, target, both,
                                                                      keyspace, connect) -> None:
     items = f"{keyspace}.items"

@@ -11,6 +11,8 @@ from recovery import open_gates
 from support import eventually
 from tenants import rows
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def shared_fleet(new_fleet: Fleet) -> Fleet:

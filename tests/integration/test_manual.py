@@ -138,6 +138,7 @@ def test_the_readme_moves_everyone(old_cluster, server, connect) -> None:
         assert list(replication.dc_replication_factors) == [datacenter]
 
 
+@pytest.mark.slow
 def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
     keep, fail_over, come_back = commands_of_the_readme("Keep a standby, lose a cluster, come back")
     shop = Shop(server, connect)

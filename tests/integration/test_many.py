@@ -51,6 +51,7 @@ def test_tenants_from_a_file_go_in_waves(shop, tmp_path) -> None:
     assert len(phases(shop)) == 3
 
 
+@pytest.mark.slow
 def test_a_rejected_write_stops_the_run(shop, connect, keyspace, target) -> None:
     """The target loses the table past Penumbra while the first wave is watched: the second one does not begin."""
     for name, tenant in zip(("first", "second"), TENANTS, strict=False):
@@ -94,6 +95,7 @@ def test_a_rehearsal_measures_and_leaves_nothing(penumbra, connect, source, targ
     assert phases(process) == {} and leftovers(connect, source, target) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_rehearsal_leaves_nothing(penumbra, connect, source, target, how) -> None:
     process = penumbra()

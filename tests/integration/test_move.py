@@ -62,6 +62,7 @@ def test_every_type_and_shape_survives_copy_and_verify(filled, source, target, k
     assert verified["result"]["rows"] > 3000
 
 
+@pytest.mark.slow
 def test_copying_again_changes_nothing(filled, source, target, keyspace) -> None:
     copy_shared_tables(filled, create(filled, keyspace))
     filled.cli("switch", "acme", "--to", "shadow_async", "-o", "json")
@@ -72,6 +73,7 @@ def test_copying_again_changes_nothing(filled, source, target, keyspace) -> None
         assert found["differences"] == 0, found["shown"]
 
 
+@pytest.mark.slow
 def test_verify_names_what_differs_and_repairs_it(filled, source, target, keyspace, connect) -> None:
     create(filled, keyspace)
     filled.cli("switch", "acme", "--to", "shadow_async", "-o", "json")

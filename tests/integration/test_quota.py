@@ -12,7 +12,7 @@ from cassandra.metadata import Murmur3Token
 import support
 from support import Penumbra, eventually
 
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 ROWS = 3000
 SLICES = 1024

@@ -45,6 +45,7 @@ def fleet(tmp_path, source, target, webhook) -> Iterator[list[Member]]:
         etcd.kill()
 
 
+@pytest.mark.slow
 def test_a_rollout_outlives_its_leader_and_reverses_a_failing_wave(both, keyspace, fleet, webhook, connect) -> None:
     create_tables(both, "CREATE TABLE t (tenant text PRIMARY KEY, v int)")
     first = leader_of(fleet)

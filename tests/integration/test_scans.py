@@ -56,7 +56,7 @@ def test_a_tenant_of_a_shared_table(penumbra, both, keyspace, tmp_path) -> None:
     assert "script&#62;" in page and "<script" not in page
 
 
-@pytest.mark.parametrize("crash", [False, True], ids=["stopped", "killed"])
+@pytest.mark.parametrize("crash", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["stopped", "killed"])
 def test_jobs_resume_inside_one_partition(penumbra, both, keyspace, crash) -> None:
     source, target = both
     for session in both:
@@ -93,6 +93,7 @@ def test_jobs_resume_inside_one_partition(penumbra, both, keyspace, crash) -> No
                "the continuous verify finds the missing row")
 
 
+@pytest.mark.slow
 def test_a_crash_invalidates_only_the_verify_of_a_tenant_with_a_write_in_flight(
         penumbra, connect, both, keyspace, source) -> None:
     for session in both:

@@ -51,6 +51,7 @@ def test_a_rename_cannot_give_rows_another_owner(penumbra, connect, both, keyspa
     app.execute("ALTER TABLE items RENAME id TO number")
 
 
+@pytest.mark.slow
 def test_no_verify_proves_a_shadow_without_a_renamed_table(penumbra, both, keyspace) -> None:
     def health() -> dict:
         return process.cli("migration", "show", "acme", "-o", "json")["health"]
@@ -67,6 +68,7 @@ def test_no_verify_proves_a_shadow_without_a_renamed_table(penumbra, both, keysp
     eventually(lambda: health()["sync"] == "in_step", "the automatic verify", within=90)
 
 
+@pytest.mark.slow
 def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, target, keyspace) -> None:
     create_tables(both, ITEMS)
     both[0].execute(FILL)

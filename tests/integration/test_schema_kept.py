@@ -117,6 +117,7 @@ def was_verified_by_penumbra(process: Penumbra) -> bool:
     return any(entry["by"] == "penumbra" for entry in process.http("GET", "/v1/audit?command=verify")[1]["audit"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("crash", [False, True], ids=["away", "away, and kill -9"])
 def test_a_deployment_while_the_target_is_away(moved, connect, source, target, line, keyspace, crash) -> None:
     process, client = moved
@@ -146,6 +147,7 @@ def test_a_deployment_while_the_target_is_away(moved, connect, source, target, l
     assert rows(connect(process), keyspace) == rows(connect(source), keyspace)
 
 
+@pytest.mark.slow
 def test_a_table_that_was_made_again_by_hand(moved, connect, source, target, keyspace) -> None:
     process, client = moved
     direct = connect(target)

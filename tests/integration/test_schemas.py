@@ -21,6 +21,7 @@ def test_unsigned_vint(number: int, encoded: str) -> None:
     assert schemas.unsigned_vint(number).hex() == encoded
 
 
+@pytest.mark.slow
 def test_both_versions_hold_the_same(source, target, both, keyspace) -> None:
     for session in both:
         schemas.create(session, keyspace)

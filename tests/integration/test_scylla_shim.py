@@ -40,6 +40,7 @@ async def _replayed(release: str, scenario: str, cluster: CassandraCluster) -> l
         await shim.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scenario", ["handshake", "connect", "prepared", "conditional", "errors"])
 @pytest.mark.parametrize("release", RECORDED_AT)
 def test_it_answers_as_recorded(release: str, scenario: str, source: CassandraCluster) -> None:

@@ -56,6 +56,7 @@ def proxy(
     process.kill9()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["etcd"], indirect=True)
 def test_an_emptied_etcd_returns_no_tenant(proxy: Single, etcd: Etcd, keyspace: str, tmp_path: Path) -> None:
     backup = str(tmp_path / "backup")
@@ -100,6 +101,7 @@ def stored(proxy: Single) -> list[Any]:
     return found
 
 
+@pytest.mark.slow
 def test_releases_take_turns_on_one_state(proxy: Single, keyspace: str) -> None:
     proxy.program = OLDER
     proxy.start()
@@ -112,6 +114,7 @@ def test_releases_take_turns_on_one_state(proxy: Single, keyspace: str) -> None:
         change(proxy, f"tenant{turn}", "reverse")
 
 
+@pytest.mark.slow
 def test_what_an_earlier_release_has_not_proven_is_verified_in_the_background(
     proxy: Single, keyspace: str, connect: Callable[..., Any]
 ) -> None:
@@ -149,6 +152,7 @@ def test_each_release_resumes_the_copy_of_the_other(proxy: Single, keyspace: str
         eventually(lambda job=job: proxy.http("GET", job)[1]["state"] == "done", "the copy ends")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
 def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspace, connect, source, target) -> None:
     tenant = uuid.uuid4()
@@ -167,6 +171,7 @@ def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspa
     assert not load.wrong_on(connect(target), tenant)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
 def test_the_backup_of_an_earlier_release_is_restored(proxy: Single, keyspace, connect, tmp_path: Path) -> None:
     tenants = {phase: uuid.uuid4() for phase in ("shadow_sync", "target_primary", "target_only")}
