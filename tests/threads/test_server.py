@@ -55,6 +55,7 @@ SCHEMA = (
     f"CREATE TABLE app.locks ({KEY}, {PRIMARY_KEY})",
 )
 ROW = "system_domain_id = {tenant} AND bucket = {bucket} AND id = {id}"
+STAYING_ROW = ROW.replace("{tenant}", str(TENANTS["staying"]))
 INSERT = "INSERT INTO app.items (system_domain_id, bucket, id, v, tags) VALUES ({tenant}, {bucket}, {id}, 1, {{1}})"
 STATEMENTS = (
     INSERT,
@@ -64,8 +65,9 @@ STATEMENTS = (
     f"UPDATE app.items SET v = 2 WHERE {ROW} IF EXISTS",
     f"UPDATE app.lists SET l = [1, 2] WHERE {ROW}",
     f"UPDATE app.hits SET n = n + 1 WHERE {ROW}",
-    "INSERT INTO app.locks (system_domain_id, bucket, id) VALUES ({tenant}, {bucket}, {id}) IF NOT EXISTS USING TTL 600",
-    f"BEGIN BATCH {INSERT}; DELETE FROM app.lists WHERE {ROW.replace('{tenant}', str(TENANTS['staying']))}; APPLY BATCH",
+    "INSERT INTO app.locks (system_domain_id, bucket, id) VALUES ({tenant}, {bucket}, {id}) "
+    "IF NOT EXISTS USING TTL 600",
+    f"BEGIN BATCH {INSERT}; DELETE FROM app.lists WHERE {STAYING_ROW}; APPLY BATCH",
     "SELECT * FROM app.items LIMIT 20",
     "SELECT count(*) FROM app.locks",
     "SELECT * FROM system.peers",
@@ -238,11 +240,11 @@ class Deployment:
         eventually(seen, what, PATIENCE, interval=0.3)
 
     def wait_for(self, cluster: SimulatedCluster, state: str) -> None:
-        self.wait_until(
-            f"the {cluster.name} is {state}",
-            "/v1/status",
-            lambda status: status["clusters"][cluster.name]["state"] == state,
-        )
+        def has_state(status: dict) -> bool:
+            assert cluster.process.poll() is None, f"the {cluster.name} has exited with {cluster.process.returncode}"
+            return status["clusters"][cluster.name]["state"] == state
+
+        self.wait_until(f"the {cluster.name} is {state}", "/v1/status", has_state)
 
     def change(self, name: str, verb: str, **body: str) -> None:
         """Waits for the gates that open by themselves."""

@@ -37,7 +37,8 @@ def scenario_passes(scenario, mutant=""):
 
 def harm_in(report):
     """A fault of the simulation shows nothing about a mutant, and neither does a known failure."""
-    return [one for one in new_violations(load_known(), report) if one.kind not in ("simulation_failed", "not_simulated")]
+    inconclusive = ("simulation_failed", "not_simulated")
+    return [one for one in new_violations(load_known(), report) if one.kind not in inconclusive]
 
 
 def catch(mutant, catcher):
