@@ -193,6 +193,7 @@ void Checkers::check_shadows() {
             const auto wrong = stored ? partition->mismatch(partition->select(), stored.value(), elapsed())
                                       : "the error " + stored.error().what;
             if (!wrong) {
+                check_replicas(shadow, *partition);
                 // A primary that has just lost its files may have the same values from earlier writes.
                 if (!world_.disturbances.has_fault(to_string(migration.primary()))) check_times(*partition);
                 continue;
@@ -201,6 +202,22 @@ void Checkers::check_shadows() {
                                           partition->select(), *wrong);
             world_.history.violate({"false_in_step", text, partition->name()});
         }
+    }
+}
+
+/// Drivers read at LOCAL_ONE by default, so each replica must have what the cluster has.
+void Checkers::check_replicas(Side shadow, const Partition& partition) {
+    if (!world_.features.has(Feature::replicas) || world_.application.has_stale_replica ||
+        !world_.disturbances.was_calm_since(elapsed()))
+        return;
+    auto& site = world_.site(shadow);
+    for (const auto node : site.members()) {
+        const auto stored = site.cluster().request(node, partition.select(), cql::Consistency::one).value();
+        const auto wrong = partition.mismatch(partition.select(), stored, elapsed());
+        if (!wrong) continue;
+        const auto text = fmt::format("the {} is in_step, but at ONE on node {} {} gives {}", to_string(shadow),
+                                      node + 1, partition.select(), *wrong);
+        return world_.history.violate({"false_in_step", text, partition.name()});
     }
 }
 
