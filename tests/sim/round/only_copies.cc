@@ -19,7 +19,7 @@ Words saved_statements(const Deployment::Proxy& proxy, const AppTable& table) {
     const auto copy = Host::current().directory() / "undo.db";
     for (const std::string suffix : {"", "-wal", "-shm"}) std::filesystem::remove(copy.string() + suffix);
     for (const std::string suffix : {"", "-wal"}) {
-        if (std::ifstream in{Deployment::directory_of(proxy) + "/undo.db" + suffix})
+        if (const std::ifstream in{Deployment::directory_of(proxy) + "/undo.db" + suffix})
             std::ofstream(copy.string() + suffix) << in.rdbuf();
     }
     Words statements;

@@ -45,6 +45,7 @@ TEST_F(PoolOfExchanges, TrimsOnlyFreeExchangesAndKeepsItsAccounts) {
         {
             ExchangePool pool(*shard);
             std::vector<Exchange*> taken;
+            taken.reserve(100);
             for (int i = 0; i < 100; ++i) taken.push_back(pool.take(100));
             shard->memory().set_limit(16 * 10 * sizeof(Exchange));
             for (std::size_t first = 0; first < 2; ++first) {
