@@ -126,6 +126,7 @@ TEST(LeaderLoss, AMissingJournalIsGivenUpAndBringsNothingBackLater) {
         auto& orders = scenario.partition("acme");
         EXPECT_TRUE(scenario.world().session.write(orders, insertion(orders.table(), kRows, dice), dice));
         scenario.deployment().kill(former);
+        scenario.world().explain_differences();
         scenario.leader();
         EXPECT_EQ(scenario.migration("acme").sync, "unknown");
         // The source gets no tombstone of this row, so a replay of the old write would bring it back.

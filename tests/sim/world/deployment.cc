@@ -145,7 +145,8 @@ const Deployment::Proxy* Deployment::find_running() const {
 
 CommandResult Deployment::run(Words words, Nanos patience) {
     const auto* const running = find_running();
-    if (words.front() != "state") words.insert(words.end(), {"--admin", admin_of(running ? *running : proxies_[0])});
+    const bool reads_files = words.front() == "state" || std::ranges::count(words, "--state") > 0;
+    if (!reads_files) words.insert(words.end(), {"--admin", admin_of(running ? *running : proxies_[0])});
     const auto process = spawn_program(Host::current(), "command", std::move(words));
     const auto ended = process.wait(patience);
     process.kill();
