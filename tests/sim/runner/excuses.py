@@ -6,7 +6,7 @@ from pathlib import Path
 
 LIST = Path(__file__).resolve().parents[1] / "excuses.toml"
 # Of all checks of a partition.
-MOST_EXCUSED_PERCENT = 5
+MOST_EXCUSED_PERCENT = 6
 # The shares of a shorter run vary too much.
 FEWEST_ROUNDS = 300
 

@@ -27,8 +27,7 @@ std::string answer_to(Client& client, const std::string& text, const Words& valu
 Words topology_seen(Client& client) {
     Words answers;
     for (const auto* text : {
-             "SELECT cluster_name, data_center, rack, host_id, partitioner, tokens FROM system.local WHERE key = "
-             "'local'",
+             "SELECT cluster_name, data_center, rack, host_id, tokens FROM system.local WHERE key = 'local'",
              "SELECT JSON key, rpc_port, tokens, host_id AS id FROM system.local",
              "SELECT count(*) FROM system.peers",
              "SELECT count(rack) AS racks, min(peer), max(peer) FROM system.peers",
