@@ -95,6 +95,9 @@ void Round::play_drawn_steps() {
     if (is_standby) play_new_step(step_named("standby_begins"));
     for (int left = is_standby ? dice_.between(6, 20) : dice_.between(10, 36); left > 0 && !has_failed(); --left) {
         play_new_step(*draw_step(world_, enabled, dice_));
+        // Another command usually ends a paused job before a resume is drawn.
+        const auto& resume = step_named("job_resume");
+        if (resume.is_possible(world_) && dice_.percent(40)) play_new_step(resume);
         if (world_.retired) left = std::min(left, 5);  // Little is left to do with one cluster.
     }
     if (is_standby) play_new_step(step_named("primary_lost"));
