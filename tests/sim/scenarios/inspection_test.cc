@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "sim/application/mutations.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
 
