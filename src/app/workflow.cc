@@ -28,12 +28,18 @@ Workflow::Workflow(Services services, control::StateStore store, member::Members
     evidence_.guard = std::make_shared<sync::WriteGuard>(std::move(guard));
 }
 
+std::unique_ptr<cluster::Session> Workflow::open_session(routing::Side side, cluster::LoginPtr login) const {
+    auto session = context_.cluster(side).session(std::move(login));
+    if (fleet_) return member::leased_session(std::move(session), fleet_->standing());
+    return session;
+}
+
+sync::ClientRetries Workflow::client_retries() const {
+    return {context_.senders, std::bind_front(&Workflow::open_session, this)};
+}
+
 Task<void> Workflow::open_background() {
-    const auto open = [this](routing::Side side) {
-        auto session = context_.cluster(side).session();
-        if (fleet_) return member::leased_session(std::move(session), fleet_->standing());
-        return session;
-    };
+    const auto open = [this](routing::Side side) { return open_session(side, nullptr); };
     for (std::size_t i = 0; i < sessions_.size(); ++i) {
         const auto open_both = [&] { return Sessions{open(routing::Side::source), open(routing::Side::target)}; };
         sessions_[i] = co_await call_on(*with_.background[i], open_both);
@@ -64,7 +70,8 @@ Task<void> Workflow::open_background() {
                                                                           {*sessions_[0].source, *sessions_[0].target},
                                                                           awaits_schema,
                                                                           evidence_.guard,
-                                                                          was_emptied_since(context_.owed_schema)});
+                                                                          was_emptied_since(context_.owed_schema),
+                                                                          client_retries()});
         return made;
     };
     work_ = co_await call_on(*with_.background[0], make_work);
@@ -133,8 +140,7 @@ Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
     const auto timeout = context_.options.schema_timeout;
     const auto turn = co_await context_.schema_turns->take(Deadline::in(Shard::here().clock(), timeout));
     if (!turn) co_return fail(Errc::overloaded, "other schema changes are in progress; try again");
-    auto session = context_.cluster(side).session();
-    if (fleet_) session = member::leased_session(std::move(session), fleet_->standing());
+    const auto session = open_session(side, nullptr);
     auto done = co_await schema::run_statement(session.get(), std::move(statement), timeout);
     co_return done;
 }
@@ -261,6 +267,7 @@ void Workflow::start_replay() {
     replay.range_orders = context_.range_orders;
     replay.late = context_.late_writes.get();
     replay.evidence = evidence_;
+    replay.retries = client_retries();
     replay.records = &with_.records;
     replay.scanner = work_->scanner;
     replay.replayed = work_->replayed;

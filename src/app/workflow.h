@@ -92,6 +92,9 @@ class Workflow {
         std::unique_ptr<sync::LeaseTable> leases;  ///< null for a single process
     };
 
+    /// For the calling shard. A null `login` is Penumbra's own user.
+    std::unique_ptr<cluster::Session> open_session(routing::Side side, cluster::LoginPtr login) const;
+    sync::ClientRetries client_retries() const;
     Task<void> open_background();
     void start_replay();
     void start_watch();

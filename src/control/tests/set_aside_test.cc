@@ -7,6 +7,7 @@
 
 #include "control/tests/fakes.h"
 #include "cql/protocol/requests.h"
+#include "sync/tests/accepted.h"
 
 namespace penumbra::control {
 namespace {
@@ -61,7 +62,7 @@ class SetAsideTest : public ::testing::Test {
         std::vector<sync::OwedResync> rows;
         if (with_rows) rows.push_back({"shop", "settings", {Byte{0}, Byte{0}, Byte{0}, Byte{7}}});
         Bytes payload;
-        sync::encode_owed_statement("shop", {}, rows, frame, payload);
+        sync::encode_owed_statement(sync::testing::kAccepted, "shop", {}, rows, frame, payload);
         return payload;
     }
 

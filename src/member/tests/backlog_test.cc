@@ -4,6 +4,7 @@
 
 #include "proxy/tests/support/world.h"
 #include "storage/tests/temp_directory.h"
+#include "sync/tests/accepted.h"
 
 namespace penumbra::member {
 namespace {
@@ -25,7 +26,8 @@ class BacklogTest : public ::testing::Test {
     }
     static BacklogItem write_at(std::int64_t at, BacklogItem::Kind kind = BacklogItem::Kind::pending) {
         BacklogItem item{kind, {{}, kTarget, kScope.value(), at}};
-        sync::encode_owed_statement("", {}, {{"app", "rows", Bytes(4, 7)}}, Bytes(16, 0), item.payload);
+        sync::encode_owed_statement(sync::testing::kAccepted, "", {}, {{"app", "rows", Bytes(4, 7)}}, Bytes(16, 0),
+                                    item.payload);
         if (kind == BacklogItem::Kind::rejected) item.reason = "too large";
         return item;
     }

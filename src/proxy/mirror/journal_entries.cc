@@ -64,7 +64,7 @@ std::vector<RingRange> ring_ranges(const ClientRequest& request, Bytes& scratch)
 
 BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& options, cql::FrameEdit& edit) {
     buffer_.clear();
-    sync::OwedStatementWriter writer(buffer_, request_.required_keyspace(),
+    sync::OwedStatementWriter writer(buffer_, outcome_.acceptance, request_.required_keyspace(),
                                      form == PendingForm::lists ? sync::AddsToLists::yes : sync::AddsToLists::no,
                                      form == PendingForm::for_both ? sync::ForBoth::yes : sync::ForBoth::no);
     for (const auto& piece : request_.pieces) {
@@ -114,6 +114,7 @@ JournalEntries::Entries JournalEntries::resyncs(EffectShare share) {
 
 void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes element_times, SteadyTime now,
                                        Timestamps& timestamps) {
+    const auto accepted = outcome_.acceptance.value();
     // The timestamp is from before the Paxos round, so that every later write wins.
     const auto elapsed = std::chrono::duration_cast<Micros>(now - outcome_.sent_at).count();
     const auto before_paxos = [&] { return timestamps.next() - elapsed; };
@@ -127,12 +128,12 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
             if (part.deletes_rows) {
                 // A resync cannot see the deletion once the row is written again, and the row marker would stay.
                 if (!plain.empty() && !plain[i].frame.empty())
-                    sync::encode_owed_statement({}, {}, {plain[i].row}, plain[i].frame, buffer_);
+                    sync::encode_owed_statement(accepted, {}, {}, {plain[i].row}, plain[i].frame, buffer_);
             } else if (part.key_only) {
-                append_key_only_row(part, piece.values, effect_timestamp(request_, outcome_.conditional, timestamps),
-                                    buffer_);
+                append_key_only_row(accepted, part, piece.values,
+                                    effect_timestamp(request_, outcome_.conditional, timestamps), buffer_);
             } else if (part.collection_effect && element_times == sync::ElementTimes::hidden) {
-                append_collection_effect(part, piece.values, before_paxos(), buffer_);
+                append_collection_effect(accepted, part, piece.values, before_paxos(), buffer_);
             }
             if (buffer_.size() > at) entries.push_back({at, buffer_.size() - at});
         }

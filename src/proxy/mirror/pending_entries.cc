@@ -107,6 +107,7 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
     const bool has_effect = form == PendingForm::lists;
     const auto whole = has_effect ? effect(outcome) : sync::Effect();
     progress_.appends_in_flight = scopes.size();
+    progress_.needs_sender = !outcome.acceptance;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     const auto statement = builder.statement(form, shard_.options(), shard_.edit());
     for (const auto scope : scopes) {
@@ -123,8 +124,17 @@ void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload) {
                                      [this](Result<journal::EntryId> appended) {
                                          if (!appended) return on_appended(fail(std::move(appended.error())));
                                          entries_.push_back(appended.value());
+                                         if (progress_.needs_sender) note_sender(appended.value());
                                          on_appended(ok());
                                      });
+}
+
+void PendingEntries::note_sender(journal::EntryId entry) const {
+    // The next process cannot repeat the write, and the primary may still apply it.
+    keep_write_open();
+    const auto& client = request_.client->identity();
+    shard_.context().senders->add(entry, {client.login(routing::Side::source, Role::primary),
+                                          client.login(routing::Side::target, Role::primary)});
 }
 
 void PendingEntries::append_ranges() {

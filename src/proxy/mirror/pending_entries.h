@@ -59,7 +59,8 @@ class PendingEntries {
     struct Progress {
         Owing state = Owing::no;
         bool are_ranges = false;
-        LegResult primary = {};  ///< as append() got it
+        bool needs_sender = false;  ///< see sync::Senders
+        LegResult primary = {};     ///< as append() got it
         std::size_t appends_in_flight = 0;
         std::size_t intents_in_flight = 0;
     };
@@ -68,6 +69,7 @@ class PendingEntries {
     void append_statement(PendingForm form, const WriteOutcome& outcome);
     void append_ranges();
     void append_payload(routing::ScopeId scope, BytesView payload);
+    void note_sender(journal::EntryId entry) const;
     void on_appended(const Status& status);
     void on_intent(Result<journal::EntryId> appended);
     sync::Effect effect(const WriteOutcome& outcome) const;

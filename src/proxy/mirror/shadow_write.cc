@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/assert.h"
 #include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
@@ -43,8 +44,10 @@ void ShadowWrite::begin() {
     const bool is_old = is_backdated(request_, *shard_.router()) && !INJECT("proxy.trust_old_timestamps");
     if (is_old || is_postdated(request_, Shard::here().clock())) [[unlikely]]
         mirroring = std::max(mirroring, Mirroring::once);
-    if (mirroring == Mirroring::exact) [[likely]]
+    if (mirroring == Mirroring::exact) [[likely]] {
+        state_.follows_primary = !is_authorized() || deletes_copied_rows();
         return;
+    }
     state_.compares_lists = adds_to_lists(request_, nullptr) && (is_old || !overwrites_lists_only());
     if (state_.compares_lists || mirroring == Mirroring::resync) register_list_write();
     if (!conditional_) return;
@@ -52,11 +55,17 @@ void ShadowWrite::begin() {
     if (may_send_effect()) conditional_->date_before_paxos(routing::primary_of(request_.phase));
 }
 
-bool ShadowWrite::follows_primary() const {
+bool ShadowWrite::is_authorized() const {
+    const auto shadow = routing::other(routing::primary_of(request_.phase));
+    return acceptance_of(request_, primary_.result()) || request_.client->identity().login(shadow, Role::shadow) ||
+           INJECT("proxy.shadow_before_acceptance");
+}
+
+bool ShadowWrite::deletes_copied_rows() const {
     // A crash must not leave this write on the source alone. sync::RowMarkers would take its copied rows for expired,
     // and so apply only a part of it to the target.
     return request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary &&
-           request_.traits.mirroring == Mirroring::exact && !INJECT("proxy.delete_on_source_first");
+           !INJECT("proxy.delete_on_source_first");
 }
 
 bool ShadowWrite::overwrites_lists_only() const {
@@ -131,6 +140,7 @@ void ShadowWrite::make_direct_effect() {
 }
 
 void ShadowWrite::send() {
+    ASSERT(is_authorized());
     if (state_.copies_row) [[unlikely]]
         return copy_row();
     const auto side = routing::other(primary_.side());

@@ -44,7 +44,7 @@ class ShadowWrite {
     void on_primary_end(const cql::FrameView* response);
     void send();
     /// Whether an idempotent write goes to the shadow only after the primary has applied it.
-    bool follows_primary() const;
+    bool follows_primary() const { return state_.follows_primary; }
     /// Tells the breaker and the operator how the leg has ended.
     void record_end(const cql::FrameView* frame, const Error* error);
 
@@ -77,6 +77,7 @@ class ShadowWrite {
 
   private:
     struct State {
+        bool follows_primary = false;
         bool compares_lists = false;
         bool copies_row = false;
         bool overlaps_list_write = false;
@@ -86,6 +87,9 @@ class ShadowWrite {
         std::optional<SteadyTime> grace_ended_at;
     };
 
+    /// Whether the shadow may get the write now: as the client's own user, or with an acceptance.
+    bool is_authorized() const;
+    bool deletes_copied_rows() const;
     /// Whether both clusters end up with equal lists if they take the write.
     bool overwrites_lists_only() const;
     void register_list_write();

@@ -5,6 +5,13 @@
 
 namespace penumbra::proxy {
 
+std::optional<sync::Acceptance> acceptance_of(const ClientRequest& request, const LegResult& primary) {
+    if (primary.acceptance) return primary.acceptance;
+    if (request.is_committed()) return request.subrequest->committed;
+    const auto& identity = request.client->identity();
+    return sync::Acceptance::in_advance(identity.login(routing::primary_of(request.phase), Role::primary));
+}
+
 PendingForm pending_form(const ClientRequest& request, const WriteOutcome& outcome) {
     if (request.traits.mirroring != Mirroring::once || INJECT("proxy.replay_twice")) return PendingForm::statement;
     return adds_to_lists(request, outcome.direct_effect) ? PendingForm::lists : PendingForm::rows;

@@ -25,15 +25,19 @@ struct WriteOutcome {
     bool overlaps_list_write = false;  ///< see ListWrites
     const DirectEffect* direct_effect = nullptr;
     const ConditionalWrite* conditional = nullptr;
+    std::optional<sync::Acceptance> acceptance = {};  ///< see acceptance_of()
 
     /// Whether the client can rely on the primary's response. After any other failure, the write may still be applied.
     bool is_decided() const { return primary.outcome == LegOutcome::ok || is_refused_for_good; }
 };
 
+/// Whether Penumbra's own user may apply the write, given what the primary has responded so far.
+std::optional<sync::Acceptance> acceptance_of(const ClientRequest& request, const LegResult& primary);
+
 /// The form in which the journal stores a pending write.
 enum class PendingForm : std::uint8_t {
     statement,  ///< it is replayed to the shadow
-    for_both,   ///< it is replayed to both clusters
+    for_both,   ///< it is replayed to both clusters; without an acceptance the primary gets it as the client
     lists,      ///< it is replayed without the elements that it adds to lists
     rows,       ///< its rows are resynced
 };

@@ -46,14 +46,15 @@ CollectionEffectPtr collection_effect(const cql::Statement& statement, const cql
     return effect;
 }
 
-bool append_collection_effect(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out) {
+bool append_collection_effect(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                              std::int64_t timestamp, Bytes& out) {
     boost::container::small_vector<cql::CellView, 8> cells;
     for (const auto& source : part.collection_effect->values) {
         const auto value = source.in(values);
         if (!value) return false;
         cells.emplace_back(*value);
     }
-    return append_row_statement(part, values, part.collection_effect->text, cells, timestamp, out);
+    return append_row_statement(accepted, part, values, part.collection_effect->text, cells, timestamp, out);
 }
 
 bool writes_collection_with_ttl(const cql::Statement& statement, const cql::Table& table) {

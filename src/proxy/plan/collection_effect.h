@@ -1,6 +1,7 @@
 #pragma once
 
 #include "proxy/plan/plan.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::proxy {
 
@@ -10,7 +11,8 @@ CollectionEffectPtr collection_effect(const cql::Statement& statement, const cql
                                       const ValueFinder& finder);
 
 /// Appends the journal record of PlanPart::collection_effect. Returns false if the request lacks a value.
-bool append_collection_effect(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out);
+bool append_collection_effect(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                              std::int64_t timestamp, Bytes& out);
 
 /// Whether the statement writes a non-frozen collection or UDT with an explicit TTL.
 bool writes_collection_with_ttl(const cql::Statement& statement, const cql::Table& table);

@@ -34,7 +34,8 @@ KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, 
     return made;
 }
 
-bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out) {
+bool append_key_only_row(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                         std::int64_t timestamp, Bytes& out) {
     boost::container::small_vector<cql::CellView, 8> cells;
     const auto bind = [&](const ValueSource& source) {
         const auto value = source.in(values);
@@ -43,13 +44,14 @@ bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, st
     };
     const bool binds_row = std::ranges::all_of(part.key, bind) && std::ranges::all_of(part.clustering, bind);
     if (!binds_row || (part.key_only->ttl && !bind(*part.key_only->ttl))) return false;
-    return append_row_statement(part, values, part.key_only->text, cells, timestamp, out);
+    return append_row_statement(accepted, part, values, part.key_only->text, cells, timestamp, out);
 }
 
-bool append_row_statement(const PlanPart& part, const cql::ValuesView& values, std::string_view text,
-                          std::span<const cql::CellView> cells, std::int64_t timestamp, Bytes& out) {
+bool append_row_statement(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                          std::string_view text, std::span<const cql::CellView> cells, std::int64_t timestamp,
+                          Bytes& out) {
     const auto before = out.size();
-    sync::OwedStatementWriter writer(out, {}, sync::AddsToLists::no);
+    sync::OwedStatementWriter writer(out, accepted, {}, sync::AddsToLists::no);
     writer.close_prepared();
     writer.begin_row(part.keyspace, part.table);
     if (!append_partition_key(part, values, out)) {

@@ -22,7 +22,8 @@ KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, 
 
 /// Appends what the shadow is owed for such a part: the same row without the condition, at `timestamp`. False, and
 /// nothing appended: the request does not bind all of it.
-bool append_key_only_row(const PlanPart& part, const cql::ValuesView& values, std::int64_t timestamp, Bytes& out);
+bool append_key_only_row(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                         std::int64_t timestamp, Bytes& out);
 
 /// The order to resync such a row, with its end: where it is not known whether the condition held, and where the
 /// shadow's row ended a moment before the primary's. Nothing: the row has none, or the request does not bind it.
@@ -30,7 +31,8 @@ std::optional<sync::OwedResync> key_only_order(const PlanPart& part, const cql::
                                                std::optional<cql::Consistency> first_read, std::int64_t now_seconds);
 
 /// Appends the journal record of `text` with `cells`, a statement about the row of `part`.
-bool append_row_statement(const PlanPart& part, const cql::ValuesView& values, std::string_view text,
-                          std::span<const cql::CellView> cells, std::int64_t timestamp, Bytes& out);
+bool append_row_statement(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
+                          std::string_view text, std::span<const cql::CellView> cells, std::int64_t timestamp,
+                          Bytes& out);
 
 }  // namespace penumbra::proxy

@@ -89,7 +89,7 @@ struct ClientRequest {
     bool may_write_to(const sync::Place& place, Bytes& scratch) const;
     bool has_cursor() const { return parameters.paging_state && !parameters.paging_state->bytes().empty(); }
     /// Whether it is a part of a logged batch that the replay completes on both clusters.
-    bool is_committed() const { return subrequest && subrequest->is_committed; }
+    bool is_committed() const { return subrequest && subrequest->committed; }
     /// The keyspace that a backend connection must be in. Empty if any will do.
     std::string_view required_keyspace() const {
         return traits.needs_keyspace ? std::string_view(keyspace) : std::string_view();

@@ -30,6 +30,7 @@ void Leg::adopt(const LegResult& result) {
     side_ = result.side;
     state_.outcome = result.outcome;
     state_.ended_there = result.ended_there;
+    state_.acceptance = result.acceptance;
 }
 
 void Leg::send_next(const Endpoint* node) {
@@ -186,6 +187,7 @@ void Leg::end(LegOutcome how, const cql::FrameView* frame, const Error* error) {
     // A refusal without a response never left the proxy, so it does not measure the cluster.
     if (frame || how != LegOutcome::refused) record_time();
     if (role_ == Role::primary) {
+        state_.acceptance = frame ? sync::Acceptance::of(*frame) : std::nullopt;
         listener_.on_primary_end(frame, error);
     } else {
         listener_.on_shadow_end(frame, error);

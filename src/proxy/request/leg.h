@@ -51,7 +51,7 @@ class Leg final : public cluster::Request {
 
     routing::Side side() const { return side_; }
     LegOutcome outcome() const { return state_.outcome; }
-    LegResult result() const { return {side_, state_.outcome, state_.ended_there}; }
+    LegResult result() const { return {side_, state_.outcome, state_.ended_there, state_.acceptance}; }
     bool is_in_flight() const { return state_.outcome == LegOutcome::pending; }
     bool is_ok() const { return state_.outcome == LegOutcome::ok; }
     /// For a leg that has failed.
@@ -70,6 +70,7 @@ class Leg final : public cluster::Request {
         LegOutcome outcome = LegOutcome::unused;
         bool ended_there = false;  ///< see LegResult
         bool is_text_refused = false;
+        std::optional<sync::Acceptance> acceptance;
         int retries = 0;
         PreparedPtr preparing;  ///< not null while a PREPARE is in flight
         PreparedPtr stale;

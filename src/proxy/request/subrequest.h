@@ -6,6 +6,7 @@
 
 #include "proxy/request/merge_rule.h"
 #include "runtime/async.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::proxy {
 
@@ -14,6 +15,7 @@ struct LegResult {
     routing::Side side = routing::Side::source;
     LegOutcome outcome = LegOutcome::unused;
     bool ended_there = false;  ///< the outcome is unknown, but the cluster has stopped working on it
+    std::optional<sync::Acceptance> acceptance = {};  ///< set with a primary's success
 };
 
 /// One part of a split request, which an Exchange runs with the client's login. The split request holds the gates and
@@ -25,8 +27,8 @@ struct Subrequest {  // NOLINT(bugprone-exception-escape): moving a small_vector
     std::optional<LegResult> sent = {};
     /// The shadow gets the rows by a resync, and not by this statement.
     bool by_resync = false;
-    /// The batch log applies this write even if its primary refuses it now.
-    bool is_committed = false;
+    /// Set if the batch log applies this write even if its primary fails now.
+    std::optional<sync::Acceptance> committed = {};
     std::string keyspace = {};
     std::optional<std::int64_t> timestamp = {};
 

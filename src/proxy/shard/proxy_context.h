@@ -29,6 +29,7 @@
 #include "sync/jobs/write_samples.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/pending/late_writes.h"
+#include "sync/pending/senders.h"
 
 namespace penumbra::sync {
 class RangeOrders;
@@ -49,6 +50,7 @@ struct ProxyContext {
     TlsContextPtr tls;                           ///< of the listener; null: clients speak in clear
     std::shared_ptr<ClientFiles> client_files;   ///< null: clients may take every descriptor
     std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
+    std::shared_ptr<sync::Senders> senders = std::make_shared<sync::Senders>();
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
     std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();
     LoginVerifiers* login_verifiers = nullptr;

@@ -8,6 +8,7 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/shard/shard_services.h"
 #include "proxy/split/write_parts.h"
+#include "proxy/split/write_permissions.h"
 
 namespace penumbra::proxy {
 
@@ -15,11 +16,7 @@ using routing::Side;
 
 namespace {
 
-Result<Bytes> batch_record(const SplitRequest& request, const WriteParts& parts) {
-    if (!parts.is_repeatable())
-        return fail(Errc::unsupported,
-                    "a logged batch cannot be atomic if it calls a user function, has a time without a zone, computes "
-                    "a list, or changes a list by index or by value. Use an UNLOGGED batch");
+Bytes batch_record(const SplitRequest& request, const WriteParts& parts, sync::Acceptance accepted) {
     std::vector<sync::OwedResync> partitions;  // or tables, where the statement does not name one
     for (const auto& piece : request.pieces) {
         for (const auto& part : piece.plan->parts) {
@@ -32,14 +29,13 @@ Result<Bytes> batch_record(const SplitRequest& request, const WriteParts& parts)
     const auto for_source = parts.frame_for(Side::source, list_writes);
     const auto for_target = parts.frame_for(Side::target, list_writes);
     Bytes record;
-    sync::encode_owed_batch(partitions, for_source, for_target, list_writes, record);
+    sync::encode_owed_batch(accepted, partitions, for_source, for_target, list_writes, record);
     return record;
 }
 
 /// The entry belongs to the default scope, which no change of phase forgets.
-Task<Result<journal::EntryId>> log_batch(SplitRequest* request, const WriteParts* parts) {
-    auto encoded = batch_record(*request, *parts);
-    CO_TRY(const auto record, std::move(encoded));
+Task<Result<journal::EntryId>> log_batch(SplitRequest* request, const WriteParts* parts, sync::Acceptance accepted) {
+    const auto record = batch_record(*request, *parts, accepted);
     const OneShot<Result<journal::EntryId>> durable;
     request->shard.context().journal->append(
         static_cast<std::uint8_t>(Side::target), routing::kDefaultScope.value(), record,
@@ -79,19 +75,19 @@ bool has_condition(const SplitRequest& request) {
 
 /// Returns the first error response.
 Task<std::optional<Bytes>> send_parts(SplitRequest* request, const WriteParts* parts, LegResult whole,
-                                      bool is_committed) {
+                                      std::optional<sync::Acceptance> committed) {
     std::vector<SubrequestPtr> running;
     for (const auto& part : parts->parts()) {
         const bool is_shadowed = routing::is_shadowed(part.route.phase);
         if (!is_shadowed && routing::primary_of(part.route.phase) == whole.side) continue;
         // Without a batch log, a replay of this part could apply it without the rest of its logged batch.
-        const bool must_not_replay = parts->is_logged() && !is_committed && whole.outcome != LegOutcome::ok;
+        const bool must_not_replay = parts->is_logged() && !committed && whole.outcome != LegOutcome::ok;
         running.push_back(
             request->start({.frame = parts->frame_of(part),
                             .route = part.route,
                             .sent = is_shadowed && !part.bypasses_source ? std::optional(whole) : std::nullopt,
                             .by_resync = part.by_resync || must_not_replay || has_condition(*request),
-                            .is_committed = is_committed}));
+                            .committed = committed}));
     }
     std::optional<Bytes> failure;
     for (const auto& part : running) {
@@ -121,6 +117,24 @@ Status check_replay_time(const SplitRequest& request) {
     return ok();
 }
 
+Status check_atomic(const SplitRequest& request, const WriteParts& parts) {
+    TRY(check_replay_time(request));
+    if (parts.is_repeatable()) return ok();
+    return fail(Errc::unsupported,
+                "a logged batch cannot be atomic if it calls a user function, has a time without a zone, computes a "
+                "list, or changes a list by index or by value. Use an UNLOGGED batch");
+}
+
+/// The clusters that have to accept the write in advance. The replay of a journalled batch has Penumbra's own user.
+/// Without the journal, the source still must not apply its part of a write that the target forbids.
+std::vector<Side> clusters_to_ask(const WriteParts& parts, bool is_journalled) {
+    std::vector<Side> sides;
+    if (is_journalled && parts.is_primary(Side::source)) sides.push_back(Side::source);
+    if (parts.is_primary(Side::target) && (is_journalled || parts.is_primary(Side::source)))
+        sides.push_back(Side::target);
+    return sides;
+}
+
 Status check_two_primaries(const SplitRequest& request) {
     if (has_condition(request))
         return fail(Errc::unsupported,
@@ -140,10 +154,18 @@ Task<SplitResponse> split_write(SplitRequest* request) {
     if (ready && has_two_primaries) ready = check_two_primaries(*request);
 
     const bool requires_log = has_two_primaries && parts.is_logged();
-    if (ready && requires_log) ready = check_replay_time(*request);
+    if (ready && requires_log) ready = check_atomic(*request, parts);
+    const bool wants_log =
+        requires_log || (request->shard.options().durability == Durability::intent && parts.is_repeatable());
+    std::optional<sync::Acceptance> accepted;
+    if (const auto asked = clusters_to_ask(parts, wants_log); ready && !asked.empty()) {
+        auto verdict = co_await ask_for_permission(request, &parts, asked);
+        if (auto* refusal = std::get_if<Bytes>(&verdict)) co_return SplitResponse{std::move(*refusal)};
+        accepted = std::get<sync::Acceptance>(verdict);
+    }
     std::optional<journal::EntryId> logged;
-    if (ready && (requires_log || request->shard.options().durability == Durability::intent)) {
-        auto entry = co_await log_batch(request, &parts);
+    if (accepted && wants_log) {
+        auto entry = co_await log_batch(request, &parts, *accepted);
         if (entry) {
             logged = entry.value();
         } else if (requires_log) {
@@ -168,7 +190,7 @@ Task<SplitResponse> split_write(SplitRequest* request) {
     bool is_final = outcome != LegOutcome::unknown;
     if (!is_final ||
         (outcome == LegOutcome::ok && !changed_nothing(cql::view_frame(response, cql::Direction::response).value()))) {
-        auto failure = co_await send_parts(request, &parts, whole->primary, logged.has_value());
+        auto failure = co_await send_parts(request, &parts, whole->primary, logged ? accepted : std::nullopt);
         if (failure && is_final) {
             response = partial_failure(*request, parts, std::move(*failure));
             is_final = false;

@@ -123,6 +123,7 @@ WritePart& WriteParts::add_to(const Routed& route, const Child& child, const std
                             on_source->table(child.plan.keyspace, child.plan.table) == nullptr;
     const auto& schema = request_.pieces.front().plan->router->schema();
     const auto* table = schema ? schema->table(child.plan.keyspace, child.plan.table) : nullptr;
+    if (table) part.tables.insert(table);
     auto guard =
         is_repeatable_ && table ? guard_lists(child.statement, *table, child.binder, edits, storage_) : std::nullopt;
     is_repeatable_ = guard.has_value();
@@ -131,7 +132,7 @@ WritePart& WriteParts::add_to(const Routed& route, const Child& child, const std
     return part;
 }
 
-Task<Result<Tenants>> WriteParts::select(Side side, cql::BoundText query) {
+Task<Result<Tenants>> WriteParts::select(Side side, cluster::LoginPtr login, cql::BoundText query) {
     std::vector<cql::Cell> values;
     values.reserve(query.values.size());
     for (const auto& value : query.values)
@@ -139,7 +140,8 @@ Task<Result<Tenants>> WriteParts::select(Side side, cql::BoundText query) {
     cluster::QueryOptions options;
     options.by = request_.by;
     options.datacenter = request_.client->datacenter(side);
-    auto read = co_await request_.shard.session(side).execute(std::move(query.text), std::move(values), options);
+    const auto session = request_.shard.context().cluster(side).session(std::move(login));
+    auto read = co_await session->execute(std::move(query.text), std::move(values), options);
     CO_TRY(const auto rows, std::move(read));
     Tenants tenants;
     for (std::size_t row = 0; row < rows.size(); ++row)
@@ -160,9 +162,11 @@ Task<std::optional<Tenants>> WriteParts::evaluate_tenants(const Child* child) {
         auto query = child->binder.bind(term.range);
         query.text =
             fmt::format("SELECT ({})({}) FROM system.local WHERE key = 'local'", cql::to_cql(*column.type), query.text);
-        auto value = co_await select(Side::source, query);
+        // The expression may call a function, which requires the client's permission.
+        const auto& client = request_.client->identity();
+        auto value = co_await select(Side::source, client.login(Side::source, Role::primary), query);
         // Servers differ in what they can select. ScyllaDB before 5.4 selects no constants.
-        if (!value) value = co_await select(Side::target, query);
+        if (!value) value = co_await select(Side::target, client.login(Side::target, Role::primary), query);
         if (!value || value.value().size() != 1) co_return std::nullopt;  // the caller refuses or resyncs
         tenants.push_back(value.value().front());
     }
@@ -180,7 +184,8 @@ Task<Result<std::optional<Tenants>>> WriteParts::read_tenants(const Child* child
     Tenants tenants;
     for (const auto side : routing::kSides) {
         if (std::ranges::count(routes.phases(), side, routing::primary_of) == 0) continue;
-        auto read = co_await select(side, query);
+        // A client that may only write has no SELECT. The result only routes its write.
+        auto read = co_await select(side, nullptr, query);
         CO_TRY(const auto found, std::move(read));
         std::ranges::copy_if(found, std::back_inserter(tenants), [&](BytesView tenant) {
             return !tenant.empty() && routing::primary_of(routes.of_tenant(tenant).phase) == side;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 #include <vector>
 
 #include "proxy/plan/binder.h"
@@ -14,7 +15,8 @@ namespace penumbra::proxy {
 struct WritePart {  // NOLINT(bugprone-exception-escape): moving a small_vector does not allocate
     Routed route;
     std::vector<cql::BoundText> statements = {};
-    std::vector<ListGuard> guards = {};  ///< one for each statement, if the request is repeatable
+    std::vector<ListGuard> guards = {};       ///< one for each statement, if the request is repeatable
+    std::set<const cql::Table*> tables = {};  ///< in the schema of the request's router
     /// The tenant of a statement is unknown, so the shadow must not receive that statement.
     bool by_resync = false;
     /// The source lacks a table of this part, whose primary is the target.
@@ -57,7 +59,8 @@ class WriteParts {
     Task<std::optional<Tenants>> evaluate_tenants(const Child* child);
     /// Reads the tenants of the rows, in a table whose partition key lacks the tenant column.
     Task<Result<std::optional<Tenants>>> read_tenants(const Child* child);
-    Task<Result<Tenants>> select(routing::Side side, cql::BoundText query);
+    /// A null `login` is Penumbra's own user.
+    Task<Result<Tenants>> select(routing::Side side, cluster::LoginPtr login, cql::BoundText query);
     Bytes encode(const std::vector<cql::BoundText>& statements) const;
 
     SplitRequest& request_;

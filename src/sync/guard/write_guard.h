@@ -15,6 +15,7 @@
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::routing {
 class Router;
@@ -98,8 +99,10 @@ class WriteGuard {
     Result<WritePermit> permit(const WritePurpose& purpose, const WrittenRow& row) const {
         return permit(purpose, std::span(&row, 1));
     }
-    /// A client's own journalled write may go to either cluster, also if its rows are closed.
-    WritePermit permit_client_write() const { return {}; }
+    /// A client's journalled write may go to either cluster, also if its rows are closed.
+    WritePermit permit_client_write(Acceptance /*accepted*/) const { return {}; }
+    /// For a session with the login of the write's sender. The cluster checks that user's permissions.
+    WritePermit permit_retry(const cluster::Login& /*sender*/) const { return {}; }
 
     /// The shadowed scopes that may own the row, each with its shadow.
     std::vector<std::pair<routing::ScopeId, routing::Side>> shadows_of(const WrittenRow& row) const;

@@ -106,6 +106,8 @@ Result<std::optional<Effect>> decode_effect(BytesView payload) {
     if (state > static_cast<std::uint8_t>(Effect::State::reversed))
         return fail(Errc::malformed, "an effect has an unknown state");
     Effect effect{static_cast<Effect::State>(state)};
+    if (effect.state != Effect::State::delivered && effect.state != Effect::State::reversed)
+        effect.acceptance = StoredAcceptance::read();
     TRY(effect.sequence, in.i64());
 
     TRY(const auto count, in.u32());

@@ -35,6 +35,8 @@ struct Effect {
     std::int64_t sequence = 0;  ///< see next_effect_sequence()
 
     std::vector<EffectWrite> writes = {};
+    /// Set by decode_effect() if the primary had applied the write, which is so for all writes that have a frame.
+    std::optional<Acceptance> acceptance = {};
 };
 
 /// The wall clock in microseconds, strictly increasing within the process. Any thread.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "sync/pending/payload.h"
 
@@ -19,11 +20,12 @@ namespace penumbra::sync {
 //   7 resync of a row: u16 consistency as in 4 or 0, keyspace, table, partition key, columns
 //   8 statement: as 3, with the columns after each partition key
 //   9 statement that adds to lists: as 8
-//  10 statement for both clusters: as 8
+//  10 statement for both clusters, without an acceptance: as 8
 //  11 resync of a row that may end: as 7, with i64 seconds since 1970 at its end; its columns may be none
 //  12 logged batch over both clusters: the frame for the source as a run, u32 count, count * (u8 for the source,
-//     probes as columns, frame as a run), then as 10 with its kind
+//     probes as columns, frame as a run), then as 10 or 14 with its kind
 //  13 any of these as a run, then its effect (effect.cc)
+//  14 statement for both clusters, with an acceptance: as 8
 // Columns are those of a clustering key: u16 count, count * value.
 // A string or byte run is a u32 length and its bytes. The frame is last and without a length: what is long is copied
 // once.
@@ -44,7 +46,12 @@ enum class Kind : std::uint8_t {
     ending_row_resync = 11,
     logged_batch = 12,
     with_effect = kPayloadWithEffect,
+    accepted_for_both = 14,
 };
+
+bool is_for_both(Kind kind) {
+    return kind == Kind::statement_for_both || kind == Kind::accepted_for_both;
+}
 
 void write_columns(Writer& out, std::span<const BytesView> columns) {
     out.u16(static_cast<std::uint16_t>(columns.size()));
@@ -87,9 +94,10 @@ Result<Owed> decode_statement(Reader& in, Kind kind) {
         TRY(prepared.keyspace, read_text(in));
         owed.prepared.push_back(std::move(prepared));
     }
-    const bool of_rows =
-        kind == Kind::statement_of_rows || kind == Kind::adds_to_lists_of_rows || kind == Kind::statement_for_both;
-    owed.for_both = kind == Kind::statement_for_both;
+    const bool of_rows = kind == Kind::statement_of_rows || kind == Kind::adds_to_lists_of_rows || is_for_both(kind);
+    owed.for_both = is_for_both(kind);
+    // Every release has written the other kinds only after the primary's acknowledgement.
+    if (kind != Kind::statement_for_both) owed.acceptance = StoredAcceptance::read();
     owed.adds_to_lists = kind == Kind::adds_to_lists || kind == Kind::adds_to_lists_of_rows;
     if (kind != Kind::statement_alone) {
         TRY(const auto rows, in.u16());
@@ -121,9 +129,9 @@ Result<Owed> decode_logged_batch(Reader& in) {
         list_writes.push_back({is_for_source != 0, std::move(probes), copy_of(frame)});
     }
     TRY(const auto inner, in.u8());
-    if (source_frame.empty() || static_cast<Kind>(inner) != Kind::statement_for_both)
+    if (source_frame.empty() || !is_for_both(static_cast<Kind>(inner)))
         return fail(Errc::malformed, "a logged batch lacks a frame");
-    TRY(auto owed, decode_statement(in, Kind::statement_for_both));
+    TRY(auto owed, decode_statement(in, static_cast<Kind>(inner)));
     std::get<OwedStatement>(owed).source_frame = copy_of(source_frame);
     std::get<OwedStatement>(owed).list_writes = std::move(list_writes);
     return owed;
@@ -232,10 +240,10 @@ void encode_owed_resync(const OwedResync& order, Bytes& out) {
     out.insert(out.end(), order.partition_key.begin(), order.partition_key.end());
 }
 
-void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPreparedView>& prepared,
-                           const std::vector<OwedResync>& rows, BytesView frame, Bytes& out, AddsToLists adds_to_lists,
-                           ForBoth for_both) {
-    OwedStatementWriter writer(out, keyspace, adds_to_lists, for_both);
+void encode_owed_statement(std::optional<Acceptance> acceptance, std::string_view keyspace,
+                           const std::vector<OwedPreparedView>& prepared, const std::vector<OwedResync>& rows,
+                           BytesView frame, Bytes& out, AddsToLists adds_to_lists, ForBoth for_both) {
+    OwedStatementWriter writer(out, acceptance, keyspace, adds_to_lists, for_both);
     for (const auto& one : prepared) writer.add_prepared(one);
     writer.close_prepared();
     for (const auto& row : rows) {
@@ -247,8 +255,8 @@ void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPrep
     out.insert(out.end(), frame.begin(), frame.end());
 }
 
-void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_frame, BytesView target_frame,
-                       const std::vector<GuardedWrite>& list_writes, Bytes& out) {
+void encode_owed_batch(Acceptance acceptance, const std::vector<OwedResync>& tables, BytesView source_frame,
+                       BytesView target_frame, const std::vector<GuardedWrite>& list_writes, Bytes& out) {
     Writer writer(out);
     writer.u8(static_cast<std::uint8_t>(Kind::logged_batch));
     write_run(writer, source_frame);
@@ -258,16 +266,16 @@ void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_f
         write_columns(writer, views_of(write.probes));
         write_run(writer, BytesView(write.frame));
     }
-    encode_owed_statement({}, {}, tables, target_frame, out, AddsToLists::no, ForBoth::yes);
+    encode_owed_statement(acceptance, {}, {}, tables, target_frame, out, AddsToLists::no, ForBoth::yes);
 }
 
-OwedStatementWriter::OwedStatementWriter(Bytes& out, std::string_view keyspace, AddsToLists adds_to_lists,
-                                         ForBoth for_both)
+OwedStatementWriter::OwedStatementWriter(Bytes& out, std::optional<Acceptance> acceptance, std::string_view keyspace,
+                                         AddsToLists adds_to_lists, ForBoth for_both)
     : out_(out) {
+    ASSERT(acceptance || for_both == ForBoth::yes);
     Writer writer(out);
-    const auto kind = adds_to_lists == AddsToLists::yes ? Kind::adds_to_lists_of_rows
-                      : for_both == ForBoth::yes        ? Kind::statement_for_both
-                                                        : Kind::statement_of_rows;
+    auto kind = adds_to_lists == AddsToLists::yes ? Kind::adds_to_lists_of_rows : Kind::statement_of_rows;
+    if (for_both == ForBoth::yes) kind = acceptance ? Kind::accepted_for_both : Kind::statement_for_both;
     writer.u8(static_cast<std::uint8_t>(kind));
     write_run(writer, keyspace);
     count_at_ = out.size();
@@ -325,6 +333,7 @@ Result<Owed> decode_owed(BytesView payload) {
         case Kind::statement_of_rows:
         case Kind::adds_to_lists_of_rows:
         case Kind::statement_for_both:
+        case Kind::accepted_for_both:
             return decode_statement(in, static_cast<Kind>(kind));
         case Kind::resync:
         case Kind::read_first_resync:

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "cql/protocol/version.h"
+#include "sync/guard/acceptance.h"
 #include "sync/rows/token_range.h"
 
 namespace penumbra::sync {
@@ -63,6 +64,8 @@ struct OwedStatement {
     /// Set for a logged batch with rows of both primaries. The source gets this first, and the target gets `frame`.
     Bytes source_frame = {};
     std::vector<GuardedWrite> list_writes = {};  ///< add the list elements that those two frames omit
+    /// Empty only with `for_both`. The write can then be sent only as its sender: see Senders.
+    std::optional<Acceptance> acceptance = {};
 };
 
 using Owed = std::variant<OwedStatement, OwedResync>;
@@ -91,8 +94,9 @@ enum class AddsToLists : std::uint8_t { no, yes };
 enum class ForBoth : std::uint8_t { no, yes };
 class OwedStatementWriter {
   public:
-    OwedStatementWriter(Bytes& out, std::string_view keyspace, AddsToLists adds_to_lists,
-                        ForBoth for_both = ForBoth::no);
+    /// Only a statement for both clusters may lack the acceptance.
+    OwedStatementWriter(Bytes& out, std::optional<Acceptance> acceptance, std::string_view keyspace,
+                        AddsToLists adds_to_lists, ForBoth for_both = ForBoth::no);
     void add_prepared(const OwedPreparedView& prepared);
     void close_prepared();
     /// The caller appends the partition key to `out` in between. `clustering`: all of these columns, or none for the
@@ -108,11 +112,12 @@ class OwedStatementWriter {
     std::size_t row_at_ = 0, key_at_ = 0;
     std::size_t previous_at_ = 0;  // 0: this row is the first
 };
-void encode_owed_statement(std::string_view keyspace, const std::vector<OwedPreparedView>& prepared,
-                           const std::vector<OwedResync>& rows, BytesView frame, Bytes& out,
-                           AddsToLists adds_to_lists = AddsToLists::no, ForBoth for_both = ForBoth::no);
-void encode_owed_batch(const std::vector<OwedResync>& tables, BytesView source_frame, BytesView target_frame,
-                       const std::vector<GuardedWrite>& list_writes, Bytes& out);
+void encode_owed_statement(std::optional<Acceptance> acceptance, std::string_view keyspace,
+                           const std::vector<OwedPreparedView>& prepared, const std::vector<OwedResync>& rows,
+                           BytesView frame, Bytes& out, AddsToLists adds_to_lists = AddsToLists::no,
+                           ForBoth for_both = ForBoth::no);
+void encode_owed_batch(Acceptance acceptance, const std::vector<OwedResync>& tables, BytesView source_frame,
+                       BytesView target_frame, const std::vector<GuardedWrite>& list_writes, Bytes& out);
 /// Ignores an Effect.
 Result<Owed> decode_owed(BytesView payload);
 /// True for what encode_owed_resync() writes.

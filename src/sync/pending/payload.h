@@ -5,8 +5,15 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::sync {
+
+/// Only for the decoders of the payloads that are written with an Acceptance.
+class StoredAcceptance {
+  public:
+    static Acceptance read() { return {}; }
+};
 
 /// A run in a journal payload is a u32 length and that many bytes.
 inline void write_run(Writer& out, BytesView bytes) {

@@ -8,7 +8,6 @@
 
 #include "base/redact.h"
 #include "sync/io/requester.h"
-#include "sync/replay/send_pending.h"
 
 namespace penumbra::sync {
 
@@ -45,7 +44,9 @@ class Promoter::Pass {
     Task<Status> apply_deltas(const std::pair<const OwedResync, Deltas>* partition);
     Task<Status> apply_write(const Effect* effect, const EffectWrite* write);
     Task<Status> reverse(const OwedResync* row);
-    Task<Status> send(const OwedStatement* statement, std::int64_t written_at, EffectWrite::Kind kind);
+    /// `entry` tells the sender of a statement that has no acceptance.
+    Task<Status> send(const OwedStatement* statement, std::int64_t written_at, EffectWrite::Kind kind,
+                      journal::EntryId entry = {});
     Task<Status> list(const Owed* write, std::int64_t written_at, std::string reason);
     std::string doubt_of(const Effect& effect, const EffectWrite& write) const;
     std::string age_doubt(const std::vector<OwedResync>& rows, std::int64_t written_at) const;
@@ -160,6 +161,7 @@ Task<Status> Promoter::Pass::apply_entry(const journal::EntryInfo* entry) {
                 [durable](Result<journal::EntryId> id) { durable.set(std::move(id)); },
                 journal::Journal::Stays::until_settled, entry->appended_at);
             const auto moved = co_await durable;
+            if (moved) with_.retries.senders->move(entry->id, moved.value());
             if (moved) with_.journal.release(moved.value());
             if (!moved) reversed_.insert(rows.begin(), rows.end());
         }
@@ -173,7 +175,7 @@ Task<Status> Promoter::Pass::apply_entry(const journal::EntryInfo* entry) {
 }
 
 Task<Status> Promoter::Pass::apply_statement(const journal::EntryInfo* entry, const OwedStatement* statement) {
-    auto done = co_await send(statement, entry->appended_at, EffectWrite::Kind::idempotent);
+    auto done = co_await send(statement, entry->appended_at, EffectWrite::Kind::idempotent, entry->id);
     if (!done && done.error().code != Errc::cancelled) {
         if (statement->for_both) co_return ok();  // not acknowledged
         with_.journal.set_aside(entry->id, to_string(done.error()));
@@ -236,7 +238,7 @@ Task<Status> Promoter::Pass::apply_write(const Effect* effect, const EffectWrite
     auto verdict = write->kind == EffectWrite::Kind::idempotent ? missing : coverage_.of(*write, effect->sequence);
     if (verdict == missing && write->kind != EffectWrite::Kind::idempotent && effect->state == Effect::State::in_doubt)
         verdict = in_doubt;
-    OwedStatement whole{.rows = {write->row}, .frame = write->frame};
+    OwedStatement whole{.rows = {write->row}, .frame = write->frame, .acceptance = effect->acceptance};
     std::string doubt;
     bool is_applied = false;
     if (effect->state == Effect::State::delivered) {
@@ -253,7 +255,7 @@ Task<Status> Promoter::Pass::apply_write(const Effect* effect, const EffectWrite
         doubt = "not sent again: the new primary may have it already";
     }
     if (!is_applied && !write->without_lists.empty()) {
-        const OwedStatement rest{.frame = write->without_lists};
+        const OwedStatement rest{.frame = write->without_lists, .acceptance = effect->acceptance};
         const auto sent = co_await send(&rest, effect->sequence, EffectWrite::Kind::idempotent);
         if (!sent && doubt.empty()) doubt = "the new primary did not confirm it: " + sent.error().what;
     }
@@ -264,22 +266,23 @@ Task<Status> Promoter::Pass::apply_write(const Effect* effect, const EffectWrite
     co_return done;
 }
 
-Task<Status> Promoter::Pass::send(const OwedStatement* statement, std::int64_t written_at, EffectWrite::Kind kind) {
+Task<Status> Promoter::Pass::send(const OwedStatement* statement, std::int64_t written_at, EffectWrite::Kind kind,
+                                  journal::EntryId entry) {
     constexpr Nanos kTimeout = Seconds(5);
     constexpr int kMaxFailures = 5;
     const auto counted = kind == EffectWrite::Kind::counter ? cql::WriteKind::counter : cql::WriteKind::plain;
-    const AskPermit ask = [this] { return with_.guard->permit_client_write(); };
+    const ClientRetries::Write write{entry, statement, written_at, kTimeout, &visible_until_};
     int failures = 0;
     while (is_wanted_()) {
         co_await in_flight_.take(1);
-        auto sent = co_await send_pending(&session_, &ask, statement, written_at, kTimeout, &visible_until_);
+        const auto sent = co_await with_.retries.send(with_.guard.get(), &session_, primary_, write);
         in_flight_.give(1);
-        if (sent) co_return sent;
+        if (sent) co_return ok();
         const auto& error = sent.error();
         const bool is_unsent = error.code == Errc::unavailable || surely_not_done(error, counted, session_);
         if (!is_unsent) {
-            if (classify(error) != Failure::passing || kind != EffectWrite::Kind::idempotent) co_return sent;
-            if (error.code == Errc::server && !is_late(error) && ++failures == kMaxFailures) co_return sent;
+            if (classify(error) != Failure::passing || kind != EffectWrite::Kind::idempotent) co_return fail(error);
+            if (error.code == Errc::server && !is_late(error) && ++failures == kMaxFailures) co_return fail(error);
         }
         co_await sleep(Millis(100));
     }

@@ -9,6 +9,7 @@
 #include "sync/pending/at_risk_log.h"
 #include "sync/pending/coverage.h"
 #include "sync/pending/range_orders.h"
+#include "sync/replay/client_retries.h"
 
 namespace penumbra::sync {
 
@@ -36,6 +37,7 @@ class Promoter {
         std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>();
         /// See ReplayOptions::was_emptied_since. May be empty.
         std::function<bool(const std::string&, const std::string&, std::int64_t)> was_emptied_since = {};
+        ClientRetries retries = {};
     };
 
     explicit Promoter(Dependencies dependencies) : with_(std::move(dependencies)) {}

@@ -469,6 +469,7 @@ Task<Outcome> Replayer::State::run(const Job* job) {
             const auto outcome = co_await send_to_both(job, statement);
             // A restart must not offer it again: the primary's table may have been emptied by then.
             if (outcome == Outcome::settled) journal.discard(job->entries.front());
+            if (outcome == Outcome::settled) options.retries.senders->remove(job->entries.front());
             co_return outcome;
         }
         if (is_overtaken(*statement, job->appended_at) && !is_for_primary(*job)) {
@@ -476,7 +477,7 @@ Task<Outcome> Replayer::State::run(const Job* job) {
             co_return outcome;
         }
         std::int64_t visible_until = 0;
-        auto sent = co_await send(&owed, statement, job->appended_at, &visible_until);
+        auto sent = co_await send(job, &owed, statement, &visible_until);
         const bool is_visible = sent && visible_until != 0;
         const auto outcome = co_await after_sending(job, statement, std::move(sent));
         if (is_visible && outcome == Outcome::settled) keep_until_expired(*job, visible_until);
@@ -554,7 +555,7 @@ Task<Outcome> Replayer::State::replace_by_resync(const Job* job, const OwedState
 }
 
 Task<Status> Replayer::State::append_list_resyncs(const OwedStatement* batch, ListResyncs* orders) {
-    if (orders->has_value() || INJECT("sync.trust_batch_lists")) co_return ok();
+    if (orders->has_value()) co_return ok();
     auto& entries = orders->emplace();
     for (const auto& rows : batch->rows) {
         Bytes payload;
@@ -581,14 +582,33 @@ Task<Status> Replayer::State::send_guarded(const Job* job, const GuardedWrite* w
         CO_TRY(const auto rows, std::move(decoded));
         if (!rows.empty()) co_return ok();
     }
-    auto appended = co_await append_list_resyncs(&std::get<OwedStatement>(job->work), orders);
-    CO_TRY(std::move(appended));
-    const OwedStatement statement{.frame = write->frame};
-    auto sent = co_await send(to, &statement, job->appended_at);
-    co_return sent;
+    const auto& batch = std::get<OwedStatement>(job->work);
+    if (!INJECT("sync.trust_batch_lists")) {
+        auto appended = co_await append_list_resyncs(&batch, orders);
+        CO_TRY(std::move(appended));
+    }
+    const OwedStatement statement{.frame = write->frame, .acceptance = batch.acceptance};
+    auto sent = co_await send(job, to, &statement);
+    CO_TRY(std::move(sent));
+    co_return ok();
+}
+
+Task<Outcome> Replayer::State::resync_batch(const Job* job, const OwedStatement* batch) {
+    ListResyncs orders;
+    const auto appended = co_await append_list_resyncs(batch, &orders);
+    for (const auto entry : orders.value_or(std::vector<journal::EntryId>())) journal.release(entry);
+    if (!appended) co_return judge(*job, appended.error());
+    log.warn("a logged batch of an earlier release is not completed, because its sender's permissions are unknown",
+             {kv("entry", job->entries.front())});
+    journal.discard(job->entries.front());
+    co_return Outcome::settled;
 }
 
 Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* batch) {
+    if (!batch->acceptance) {
+        const auto outcome = co_await resync_batch(job, batch);
+        co_return outcome;
+    }
     if (outlives_tombstones(*batch, job->appended_at, Nanos(0))) {
         put_aside(job->entries.front(),
                   "the logged batch is older than gc_grace_seconds, so a replay could restore deleted data");
@@ -606,7 +626,7 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
     if (!batch->list_writes.empty() && options.late != nullptr &&
         Micros(clock.wall_micros() - std::max(job->appended_at, tries[id].lists_failed_at)) < options.late->window())
         co_return Outcome::waits;
-    const OwedStatement for_source{.frame = batch->source_frame};
+    const OwedStatement for_source{.frame = batch->source_frame, .acceptance = batch->acceptance};
     // The frames empty the lists that the batch overwrites, so the elements go first. An older element can mislead a
     // probe until then, so the lists are probed again afterwards.
     Status sent = ok();
@@ -614,8 +634,11 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
     for (const auto& write : batch->list_writes) {
         if (sent) sent = co_await send_guarded(job, &write, &orders);
     }
-    if (sent) sent = co_await send(&other, &for_source, job->appended_at);
-    if (sent) sent = co_await send(&owed, batch, job->appended_at);
+    for (const auto* part : {&for_source, batch}) {
+        if (!sent) break;
+        const auto applied = co_await send(job, part == batch ? &owed : &other, part);
+        if (!applied) sent = fail(applied.error());
+    }
     for (const auto& write : batch->list_writes) {
         if (sent) sent = co_await send_guarded(job, &write, &orders);
     }
@@ -631,7 +654,8 @@ Task<Outcome> Replayer::State::send_batch(const Job* job, const OwedStatement* b
 Task<Status> Replayer::State::send_emptied(const Job* job, const ListsEmptied* emptied, std::int64_t appended_at) {
     const AskPermit ask = [&]() -> Result<WritePermit> {
         const auto& guard = *options.evidence.guard;
-        if (!emptied->overwrites || INJECT("sync.empty_lists_on_primary")) return guard.permit_client_write();
+        if (!emptied->overwrites || INJECT("sync.empty_lists_on_primary"))
+            return guard.permit_client_write(emptied->statement.acceptance.value());
         const auto scope = options.scope_of ? options.scope_of(job->scope) : std::nullopt;
         if (job->stop->requested()) return fail(Errc::cancelled, "stopped");
         if (!scope || scope->primary == side()) return fail(Errc::conflict, "the cluster is not a shadow");
@@ -643,8 +667,8 @@ Task<Status> Replayer::State::send_emptied(const Job* job, const ListsEmptied* e
     auto sent = co_await send_pending(&owed, &ask, &emptied->statement, appended_at, options.request_timeout);
     if (sent) ++statements;
     // The resync that follows decides by the phase and the owner of each row.
-    if (!sent && (sent.error().code == Errc::conflict || is_withheld(sent.error()))) co_return ok();
-    co_return sent;
+    if (sent || sent.error().code == Errc::conflict || is_withheld(sent.error())) co_return ok();
+    co_return fail(std::move(sent).error());
 }
 
 Task<Status> Replayer::State::send_without_elements(const Job* job, const Job::ToLists* write, ListTimes* times) {
@@ -690,10 +714,12 @@ Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement*
         const auto outcome = co_await resync_rows(job, statement);
         co_return outcome;
     }
-    auto sent = co_await send(&other, statement, job->appended_at);
+    auto sent = co_await send(job, &other, statement);
     delay.reset();
     if (sent) {
-        sent = co_await send(&owed, statement, job->appended_at);
+        auto accepted = *statement;
+        accepted.acceptance = sent.value();
+        sent = co_await send(job, &owed, &accepted);
         const auto outcome = co_await after_sending(job, statement, std::move(sent));
         co_return outcome;
     }
@@ -704,7 +730,17 @@ Task<Outcome> Replayer::State::send_to_both(const Job* job, const OwedStatement*
     if (unclear && ++tries[job->entries.front()].unclear < options.attempts_when_unclear) co_return Outcome::again;
     if (!unclear && classify(error) == Failure::passing && !fails_while_others_are_taken(*job, error))
         co_return Outcome::later;
+    const auto outcome = co_await resync_unconfirmed(job, statement);
+    co_return outcome;
+}
+
+Task<Outcome> Replayer::State::resync_unconfirmed(const Job* job, const OwedStatement* statement) {
     const auto outcome = co_await resync_rows(job, statement);
+    if (outcome != Outcome::settled || statement->acceptance || options.late == nullptr) co_return outcome;
+    for (auto rows : statement->rows) {
+        rows.first_read = cql::Consistency::all;
+        options.late->expect({options.stream, job->scope, std::move(rows)}, Shard::here().now());
+    }
     co_return outcome;
 }
 
@@ -731,7 +767,7 @@ Outcome Replayer::State::judge(const Job& job, const Error& error) {
     return Outcome::set_aside;
 }
 
-Task<Outcome> Replayer::State::after_sending(const Job* job, const OwedStatement* statement, Status sent) {
+Task<Outcome> Replayer::State::after_sending(const Job* job, const OwedStatement* statement, Result<Acceptance> sent) {
     if (sent) {
         if (!job->is_retried || is_for_primary(*job) || INJECT("sync.trust_retried")) co_return Outcome::settled;
         // Resyncs do not wait for a rejected write, and those of its rows may have left no tombstone over it.
@@ -767,13 +803,14 @@ Task<Outcome> Replayer::State::resync_rows(const Job* job, const OwedStatement* 
     co_return Outcome::settled;
 }
 
-Task<Status> Replayer::State::send(const GuardedSession* to, const OwedStatement* statement, std::int64_t appended_at,
-                                   std::int64_t* visible_until) {
-    const AskPermit ask = [this] { return options.evidence.guard->permit_client_write(); };
+Task<Result<Acceptance>> Replayer::State::send(const Job* job, const GuardedSession* to, const OwedStatement* statement,
+                                               std::int64_t* visible_until) {
+    const auto cluster = to == &owed ? side() : routing::other(side());
     const auto began = Shard::here().clock().now();
-    auto sent = co_await send_pending(to, &ask, statement, appended_at, options.request_timeout, visible_until);
-    if (sent || is_late(sent.error()))
-        pacer().record(to == &owed ? side() : routing::other(side()), Shard::here().clock().now() - began);
+    const ClientRetries::Write write{job->entries.front(), statement, job->appended_at, options.request_timeout,
+                                     visible_until};
+    auto sent = co_await options.retries.send(options.evidence.guard.get(), to, cluster, write);
+    if (sent || is_late(sent.error())) pacer().record(cluster, Shard::here().clock().now() - began);
     if (sent) ++statements;
     co_return sent;
 }

@@ -17,6 +17,7 @@
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/range_lock.h"
 #include "sync/pending/owed_write.h"
+#include "sync/replay/client_retries.h"
 #include "sync/scan/scanner.h"
 #include "sync/throttle/notifier.h"
 
@@ -68,6 +69,7 @@ struct ReplayOptions {
     /// What has to be looked at once more: owed when its time has come. May be null.
     LateWrites* late = nullptr;
     Evidence evidence;
+    ClientRetries retries;
     /// Stores the progress of range resyncs: see ResyncCheckpoints. May be null.
     journal::Journal* records = nullptr;
     std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();

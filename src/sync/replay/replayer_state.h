@@ -237,10 +237,12 @@ struct Replayer::State {
     /// Detaches the job if the resync takes long.
     Task<Result<Report>> run_resync(const Job* job, Resync* resync, ShapePtr shape, const OwedResync* order);
     Task<Outcome> run(const Job* job);
-    Task<Status> send(const GuardedSession* to, const OwedStatement* statement, std::int64_t appended_at,
-                      std::int64_t* visible_until = nullptr);
+    Task<Result<Acceptance>> send(const Job* job, const GuardedSession* to, const OwedStatement* statement,
+                                  std::int64_t* visible_until = nullptr);
     /// One whose fate on the primary is not known either.
     Task<Outcome> send_to_both(const Job* job, const OwedStatement* statement);
+    /// Resyncs the rows of such a write, now and when the primary can no longer apply it.
+    Task<Outcome> resync_unconfirmed(const Job* job, const OwedStatement* statement);
     /// Resyncs of a logged batch's partitions. They are pending from before its first list write, and released after
     /// its last one: the clusters may order the elements differently, or only one of them may take them.
     using ListResyncs = std::optional<std::vector<journal::EntryId>>;
@@ -248,6 +250,8 @@ struct Replayer::State {
     Task<Status> send_guarded(const Job* job, const GuardedWrite* write, ListResyncs* orders);
     /// Sends both parts of a logged batch: see OwedStatement::source_frame.
     Task<Outcome> send_batch(const Job* job, const OwedStatement* batch);
+    /// For the batch of an earlier release, which does not show that its sender had the permissions.
+    Task<Outcome> resync_batch(const Job* job, const OwedStatement* batch);
     /// Whether a later deletion of the statement's rows may have lost its tombstone within `margin` from now.
     bool outlives_tombstones(const OwedStatement& statement, std::int64_t appended_at, Nanos margin) const;
     /// The cluster that lacks the entry has become its primary.
@@ -265,7 +269,7 @@ struct Replayer::State {
     /// Without what they add, which is then read back.
     Task<Outcome> send_to_lists(const Job* job);
     /// Resyncs the rows of a statement that the cluster refuses for good, or that was rejected before.
-    Task<Outcome> after_sending(const Job* job, const OwedStatement* statement, Status sent);
+    Task<Outcome> after_sending(const Job* job, const OwedStatement* statement, Result<Acceptance> sent);
     Task<Outcome> resync_rows(const Job* job, const OwedStatement* statement);
     /// WorkOptions::key_only_expires for an order. A row that is still there long after its end may have been sent a
     /// moment ago, since what is replayed lives for a second at least. If it stays, it lives by something else.

@@ -24,8 +24,9 @@ bool has_expired(const OwedStatement& statement, std::int64_t appended_at, const
     return late > Seconds(0) && with_ttl_left(statement, late, schema.get(), &is_over) && is_over;
 }
 
-Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const OwedStatement* owed_statement,
-                          std::int64_t appended_at, Nanos timeout, std::int64_t* visible_until) {
+Task<Result<Acceptance>> send_pending(const GuardedSession* to, const AskPermit* ask,
+                                      const OwedStatement* owed_statement, std::int64_t appended_at, Nanos timeout,
+                                      std::int64_t* visible_until) {
     const auto late = lateness_of(appended_at);
     OwedStatement shortened;
     const auto* statement = owed_statement;
@@ -55,7 +56,8 @@ Task<Status> send_pending(const GuardedSession* to, const AskPermit* ask, const 
         if (!reply) co_return fail(std::move(reply.error()));
         auto answer = answer_of(reply.value());
         if (is_over && visible_until) *visible_until = (Shard::here().clock().wall_micros() / kSecond + 1) * kSecond;
-        if (answer) co_return ok();
+        if (const auto accepted = Acceptance::of(reply)) co_return *accepted;
+        if (answer) co_return fail(Errc::malformed, "the response to a write is neither a result nor an error");
         // That node had not prepared it, or has forgotten: nothing was done. It is prepared there and asked again.
         const bool unprepared = answer.error().code == Errc::server &&
                                 answer.error().detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);

@@ -34,6 +34,7 @@ TEST_F(EntryBuilder, AStatementCarriesTheProxysTimestampAndItsRow) {
     const auto payload = JournalEntries(request, outcome, clock, scratch).statement(PendingForm::for_both, {}, edit);
     const auto statement = std::get<sync::OwedStatement>(sync::decode_owed(payload).value());
     EXPECT_TRUE(statement.for_both);
+    EXPECT_FALSE(statement.acceptance);
     EXPECT_EQ(statement.rows.size(), 1U);
     const auto query = cql::decode_query(cql::view_frame(statement.frame, cql::Direction::request).value()).value();
     EXPECT_EQ(query.parameters.timestamp, 42);

@@ -18,7 +18,8 @@ class EntriesOfAWrite : public RequestParts, public PendingEntries::Listener {
         entries.emplace(*shard, request, *this);
     }
     void append(PendingForm form, LegOutcome on_primary) {
-        on([&] { entries->append(form, {.primary = {Side::source, on_primary}}); });
+        const LegResult result{Side::source, on_primary};
+        on([&] { entries->append(form, {.primary = result, .acceptance = acceptance_of(request, result)}); });
         world.loop.until([this] { return entries->state() != Owing::appending; });
     }
 

@@ -4,6 +4,7 @@
 
 #include "cql/types/scalars.h"
 #include "cql/types/token.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -38,8 +39,8 @@ class OwedLookupTest : public testing::Replaying {
     }
     void owe_statement(AddsToLists adds_to_lists, int key) {
         Bytes payload;
-        encode_owed_statement("app", {}, {{"app", "rows", cql::encode_int(key)}}, cql::encode_int(0), payload,
-                              adds_to_lists);
+        encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "rows", cql::encode_int(key)}},
+                              cql::encode_int(0), payload, adds_to_lists);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
 };

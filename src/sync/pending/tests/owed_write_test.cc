@@ -4,6 +4,7 @@
 
 #include "cql/protocol/requests.h"
 #include "sync/pending/owed_frame.h"
+#include "sync/tests/accepted.h"
 
 namespace penumbra::sync {
 namespace {
@@ -13,7 +14,7 @@ const OwedResync kRow{"ks", "t", {5, 6}, std::nullopt, std::nullopt, {{7}, {}, {
 
 Bytes statement_payload(BytesView frame) {
     Bytes out;
-    encode_owed_statement("shop",
+    encode_owed_statement(testing::kAccepted, "shop",
                           {{kIdA, "INSERT INTO t (k) VALUES (?)", "ks"}, {kIdB, "DELETE FROM t WHERE k = ?", ""}},
                           {{"ks", "t", {5, 6}}, {"shop", "t", {}}, kRow}, frame, out);
     return out;
@@ -82,7 +83,7 @@ TEST(OwedWrite, ARowThatMayEndSaysWhen) {
 TEST(OwedWrite, StatementsThatAddToListsSaySo) {
     for (const auto adds : {AddsToLists::no, AddsToLists::yes}) {
         Bytes out;
-        encode_owed_statement("ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, adds);
+        encode_owed_statement(testing::kAccepted, "ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, adds);
         EXPECT_EQ(out[0], adds == AddsToLists::yes ? 9 : 8);
         const auto statement = std::get<OwedStatement>(decode_owed(out).value());
         EXPECT_EQ(statement.adds_to_lists, adds == AddsToLists::yes);
@@ -93,13 +94,24 @@ TEST(OwedWrite, StatementsThatAddToListsSaySo) {
 
 TEST(OwedWrite, AStatementForBothClustersSaysSo) {
     Bytes out;
-    encode_owed_statement("ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, AddsToLists::no, ForBoth::yes);
-    EXPECT_EQ(out[0], 10);
+    encode_owed_statement(testing::kAccepted, "ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, AddsToLists::no,
+                          ForBoth::yes);
+    EXPECT_EQ(out[0], 14);
     const auto statement = std::get<OwedStatement>(decode_owed(out).value());
     EXPECT_TRUE(statement.for_both);
+    EXPECT_TRUE(statement.acceptance);
     EXPECT_FALSE(statement.adds_to_lists);
     EXPECT_EQ(statement.rows, (std::vector<OwedResync>{{"ks", "t", {1}}}));
     EXPECT_EQ(statement.frame, Bytes{9});
+}
+
+TEST(OwedWrite, AStatementForBothClustersOfAnEarlierReleaseHasNoAcceptance) {
+    Bytes out;
+    encode_owed_statement(std::nullopt, "ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, AddsToLists::no, ForBoth::yes);
+    EXPECT_EQ(out[0], 10);
+    const auto statement = std::get<OwedStatement>(decode_owed(out).value());
+    EXPECT_TRUE(statement.for_both);
+    EXPECT_FALSE(statement.acceptance);
 }
 
 TEST(OwedWrite, ResyncOrdersComeBack) {

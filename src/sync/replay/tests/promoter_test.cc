@@ -6,6 +6,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
 #include "sync/replay/effect_queue.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -97,13 +98,26 @@ TEST_F(PromoterTest, DeltasAreAppliedOnceInTheirOriginalOrderWithoutTheSource) {
     EXPECT_EQ(journal->owed_of(0, kScope).tagged(tag::kReversed), 1U);
 }
 
+TEST_F(PromoterTest, OnlyAnAcceptedWriteIsAppliedAsPenumbrasUser) {
+    for (const auto acceptance : {std::optional<Acceptance>(), std::optional(testing::kAccepted)}) {
+        Bytes payload;
+        encode_owed_statement(acceptance, "app", {}, {row(1)}, frame(acceptance ? "accepted" : "unknown"), payload,
+                              AddsToLists::no, ForBoth::yes);
+        append(payload);
+    }
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("accepted"));
+    EXPECT_THAT(keys_at_risk(), IsEmpty()) << "neither was acknowledged";
+}
+
 TEST_F(PromoterTest, AnExpiredWriteIsPendingWhileItIsVisible) {
     const auto second = [] { return Clock::system().wall_micros() / 1'000'000; };
     std::int64_t sent_in = 0;
     target.on_send = [&] { sent_in = second(); };
     const auto append_expired = [&] {
         Bytes payload;
-        encode_owed_statement("app", {}, {row(1)}, frame("INSERT INTO app.rows (k) VALUES (1) USING TTL 3"), payload);
+        encode_owed_statement(testing::kAccepted, "app", {}, {row(1)},
+                              frame("INSERT INTO app.rows (k) VALUES (1) USING TTL 3"), payload);
         const auto release = [this](auto id) { journal->release(id.value()); };
         const auto written_at = (second() - 10) * 1'000'000;
         loop.on(

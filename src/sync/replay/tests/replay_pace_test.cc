@@ -3,6 +3,7 @@
 
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -16,7 +17,7 @@ class ReplayPace : public testing::Replaying {
     void owe(int statements) {
         Bytes frame, payload;
         cql::encode_query(frame, {}, "INSERT INTO app.rows (k) VALUES (1)", {});
-        encode_owed_statement("app", {}, {}, frame, payload);
+        encode_owed_statement(testing::kAccepted, "app", {}, {}, frame, payload);
         loop.on([&] {
             for (int i = 0; i < statements; ++i)
                 journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); });

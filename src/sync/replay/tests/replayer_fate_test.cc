@@ -4,7 +4,9 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "routing/router.h"
 #include "sync/pending/late_writes.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -28,12 +30,25 @@ class ReplayerFateTest : public Replaying {
         if (*code == ErrorCode::unavailable) detail = cql::Unavailable{cql::Consistency::one, 1, 0};
         cql::encode_error(cluster.reply, {}, {*code, "as the test said", std::move(detail)});
     }
-    void owe_insert_for_both() {
+    void owe_insert_for_both(std::optional<Acceptance> acceptance = testing::kAccepted) {
         Bytes frame, payload;
         cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
-        encode_owed_statement("app", {}, {order}, frame, payload, AddsToLists::no, ForBoth::yes);
+        encode_owed_statement(acceptance, "app", {}, {order}, frame, payload, AddsToLists::no, ForBoth::yes);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
+    /// The pending write is from alice, and the source gives her this response.
+    void name_sender(std::optional<ErrorCode> response) {
+        loop.until([this] { return !journal->owed(1, 1).empty(); });
+        const auto alice = cluster::plain_login({"alice", "a"});
+        options.retries.senders->add(journal->owed(1, 1).front().id, {alice, alice});
+        options.retries.open_session = [this, response](routing::Side side, const cluster::LoginPtr& login) {
+            auto session = std::make_unique<FakeSession>();
+            answers(*session, response);
+            session->on_send = [this, side, login] { retried_as.emplace_back(side, login->user); };
+            return session;
+        };
+    }
+    std::vector<std::pair<routing::Side, std::string>> retried_as;
     const OwedResync order{"app", "rows", cql::encode_int(4)};
 };
 
@@ -46,6 +61,49 @@ TEST_F(ReplayerFateTest, BothClustersAreSentWhatThePrimaryDidNotConfirm) {
     loop.until([this] { return paid(); });
     EXPECT_EQ(sent, (std::vector{"source", "target"})) << "the primary first";
     EXPECT_TRUE(source.asked.empty()) << "there is nothing to compare";
+}
+
+TEST_F(ReplayerFateTest, ThePrimaryGetsAWriteWithoutAnAcceptanceAsItsSender) {
+    owe_insert_for_both(std::nullopt);
+    name_sender(std::nullopt);
+    start();
+    loop.until([this] { return paid(); });
+    EXPECT_EQ(retried_as, (decltype(retried_as){{routing::Side::source, "alice"}}));
+    EXPECT_TRUE(source.sent_at.empty());
+    EXPECT_EQ(target.sent_at.size(), 1U);
+}
+
+TEST_F(ReplayerFateTest, AWriteThatItsSenderMayNotSendIsResynced) {
+    owe_insert_for_both(std::nullopt);
+    name_sender(ErrorCode::unauthorized);
+    start();
+    loop.until([this] { return paid(); });
+    EXPECT_TRUE(source.sent_at.empty() && target.sent_at.empty());
+    EXPECT_FALSE(source.asked.empty());
+    EXPECT_EQ(replayer->counts().set_aside, 0U);
+}
+
+TEST_F(ReplayerFateTest, AWriteWithoutAnAcceptanceOrASenderIsResynced) {
+    owe_insert_for_both(std::nullopt);
+    start();
+    loop.until([this] { return !source.asked.empty() && paid(); });
+    EXPECT_TRUE(source.sent_at.empty() && target.sent_at.empty());
+}
+
+TEST_F(ReplayerFateTest, ALoggedBatchOfAnEarlierReleaseIsResynced) {
+    routing::Router::Input routes;
+    routes.schema = source.schema();
+    routes.migrations = {{routing::ScopeId(kScope), "all", routing::Phase::shadow_sync, {}}};
+    options.evidence.guard->set_router(routing::Router::build(routes));
+    Bytes frame, payload;
+    cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
+    encode_owed_batch(testing::kAccepted.value(), {order}, frame, frame, {}, payload);
+    // The inner kind follows the outer one, the source's frame and the number of list writes.
+    ASSERT_EQ(std::exchange(payload.at(1 + 4 + frame.size() + 4), 10), 14);
+    loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
+    start();
+    loop.until([this] { return !source.asked.empty() && paid(); });
+    EXPECT_TRUE(source.sent_at.empty() && target.sent_at.empty());
 }
 
 TEST_F(ReplayerFateTest, TheShadowGetsNothingBeforeThePrimaryHasIt) {
@@ -105,7 +163,7 @@ TEST_F(ReplayerFateTest, ACancelTakesWhatWasRememberedOfItsEntries) {
     answers(target, ErrorCode::unavailable);
     Bytes frame, payload;
     cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
-    encode_owed_statement("app", {}, {order}, frame, payload);
+    encode_owed_statement(testing::kAccepted, "app", {}, {order}, frame, payload);
     loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     start();
     loop.until([this] { return replayer->counts().stuck == 1; });

@@ -6,6 +6,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -76,7 +77,7 @@ class ReplayerListTest : public Replaying {
         parameters.timestamp = timestamp;
         Bytes frame, payload;
         cql::encode_query(frame, {}, text, parameters);
-        encode_owed_statement("app", {}, {{"app", "rows", kKey}}, frame, payload, AddsToLists::yes);
+        encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "rows", kKey}}, frame, payload, AddsToLists::yes);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
 

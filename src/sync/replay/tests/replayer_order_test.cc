@@ -4,6 +4,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -43,7 +44,7 @@ class ReplayerOrderTest : public testing::Replaying {
         Bytes frame, payload;
         const auto k = std::to_string(cql::decode_int(key).value());
         cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (" + k + ", 1)", {});
-        encode_owed_statement("app", {}, {{"app", "rows", key}}, frame, payload);
+        encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "rows", key}}, frame, payload);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
     void await_owed(std::size_t entries) {
@@ -150,7 +151,8 @@ TEST_F(ReplayerOrderTest, WhatThePrimaryMayStillGetIsNoSurplus) {
         if (std::exchange(is_owed, true)) return std::nullopt;
         Bytes frame, payload;
         cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (3, 1)", {});
-        encode_owed_statement("app", {}, {{"app", "rows", kKey}}, frame, payload, AddsToLists::no, ForBoth::yes);
+        encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "rows", kKey}}, frame, payload, AddsToLists::no,
+                              ForBoth::yes);
         const OneShot<Unit> owed;
         journal->append(1, kScope, payload, [this, owed](auto id) {
             journal->release(id.value());

@@ -5,8 +5,11 @@
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
 #include "cql/types/token.h"
+#include "sync/pending/late_writes.h"
 #include "sync/pending/range_orders.h"
 #include "sync/reconcile/resync.h"
+#include "sync/replay/resync_checkpoints.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -48,7 +51,7 @@ class ReplayerRangeTest : public Replaying {
     void owe_statement(const char* text) {
         Bytes frame, payload;
         cql::encode_query(frame, {}, text, {});
-        encode_owed_statement("app", {}, {{"app", "rows", cql::encode_int(3)}}, frame, payload);
+        encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "rows", cql::encode_int(3)}}, frame, payload);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
     /// k = 3, with v or as its key alone.
@@ -161,6 +164,26 @@ class ReplayerRestartTest : public ReplayerRangeTest {
     std::size_t outage_from = 800;
 };
 
+TEST_F(ReplayerRestartTest, TheLastRowOfAPartitionIsStored) {
+    owe({"app", "rows", {}});
+    ASSERT_TRUE(loop.until([this] { return !journal->owed(1, 1).empty(); }));
+    ResyncCheckpoints::ByOrder progress;
+    const RowKey last{cql::Token(5), cql::encode_int(3), false, {cql::encode_int(9), Bytes()}};
+    progress[journal->owed(1, 1).front().id][{"app", "rows"}].last_rows.emplace(last.token, last);
+    ResyncCheckpoints stored(*journal, 1, *records);
+    loop.run_void([&] { return stored.store(progress); });
+    EXPECT_TRUE(ResyncCheckpoints(*journal, 1, *records).load() == progress);
+}
+
+TEST_F(ReplayerRangeTest, ALateLookAtATableBecomesARangeOrder) {
+    LateWrites late(Millis(1));
+    options.late = &late;
+    start();
+    loop.on([&] { late.expect({1, routing::ScopeId(kScope), {"app", "rows", {}}}, Shard::here().now()); });
+    EXPECT_TRUE(loop.until([&] { return !source.asked.empty() && paid(); }));
+    stop();
+}
+
 TEST_F(ReplayerRestartTest, AResyncResumes) {
     interrupt_a_resync();
     finish();
@@ -171,7 +194,7 @@ TEST_F(ReplayerRestartTest, AResyncResumes) {
 TEST_F(ReplayerRestartTest, AResyncStartsOverAfterAnOlderStatement) {
     Bytes frame, payload;
     cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (3, 1)", {});
-    encode_owed_statement("app", {}, {{"app", "other", cql::encode_int(3)}}, frame, payload);
+    encode_owed_statement(testing::kAccepted, "app", {}, {{"app", "other", cql::encode_int(3)}}, frame, payload);
     std::optional<journal::EntryId> older;
     loop.on([&] { journal->append(1, kScope, payload, [&](auto id) { older = id.value(); }); });
     ASSERT_TRUE(loop.until([&] { return older.has_value(); }));

@@ -6,6 +6,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
+#include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
 namespace penumbra::sync {
@@ -33,7 +34,7 @@ class ReplayerSendTest : public Replaying {
     void owe_insert(int key, std::uint32_t scope = kScope) {
         Bytes frame, payload;
         cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (" + std::to_string(key) + ", 1)", {});
-        encode_owed_statement("app", {}, {}, frame, payload);
+        encode_owed_statement(testing::kAccepted, "app", {}, {}, frame, payload);
         loop.on([&] { journal->append(1, scope, payload, [this](auto id) { journal->release(id.value()); }); });
     }
     bool was_sent(int key) const {
@@ -63,7 +64,8 @@ TEST_F(ReplayerSendTest, WhatANodeDoesNotKnowIsPreparedThereAndSentThere) {
         const auto id = cql::encode_int(i);
         cql::RequestHead head;
         cql::encode_execute(frame, head, id, {}, {});
-        encode_owed_statement("app", {{id, "INSERT INTO rows (k, v) VALUES (1, 1)", "app"}}, {}, frame, payload);
+        encode_owed_statement(testing::kAccepted, "app", {{id, "INSERT INTO rows (k, v) VALUES (1, 1)", "app"}}, {},
+                              frame, payload);
         loop.on([&] { journal->append(1, kScope, payload, [this](auto e) { journal->release(e.value()); }); });
     }
     await_owed(4);

@@ -1,0 +1,75 @@
+#include "proxy/split/write_permissions.h"
+
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/inject.h"
+#include "cql/types/type.h"
+#include "proxy/client/backend_reply.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+Bytes empty_deletion(const SplitRequest& request, const cql::Table& table) {
+    std::vector<std::string> relations;
+    for (const auto* column : table.partition_key())
+        relations.push_back(cql::quote_identifier(column->name) + " IN ()");
+    const auto text = fmt::format("DELETE FROM {} WHERE {}", table.cql_name(), fmt::join(relations, " AND "));
+    Bytes frame;
+    cql::encode_query(frame, {.version = request.frame.version()}, text,
+                      {.consistency = request.parameters.consistency});
+    return frame;
+}
+
+std::set<const cql::Table*> tables_on(routing::Side primary, const WriteParts& parts) {
+    std::set<const cql::Table*> tables;
+    for (const auto& part : parts.parts()) {
+        if (routing::primary_of(part.route.phase) == primary) tables.insert(part.tables.begin(), part.tables.end());
+    }
+    return tables;
+}
+
+Bytes unanswered(const SplitRequest& request, std::string_view why) {
+    return error_frame(
+        request.frame.version(), cql::ErrorCode::overloaded,
+        fmt::format("Penumbra cannot check the permissions for a write that spans both clusters: {}. It was not "
+                    "executed",
+                    why));
+}
+
+}  // namespace
+
+Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* parts,
+                                      std::span<const routing::Side> primaries) {
+    std::optional<sync::Acceptance> accepted;
+    std::vector<Task<Result<Bytes>>> questions;
+    for (const auto side : primaries) {
+        auto login = request->client->identity().login(side, Role::primary);
+        if (INJECT("proxy.batch_without_permission")) login = nullptr;
+        if (const auto unchecked = sync::Acceptance::in_advance(login)) {
+            accepted = unchecked;
+            continue;
+        }
+        for (const auto* table : tables_on(side, *parts))
+            questions.push_back(ask_primary(request->client, side, {}, empty_deletion(*request, *table), request->by));
+    }
+    auto responses = co_await when_all(std::move(questions));
+    for (auto& response : responses) {
+        if (!response) co_return unanswered(*request, response.error().what);
+        accepted = sync::Acceptance::of(response);
+        if (accepted) continue;
+        // A server's timeout would tell the client that its write may have been applied.
+        if (!cluster::is_surely_refused(response)) co_return unanswered(*request, cluster::error_text(response));
+        co_return std::move(response).value();
+    }
+    if (!accepted) co_return unanswered(*request, "its tables are unknown");
+    co_return *accepted;
+}
+
+}  // namespace penumbra::proxy
