@@ -100,7 +100,7 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
     auto asking_roles = read("LIST ROLES OF " + name);
     auto answered = co_await std::move(asking_roles);
     CO_TRY(const auto roles, std::move(answered));
-    own.unlimited = has_superuser(roles);
+    own.unlimited = own.is_superuser = has_superuser(roles);
     if (own.unlimited) co_return own;
 
     auto asking_rights = read("LIST ALL PERMISSIONS OF " + name);

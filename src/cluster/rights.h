@@ -56,6 +56,7 @@ struct OwnRights {
     std::string user;
     bool unlimited = false;  ///< a superuser, or the cluster checks no permissions
     Rights given;
+    bool is_superuser = false;
 };
 
 /// `roles`: of LIST ROLES OF a user, itself included. A superuser is given few rights and has them all.

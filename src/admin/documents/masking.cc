@@ -18,6 +18,9 @@ constexpr std::string_view kMask = "***";
 constexpr auto kBeforeJobError =
     std::to_array<std::string_view>({" failed: ", " is not complete: ", " does not respond: "});
 
+/// The gate statements_ready names a column and the key of a row after these words.
+constexpr std::string_view kBeforeRowKey = "` (column ";
+
 /// Samples of a job, rejected writes, undo entries and at-risk writes.
 bool shows_rows(const std::vector<std::string>& path) {
     if (path.size() < 2) return false;
@@ -29,7 +32,7 @@ bool shows_rows(const std::vector<std::string>& path) {
 /// Spares the usual answer, which may list thousands of migrations, a second parse.
 bool may_show_job_error(std::string_view body) {
     const auto contains = [body](std::string_view part) { return body.find(part) != std::string_view::npos; };
-    return contains(R"("error":")") || std::ranges::any_of(kBeforeJobError, contains);
+    return contains(R"("error":")") || contains(kBeforeRowKey) || std::ranges::any_of(kBeforeJobError, contains);
 }
 
 void mask_member(boost::json::value& value, std::string_view name) {
@@ -60,7 +63,7 @@ bool mentions_job(std::string_view text) {
 }
 
 /// A job's error names the key of a row and repeats a server's message, which may have values without quotes. So
-/// none of it is shown.
+/// none of it is shown. The same applies to the example of a statement whose rows differ.
 void mask_job_errors(boost::json::value& value, std::string_view name) {
     if (auto* object = value.if_object()) {
         auto* error = object->if_contains("error");
@@ -70,6 +73,10 @@ void mask_job_errors(boost::json::value& value, std::string_view name) {
     } else if (auto* array = value.if_array()) {
         for (auto& element : *array) mask_job_errors(element, name);
     } else if (auto* text = value.if_string()) {
+        if (const auto at = text->find(kBeforeRowKey); at != boost::json::string::npos) {
+            text->resize(at + kBeforeRowKey.size());
+            text->append(kMask);
+        }
         for (const auto words : kBeforeJobError) {
             const std::string_view whole(text->data(), text->size());
             const auto at = whole.find(words);

@@ -22,6 +22,7 @@ class ClientIdentity {
     void accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks);
     /// Null: the configured user.
     const cluster::LoginPtr& login(routing::Side side, Role role) const { return logins_[index(side)][index(role)]; }
+    bool has_login() const { return login(routing::Side::source, Role::primary) || login(routing::Side::target, Role::primary); }
     /// Equal for clients with the same user and password; 0 without a login.
     std::uint64_t id() const { return id_; }
     /// The name that the client gave. Empty without a login, or if the mechanism hides it.

@@ -11,6 +11,7 @@
 #include "cql/language/rewrite.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/plan/role_statement.h"
 #include "proxy/shard/shard_services.h"
 
@@ -34,19 +35,29 @@ std::optional<cql::ErrorCode> refusal_code(const Result<Bytes>& reply) {
     return code ? std::optional(code.value()) : std::nullopt;
 }
 
-/// The statement for the other cluster. Empty: the login map fixes this user's name and password there.
-std::string mirrored_text(const std::string& text, const std::string& keyspace, const LoginPolicy& logins,
-                          routing::Side other) {
+/// The statement for the other cluster. Empty if it only sets what the login map fixes there.
+Result<std::string> mirrored_text(const std::string& text, const std::string& keyspace, const LoginPolicy& logins,
+                                  routing::Side other) {
     auto qualified = keyspace.empty() ? text : cql::qualify(cql::parse(text), keyspace);
     const auto statement = RoleStatement::parse(qualified);
     const auto& names = logins.names[static_cast<std::size_t>(other)];
     const auto mapped = names.find(statement.role);
     if (mapped == names.end()) return qualified;
-    if (statement.verb != RoleVerb::grant && statement.verb != RoleVerb::revoke) return {};
-    const auto name = cql::string_literal(mapped->second.username);
+    const auto& there = mapped->second.username;
+    if (statement.verb != RoleVerb::grant && statement.verb != RoleVerb::revoke) {
+        const bool alters_access = statement.verb == RoleVerb::alter && (statement.sets_login || statement.sets_rights);
+        if (statement.verb != RoleVerb::drop && !alters_access) return std::string();
+        const auto has_same_role = [&](const auto& one) { return one.second.username == there; };
+        if (std::ranges::count_if(names, has_same_role) > 1)
+            return fail(Errc::conflict, fmt::format("login-map gives its role {} to several users", there));
+        if (statement.sets_password)
+            return fail(Errc::conflict, fmt::format("login-map has the password of its role {}", there));
+    }
+    const auto name = cql::string_literal(there);
     return cql::replace(qualified, std::array{cql::Replacement{statement.role_range, name}});
 }
 
+/// The statement runs as the client there too, because each cluster decides about its own roles.
 Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientPtr client, routing::Side other,
                                                    std::string text) {
     const auto& cluster = shard->context().cluster(other);
@@ -54,16 +65,11 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     if (!statement.role.empty() && statement.role == cluster.options().pool.credentials.username)
         co_return Unmirrored{"Penumbra logs in to that cluster with this role, and never changes it", true};
     if (!cluster.is_connected()) co_return Unmirrored{"it is not reachable"};
+    if (!client->identity().login(other, Role::primary)) co_return Unmirrored{"this client has no login there"};
     const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
-    const auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
     const std::string no_keyspace;
-    auto reply = co_await shard->session(other).send(frame, no_keyspace, by);
-    if (refusal_code(reply) == cql::ErrorCode::unauthorized) {
-        // The configured user may lack a right that the client has there.
-        auto own_frame = cluster::text_request(client->version(), text);
-        auto as_client = co_await ask_primary(client, other, no_keyspace, std::move(own_frame), by);
-        if (as_client) reply = std::move(as_client);
-    }
+    auto frame = cluster::text_request(client->version(), text);
+    const auto reply = co_await ask_primary(client, other, no_keyspace, std::move(frame), by);
     if (cluster::is_result(reply)) co_return std::nullopt;
     const auto code = refusal_code(reply);
     const auto message = cluster::error_text(reply);
@@ -73,7 +79,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
                            says("not granted") || says("isn't granted");
     if (removes && code == cql::ErrorCode::invalid && is_absent) co_return std::nullopt;
     // A server may quote the statement, and with it the password.
-    const bool may_quote = code && (statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter);
+    const bool may_quote = code && code != cql::ErrorCode::unauthorized && (statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter);
     Unmirrored failure{message};
     if (may_quote)
         failure.why = is_absent ? "it has no such role" : fmt::format("it returned {}", cql::to_string(*code));
@@ -95,6 +101,10 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     const auto primary = shard->default_primary();
     const auto other = routing::other(primary);
     const auto& clock = Shard::here().clock();
+    if (const auto why = anonymous_refusal(*shard, client->identity(), primary); !why.empty()) {
+        client->reply_error(stream, cql::ErrorCode::unauthorized, why);
+        co_return;
+    }
     // A GRANT and a REVOKE must reach both clusters in the same order.
     const auto turn =
         co_await shard->context().schema_turns->take(Deadline::in(clock, shard->options().request_timeout));
@@ -107,11 +117,15 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     const auto by = Deadline::in(clock, shard->options().request_timeout);
     const auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), by);
     const bool has_roles = !shard->router()->is_retired(other) && shard->context().cluster(other).authenticator();
-    std::string mirrored;
+    Result<std::string> mirrored = std::string();
     if (has_roles && cluster::is_result(reply))
         mirrored = mirrored_text(text, keyspace, shard->options().logins, other);
     std::optional<Unmirrored> failure;
-    if (!mirrored.empty()) failure = co_await mirror_role_change(shard, client, other, std::move(mirrored));
+    if (!mirrored) {
+        failure = Unmirrored{mirrored.error().what};
+    } else if (!mirrored.value().empty()) {
+        failure = co_await mirror_role_change(shard, client, other, mirrored.value());
+    }
     if (!failure) {
         reply_outcome(*client, stream, reply, primary);
         co_return;

@@ -12,9 +12,11 @@
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_there.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::proxy {
 
@@ -110,6 +112,22 @@ struct Work {
         const auto schema = cluster(primary).schema();
         return !schema || cql::ddl::effect_of(*statement, keyspace, *schema) != cql::ddl::Effect::missing;
     }
+    /// The primary looks as if it had the change already. After a timeout, its schema would then not show whether it
+    /// has accepted the statement.
+    bool looks_applied() const {
+        const auto schema = cluster(primary).schema();
+        return schema && cql::ddl::effect_of(*statement, keyspace, *schema) == cql::ddl::Effect::there;
+    }
+    /// The statement would alter or drop something that the primary does not have.
+    bool changes_foreign_object() const {
+        const auto has_subject = [this](const cql::SchemaPtr& schema) {
+            return schema && (subject.name.empty() ? schema->has_keyspace(subject.keyspace)
+                                                   : schema->table(subject.keyspace, subject.name) != nullptr);
+        };
+        const bool creates = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::create;
+        return wanted_there && !creates && has_subject(cluster(there()).schema()) &&
+               (!has_subject(cluster(primary).schema()) || (looks_applied() && !changes_nothing()));
+    }
     Task<Result<Bytes>> ask() const {
         auto frame = cluster::text_request(client->version(), text_for_primary(), traced);
         const auto by = Deadline::in(Shard::here().clock(), shard->options().schema_timeout);
@@ -120,9 +138,17 @@ struct Work {
     std::optional<Bytes> refusal() const;
     schema::OwedSchemaChange note() const;
     void report(schema::SchemaChangeRecord record, std::uint64_t id) const;
-    static Task<schema::MadeThere> make(const Work* work, schema::OwedSchemaChange change);
-    static Task<std::optional<Bytes>> follow(const Work* work, schema::OwedSchemaChange change);
-    static Task<void> offer_to_source(const Work* work, std::string text);
+    /// The error for a change that the client's user may not make on the other cluster.
+    static Task<std::optional<Bytes>> refusal_there(const Work* work);
+    /// Runs the statement on the other cluster, as Penumbra's own user.
+    Task<schema::MadeThere> repeat(sync::Acceptance /*by_primary*/, std::string text, Nanos timeout) const {
+        return schema::make_there(&shard->session(there()), context().ddl[static_cast<std::size_t>(there())],
+                                  std::move(text), keyspace, timeout);
+    }
+    static Task<schema::MadeThere> make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change);
+    static Task<std::optional<Bytes>> follow(const Work* work, sync::Acceptance accepted,
+                                             schema::OwedSchemaChange change);
+    static Task<void> offer_to_source(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
     static Task<std::optional<Bytes>> await_fleet(const Work* work);
     static Task<void> see_schemas(const Work* work);
@@ -153,6 +179,26 @@ std::optional<Bytes> Work::refusal() const {
     return std::nullopt;
 }
 
+Task<std::optional<Bytes>> Work::refusal_there(const Work* work) {
+    const auto side = work->there();
+    const auto& router = *work->shard->router();
+    if (router.is_retired(side)) co_return std::nullopt;
+    const bool is_foreign = work->changes_foreign_object();
+    if (is_foreign && !work->client->identity().has_login() && work->cluster(side).authenticator()) {
+        co_return error_frame(work->client->version(), cql::ErrorCode::unauthorized,
+                              fmt::format("only the {} cluster has this object, and it requires a login. Run the "
+                                          "statement there",
+                                          routing::to_string(side)));
+    }
+    bool must_allow = is_foreign || (work->wanted_there && work->is_authority_there());
+    // A cluster that checks nothing must not give the users of the other one the right to change the schema.
+    if (!must_allow && side == routing::primary_of(router.default_phase()))
+        must_allow = co_await checks_no_permissions(work->shard, work->client, work->primary);
+    if (!must_allow) co_return std::nullopt;
+    auto refusal = co_await refusal_by(work->shard, work->client, side, &*work->statement, work->subject);
+    co_return refusal;
+}
+
 schema::OwedSchemaChange Work::note() const {
     schema::OwedSchemaChange change;
     change.to = there();
@@ -180,7 +226,7 @@ void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     context().schema_changes->add(std::move(record));
 }
 
-Task<schema::MadeThere> Work::make(const Work* work, schema::OwedSchemaChange change) {
+Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
     schema::MadeThere made;
     made.record.statement = change.statement;
     made.not_taken = true;
@@ -189,9 +235,7 @@ Task<schema::MadeThere> Work::make(const Work* work, schema::OwedSchemaChange ch
     } else if (!work->cluster(work->there()).is_connected()) {
         made.record.error = "the cluster is not reachable";
     } else {
-        auto* session = &work->shard->session(work->there());
-        made = co_await schema::make_there(session, work->context().ddl[static_cast<std::size_t>(work->there())],
-                                           change.statement, work->keyspace, work->shard->options().schema_timeout);
+        made = co_await work->repeat(accepted, change.statement, work->shard->options().schema_timeout);
     }
     if (made.not_taken) made.record.outcome = Outcome::owed;
     work->report(made.record, change.id);
@@ -200,9 +244,9 @@ Task<schema::MadeThere> Work::make(const Work* work, schema::OwedSchemaChange ch
 
 /// Gives the other cluster a change that the primary has, or leaves it pending. Returns the client's error if that
 /// cluster refuses it and is an authority of the subject.
-Task<std::optional<Bytes>> Work::follow(const Work* work, schema::OwedSchemaChange change) {
+Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
     const bool was_authority = work->is_authority_there();
-    const auto made = co_await make(work, change);
+    const auto made = co_await make(work, accepted, change);
     // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
     co_await see_schemas(work);
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
@@ -226,12 +270,10 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, schema::OwedSchemaChan
 
 /// Tools that read the source's schema see a change of a complete table if the source takes it. Nothing depends on
 /// that.
-Task<void> Work::offer_to_source(const Work* work, std::string text) {
+Task<void> Work::offer_to_source(const Work* work, sync::Acceptance accepted, std::string text) {
     const auto side = work->there();
     if (work->shard->router()->is_retired(side) || !work->cluster(side).is_connected()) co_return;
-    auto made =
-        co_await schema::make_there(&work->shard->session(side), work->context().ddl[static_cast<std::size_t>(side)],
-                                    std::move(text), work->keyspace, work->shard->options().request_timeout);
+    auto made = co_await work->repeat(accepted, std::move(text), work->shard->options().request_timeout);
     if (!made.is_made()) {
         made.record.outcome = Outcome::nothing;
         made.record.changes.push_back({"not applied: " + std::exchange(made.record.error, {}),
@@ -307,7 +349,9 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
         // Another instance of the application may have made it meanwhile.
         if (!reply && work.changes_nothing()) turn.reset();
     }
-    if (auto refusal = reply ? std::nullopt : work.refusal()) {
+    auto refusal = reply ? std::nullopt : work.refusal();
+    if (!refusal) refusal = co_await Work::refusal_there(&work);
+    if (refusal) {
         reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
         co_return;
     }
@@ -315,24 +359,27 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     auto change = work.note();
     const schema::OwedSchema::Announcement announcement(owed, *work.statement, work.keyspace, change.at);
     co_await announcement.prepare();
-    if (work.wanted_there) change = co_await owed.begin(std::move(change));
     const bool in_passing = reply.has_value();
+    // The outcome of a pending change is read from the primary's schema, which must not stand in for an acceptance.
+    const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());
+    if (is_stored) change = co_await owed.begin(std::move(change));
     if (!in_passing) reply = co_await work.ask();
-    if (cluster::is_result(*reply)) {
+    if (const auto accepted = sync::Acceptance::of(*reply)) {
+        if (work.wanted_there && !is_stored) change = co_await owed.begin(std::move(change));
         // What was asked in passing may have been undone before its turn came.
         if (in_passing) co_await Work::see_schemas(&work);
         if (in_passing && !work.is_on_primary()) {
             co_await owed.settle(change.id);
         } else if (work.wanted_there) {
-            auto error = co_await Work::follow(&work, std::move(change));
+            auto error = co_await Work::follow(&work, *accepted, std::move(change));
             if (error) reply.emplace(std::move(*error));
         } else {
-            if (work.is_complete) co_await Work::offer_to_source(&work, change.statement);
+            if (work.is_complete) co_await Work::offer_to_source(&work, *accepted, change.statement);
             co_await Work::see_schemas(&work);
         }
-    } else if (work.wanted_there && cluster::is_surely_refused(*reply)) {
+    } else if (is_stored && cluster::is_surely_refused(*reply)) {
         co_await owed.settle(change.id);
-    } else if (work.wanted_there) {
+    } else if (is_stored) {
         schema::SchemaChangeRecord record;
         record.statement = work.statement.text();
         record.outcome = Outcome::unknown;

@@ -6,12 +6,24 @@
 
 #include "cql/language/parser.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/ddl/authorization.h"
 #include "proxy/plan/closed_rows.h"
 #include "proxy/plan/plan.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/table_orders.h"
+#include "sync/guard/acceptance.h"
 
 namespace penumbra::proxy {
+
+namespace {
+
+/// Runs the statement as Penumbra's own user.
+Task<Result<Bytes>> repeat_truncate(sync::Acceptance /*by_primary*/, cluster::Session* session, Bytes frame,
+                                    std::string keyspace, Deadline by) {
+    return session->send(std::move(frame), std::move(keyspace), by);
+}
+
+}  // namespace
 
 Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced) {
@@ -56,6 +68,15 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
 
     const auto phase = routing::meet(phases);
     const auto primary = routing::primary_of(phase);
+    if (!routing::share_primary(phases)) {
+        const auto table = schema::object_of(statement, keyspace);
+        auto refusal = co_await refusal_by(shard, client, routing::other(primary), &statement, table);
+        if (refusal) {
+            for (const auto& [gate, turn] : entered) gate->leave(turn);
+            reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
+            co_return;
+        }
+    }
     // Every node of a cluster has to take part, and flushes first: it takes seconds where other requests take none.
     const auto soon = [shard] { return Deadline::in(Shard::here().clock(), shard->options().schema_timeout); };
     const bool shadowed = routing::is_shadowed(phase);
@@ -76,9 +97,10 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
     auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), soon());
     Status owed = ok();
     if (shadowed && !cluster::is_surely_refused(reply)) {
-        if (cluster::is_result(reply)) {
+        if (const auto accepted = sync::Acceptance::of(reply)) {
             frame = cluster::text_request(client->version(), text);
-            auto there = co_await shard->session(routing::other(primary)).send(std::move(frame), keyspace, soon());
+            auto* other = &shard->session(routing::other(primary));
+            auto there = co_await repeat_truncate(*accepted, other, std::move(frame), keyspace, soon());
             if (!cluster::is_result(there) && !routing::share_primary(phases))
                 reply = error_frame(client->version(), cql::ErrorCode::truncate_error,
                                     "the target is primary for some tenants of this table and did not truncate it; "

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/inject.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/exchange/exchange_pool.h"
 #include "proxy/exchange/hand_over.h"
 #include "proxy/exchange/read_sampling.h"
@@ -154,6 +155,14 @@ bool Exchange::screen() {
         gates_.end_hold();
         refuse(cql::ErrorCode::invalid, why);
         return false;
+    }
+    if (request_.any_plan(&Plan::is_privileged)) {
+        const auto side = request_.page_side.value_or(routing::primary_of(request_.phase));
+        if (const auto why = anonymous_refusal(shard_, request_.client->identity(), side); !why.empty()) {
+            gates_.end_hold();
+            refuse(cql::ErrorCode::unauthorized, why);
+            return false;
+        }
     }
     if (!request_.is_read()) return true;
     const auto& piece = request_.pieces.front();

@@ -162,6 +162,11 @@ bool is_virtual(const Statement& statement, std::string_view session_keyspace) {
     return VirtualTables::is_virtual(keyspace, statement.table.name);
 }
 
+/// ScyllaDB 6.0 moved these tables to the keyspace `system`.
+bool has_roles(const PlanPart& part) {
+    return part.keyspace.starts_with("system_auth") || (part.keyspace == "system" && part.table.starts_with("role"));
+}
+
 /// What a node must find unchanged when it starts: servers that check no permissions would let anybody break it.
 bool is_protected(std::string_view keyspace, std::string_view table) {
     return keyspace == "system_schema" || VirtualTables::is_virtual(keyspace, table);
@@ -257,8 +262,10 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
                                       table->keyspace == "system_schema" && is_plain_schema_select(statement);
         if (plan->is_select && table) plan->estimated = estimated_table_of(statement, *table, finder);
     }
+    plan->is_privileged = plan->kind == Plan::Kind::primary_only || statement.kind == StatementKind::list ||
+                          std::ranges::any_of(plan->parts, has_roles);
     plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
-                            plan->estimated || may_be_closed(*plan);
+                            plan->estimated || plan->is_privileged || may_be_closed(*plan);
     if (plan->kind == Plan::Kind::write) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);
         for (const auto& part : statement.parts()) add_timestamp(part, finder, *plan);

@@ -141,7 +141,10 @@ struct Plan {
     bool is_transaction = false;
     bool has_json_statics = false;                    ///< in one of its parts
     std::shared_ptr<const EstimatedTable> estimated;  ///< null for most
-    /// One of those four, or it may touch closed rows. Other requests pay one branch for all.
+    /// It reads or changes roles, password hashes, service levels or a system table, which an anonymous client must not
+    /// do as Penumbra's own user.
+    bool is_privileged = false;
+    /// One of those five, or it may touch closed rows. Other requests pay one branch for all.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;

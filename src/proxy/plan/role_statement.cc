@@ -39,6 +39,11 @@ RoleStatement RoleStatement::parse(std::string_view text) {
     // Servers keep the case of a bare name after USER.
     parsed.role = is(1, "user") && token.kind == cql::TokenKind::word ? token.range.in(text) : decoder.decode(token);
     parsed.role_range = token.range;
+    for (auto option = name + 1; option < tokens.size(); ++option) {
+        parsed.sets_password |= is(option, "password");
+        parsed.sets_login |= is(option, "login");
+        parsed.sets_rights |= is(option, "superuser") || is(option, "nosuperuser") || is(option, "access");
+    }
     return parsed;
 }
 

@@ -14,6 +14,9 @@ struct RoleStatement {
     Verb verb = Verb::other;
     std::string role;  ///< that is created, changed or dropped, or that gets or loses something; empty: none is named
     cql::TextRange role_range;
+    bool sets_password = false;
+    bool sets_login = false;
+    bool sets_rights = false;  ///< SUPERUSER, or the data centres or addresses that have access
 
     static RoleStatement parse(std::string_view text);
     /// Whether it can take access away.

@@ -93,7 +93,16 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     co_return true;
 }
 
+/// `side` is not the authority of all the rows. The client chooses it by its paging state, so it must check the user.
 Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
+    const auto& client = request->client->identity();
+    if (client.has_login() && !client.login(side, Role::primary) && !INJECT("proxy.read_unchecked_shadow")) {
+        const auto& part = read_part(*request);
+        co_return request->refusal(fmt::format(
+            "read {}.{} from the {}, which is not the primary of all its rows and checks no permissions. Start the "
+            "read again, for one tenant",
+            part.keyspace, part.table, routing::to_string(side)));
+    }
     const auto sent = request->send(side, copy_of(request->frame.whole));
     auto response = co_await sent->response;
     co_return SplitResponse{std::move(response), side};

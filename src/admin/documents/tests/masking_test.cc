@@ -36,5 +36,13 @@ TEST(Masking, NoAnswerShowsTheErrorOfAJob) {
     EXPECT_THAT(response.body, ::testing::EndsWith(R"({"error":"no leader","source":"up"}})"));
 }
 
+TEST(Masking, NoGateShowsTheKeyOfAnAuditedRow) {
+    auto response =
+        http::json_response({{"detail", "different rows for `UPDATE shop.orders SET n = ?` (column n, id=4711)"}});
+    mask_values({"v1", "migrations", "acme"}, response);
+    EXPECT_THAT(response.body, ::testing::HasSubstr("SET n = ?` (column ***"));
+    EXPECT_THAT(response.body, ::testing::Not(::testing::HasSubstr("4711")));
+}
+
 }  // namespace
 }  // namespace penumbra::admin

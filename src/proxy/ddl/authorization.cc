@@ -1,0 +1,103 @@
+#include "proxy/ddl/authorization.h"
+
+#include <utility>
+
+#include <boost/algorithm/string/case_conv.hpp>
+#include <fmt/format.h>
+
+#include "base/inject.h"
+#include "cql/types/type.h"
+#include "proxy/client/backend_reply.h"
+#include "proxy/shard/shard_services.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+using Ddl = cql::SchemaStatement;
+
+std::string lacking_on_table(const cluster::Rights& given, std::string_view right, const schema::SchemaObject& table) {
+    if (given.cover(right, table.keyspace, table.name)) return {};
+    const auto keyspace = cql::quote_identifier(table.keyspace);
+    if (table.name.empty()) return fmt::format("{} ON KEYSPACE {}", right, keyspace);
+    return fmt::format("{} ON TABLE {}.{}", right, keyspace, cql::quote_identifier(table.name));
+}
+
+Task<Result<cluster::OwnRights>> rights_on(ShardServices* shard, routing::Side side, cluster::LoginPtr login) {
+    auto& cluster = shard->context().cluster(side);
+    if (!cluster.is_connected()) co_return fail(Errc::unavailable, "it is not reachable");
+    const auto session = cluster.session(login);
+    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+    auto rights = co_await cluster::read_own_rights(session.get(), login->user, by);
+    co_return rights;
+}
+
+}  // namespace
+
+std::string lacking_permission(const cluster::OwnRights& rights, const cql::Statement& statement,
+                               const schema::SchemaObject& subject) {
+    if (rights.unlimited) return {};
+    const auto& given = rights.given;
+    if (!statement.schema) return lacking_on_table(given, "MODIFY", subject);
+    const auto& change = *statement.schema;
+    const auto right = boost::to_upper_copy(std::string(to_string(change.verb)));
+    const bool creates = change.verb == Ddl::Verb::create;
+    const auto keyspace = cql::quote_identifier(subject.keyspace);
+    switch (change.object) {
+        case Ddl::Object::keyspace:
+            if (given.cover(right, creates ? "" : subject.keyspace)) return {};
+            return right + (creates ? " ON ALL KEYSPACES" : " ON KEYSPACE " + keyspace);
+        case Ddl::Object::table:
+            return lacking_on_table(given, right, {subject.keyspace, creates ? "" : subject.name});
+        case Ddl::Object::type:
+            return lacking_on_table(given, right, {subject.keyspace, ""});
+        case Ddl::Object::index:
+        case Ddl::Object::materialized_view:
+            return lacking_on_table(given, "ALTER", subject);
+        case Ddl::Object::function:
+        case Ddl::Object::aggregate: {
+            // A grant on one function does not cover the others of its name.
+            const auto covers = [&](std::string_view one) { return given.cover_functions(one, subject.keyspace); };
+            const auto lacking = !covers(right) ? right : change.or_replace && !covers("ALTER") ? "ALTER" : "";
+            return lacking.empty() ? "" : fmt::format("{} ON ALL FUNCTIONS IN KEYSPACE {}", lacking, keyspace);
+        }
+        case Ddl::Object::trigger:
+        case Ddl::Object::unknown:
+            break;
+    }
+    return "SUPERUSER";
+}
+
+Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, routing::Side side,
+                                      const cql::Statement* statement, schema::SchemaObject subject) {
+    const auto login = client->identity().login(side, Role::primary);
+    if (!login || INJECT("proxy.ddl_without_permission")) co_return std::nullopt;
+    const auto cluster = routing::to_string(side);
+    const auto rights = co_await rights_on(shard, side, login);
+    if (!rights) {
+        const bool is_refused = rights.error().code == Errc::server &&
+                                rights.error().detail == static_cast<int>(cql::ErrorCode::bad_credentials);
+        co_return error_frame(client->version(), is_refused ? cql::ErrorCode::unauthorized : cql::ErrorCode::overloaded,
+                              fmt::format("this statement requires a permission of {} on the {} cluster, which cannot "
+                                          "be checked: {}. It was not executed",
+                                          login->user, cluster, rights.error().what));
+    }
+    const auto schema = shard->context().cluster(side).schema();
+    const auto* table = schema ? schema->table(subject.keyspace, subject.name) : nullptr;
+    if (table && table->is_view) subject.name = table->base;
+    const auto lacking = lacking_permission(rights.value(), *statement, subject);
+    if (lacking.empty()) co_return std::nullopt;
+    co_return error_frame(client->version(), cql::ErrorCode::unauthorized,
+                          fmt::format("User {} lacks {} on the {} cluster, which this statement changes too",
+                                      login->user, lacking, cluster));
+}
+
+Task<bool> checks_no_permissions(ShardServices* shard, ClientPtr client, routing::Side side) {
+    if (!client->identity().has_login()) co_return false;
+    const auto login = client->identity().login(side, Role::primary);
+    if (!login) co_return true;
+    const auto rights = co_await rights_on(shard, side, login);
+    co_return !rights || (rights.value().unlimited && !rights.value().is_superuser);
+}
+
+}  // namespace penumbra::proxy
