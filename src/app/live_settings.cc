@@ -109,6 +109,7 @@ Status Server::apply_choices() {
         return fail(columns.error().in("--tenant-rules"));
     evidence_.ttl_rules->set(std::move(rules).value());
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
+    if (context_) context_->restricted_roles->accept({settings_.accept_new_rights()});
     TRY(check_webhook(settings_));
     return check_failover_after(settings_);
 }

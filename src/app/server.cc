@@ -16,6 +16,7 @@
 #include "app/process/machine.h"
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
+#include "app/settings/certificate_login.h"
 #include "app/settings/login_map.h"
 #include "base/capacities.h"
 #include "base/inject.h"
@@ -145,6 +146,7 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.pool.cluster = to_string(side);
     options.pool.credentials = {user, password};
     options.pool.tls = tls;
+    choose_certificate_login(settings_, side, options);
     options.pool.connections = settings_.connections();
     options.pool.max_groups = settings_.max_pools();
     options.pool.idle_after = settings_.pool_idle();
@@ -221,13 +223,9 @@ Task<Status> Server::start_clusters() {
     auto source_options = cluster_options(routing::Side::source, source, settings_.source_user(),
                                           settings_.source_password(), tls_.source);
     source_options.local_datacenter = settings_.source_datacenter();
-    source_options.refuse_certificate_login =
-        !settings_.source_tls.certificate().empty() && !settings_.source_shared_role();
     auto target_options = cluster_options(routing::Side::target, target, settings_.target_user(),
                                           settings_.target_password(), tls_.target);
     target_options.local_datacenter = settings_.target_datacenter();
-    target_options.refuse_certificate_login =
-        !settings_.target_tls.certificate().empty() && !settings_.target_shared_role();
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);
     clusters_started_ = true;
@@ -448,6 +446,9 @@ void Server::make_roles() {
 }
 
 Task<Status> Server::start_serving() {
+    login_watch_ =
+        std::make_unique<proxy::LoginWatch>(*context_, *login_verifiers_, routing::primary_of(default_phase_));
+    co_await login_watch_->start();
     auto bound = co_await proxy_->listen();
     if (!bound) co_return fail(bound.error().in("--listen"));
     CO_TRY(const auto endpoint, std::move(bound));
@@ -546,6 +547,7 @@ Task<void> Server::stop() {
     if (peers_) co_await peers_->stop();
     peers_.reset();
     if (proxy_) co_await proxy_->stop(by);
+    if (login_watch_) co_await login_watch_->stop();
     for (auto* cluster : {source_.get(), target_.get()}) {
         if (cluster) cluster->on_schema({});
         if (cluster) cluster->on_schema_event({});

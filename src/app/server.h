@@ -23,6 +23,7 @@
 #include "control/store/state_store.h"
 #include "journal/journal.h"
 #include "proxy/client/login_verifiers.h"
+#include "proxy/client/login_watch.h"
 #include "proxy/plan/prepared_store.h"
 #include "proxy/proxy.h"
 #include "proxy/stats/recent_answers.h"
@@ -137,6 +138,7 @@ class Server {
     std::unique_ptr<proxy::PreparedStore> prepared_store_;
     std::unique_ptr<proxy::ProxyContext> context_;
     std::unique_ptr<proxy::Proxy> proxy_;
+    std::unique_ptr<proxy::LoginWatch> login_watch_;
     std::unique_ptr<proxy::PeerWatch> peers_;
     std::unique_ptr<Workflow> workflow_;  ///< of a single process
     std::unique_ptr<control::ClockWatch> clocks_;

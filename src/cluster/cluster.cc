@@ -150,7 +150,8 @@ Task<void> Cluster::watch(Cluster* self) {
             if (!away_since) away_since = self->control_.now();
             std::uint64_t more = 0;
             if (loaded.error().code != Errc::conflict) self->stranger_.reset();
-            if (!self->is_retired_ && limit.pass(self->control_.now(), more)) {
+            const bool has_new_cause = is_lasting(loaded.error()) && self->why_not_ != loaded.error().what;
+            if (!self->is_retired_ && (limit.pass(self->control_.now(), more) || has_new_cause)) {
                 self->log_.warn("no control connection; retrying",
                                 {kv("cluster", self->name()), kv("error", loaded.error().what), kv("more", more)});
             }
@@ -307,6 +308,7 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Endpoint to) {
     // Every server we meet speaks v4; what else it speaks it says in its SUPPORTED.
     ConnectionOptions options;
     options.tls = options_.pool.tls;
+    options.has_certificate = options_.pool.has_certificate;
     if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);
@@ -373,16 +375,19 @@ Task<Status> Cluster::load_all() {
 }
 
 Task<Status> Cluster::check_login() {
-    if (!options_.refuse_certificate_login || connection_->authenticator()) co_return ok();
-    // Cassandra and ScyllaDB answer this to every role, and to nobody who has none.
-    const auto roles = co_await read("LIST ROLES");
-    if (!roles && roles.error().code != Errc::server) co_return fail(roles.error());
-    if (!roles) co_return ok();
+    if (!options_.refuse_certificate_login) co_return ok();
+    if (!connection_->ignores_password()) {
+        if (connection_->authenticator()) co_return ok();
+        // Cassandra and ScyllaDB answer this to every role, and to nobody who has none.
+        const auto roles = co_await read("LIST ROLES");
+        if (!roles && roles.error().code != Errc::server) co_return fail(roles.error());
+        if (!roles) co_return ok();
+    }
     co_return fail(
         Errc::conflict,
-        fmt::format("it authenticates Penumbra by its certificate (--{0}-tls.cert) and requires no password, so every "
-                    "application would act as the certificate's role. Enable password authentication, use a "
-                    "certificate that maps to no role, or allow this with --{0}-shared-role",
+        fmt::format("it authenticates Penumbra by its certificate (--{0}-tls.cert) and checks no password, so every "
+                    "application would act as the certificate's role. Enable PasswordAuthenticator, connect without "
+                    "a certificate, or allow this with --{0}-shared-role",
                     name()));
 }
 
@@ -552,7 +557,7 @@ Task<Status> Cluster::load_topology() {
     }
     {
         const std::lock_guard lock(mutex_);
-        authenticator_ = connection_->authenticator();
+        authenticator_ = connection_->ignores_password() ? std::nullopt : connection_->authenticator();
     }
     if (!replications_.empty()) topology->token_map = std::make_shared<TokenMap>(topology->nodes, replications_);
     co_await publish_topology(topology);

@@ -39,8 +39,7 @@ struct ClusterOptions {
     /// Asked on the control shard about each topology before it is used, where there is one: an error keeps the one of
     /// before, or the cluster unreachable.
     std::function<Status(const Topology&)> accept;
-    /// Errc::conflict for a cluster that takes a login from our own certificate: without an AUTHENTICATE to answer, all
-    /// clients would act as that role.
+    /// Errc::conflict for a cluster that takes a login from our own certificate: all clients would act as that role.
     bool refuse_certificate_login = false;
     Nanos probe_interval{0};  ///< of the FailureDetector; 0 turns it off
     Handshake remembered;     ///< holds until the cluster answers
@@ -104,7 +103,7 @@ class Cluster final : Connection::Owner {
     const ClusterOptions& options() const { return options_; }
     /// Any thread.
     Nanos round_trip() const { return options_.pool.link->round_trip(); }
-    /// The authenticator's class when the nodes ask for authentication.
+    /// The authenticator's class when the nodes check passwords.
     std::optional<std::string> authenticator() const;
     const std::string& name() const { return options_.pool.cluster; }
     /// On the control shard: why there is no control connection; of an earlier time where there is one.

@@ -45,6 +45,8 @@ struct ConnectionOptions {
     std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
     TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
     StartupOptions startup = {};
+    bool has_certificate = false;  ///< `tls` presents one, from which a node may take the role
+    bool is_for_client = false;    ///< `login` is an application's, so the node must check it
 };
 
 /// One connection to one node, shared by many clients' requests. Made by open(), which returns it ready for requests;
@@ -77,6 +79,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
 
     /// After greet(): sends one AUTH_RESPONSE and gives the node's answer (AUTH_CHALLENGE, AUTH_SUCCESS, ERROR).
     Task<Result<Bytes>> authenticate(Bytes token, Deadline by);
+    /// After greet(): an error if a client's login would get the role of our certificate.
+    Status check_takes_passwords() const;
     Task<Status> use_keyspace(std::string keyspace, Deadline by);
     /// After the login.
     Task<Result<cql::Uuid>> host_id(Deadline by);
@@ -100,6 +104,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     const Supported& supported() const { return supported_; }
     /// The authenticator's class, when the node asked for authentication.
     const std::optional<std::string>& authenticator() const { return authenticator_; }
+    /// Whether the node takes the role from our certificate, and accepts any password.
+    bool ignores_password() const;
     void set_owner(Owner* owner) { owner_ = owner; }
 
     /// Sends one request (stream id 0 in `frame`) and awaits its reply as an owned frame.

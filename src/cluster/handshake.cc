@@ -121,8 +121,24 @@ Task<Status> Connection::start_up(Deadline by) {
     }
 }
 
+bool Connection::ignores_password() const {
+    // Cassandra 5.0 sends AUTHENTICATE all the same. Its password fallback is for connections without a certificate.
+    return options_.has_certificate && authenticator_ && authenticator_->find("MutualTls") != std::string::npos;
+}
+
+Status Connection::check_takes_passwords() const {
+    if (!ignores_password() && (authenticator_ || !options_.has_certificate)) return ok();
+    return fail(Errc::server,
+                fmt::format("{} checks no password on connections with Penumbra's certificate", to_string(peer())),
+                static_cast<std::int32_t>(cql::ErrorCode::bad_credentials));
+}
+
 Task<Status> Connection::log_in(Deadline by) {
+    if (options_.is_for_client) {
+        CO_TRY(check_takes_passwords());
+    }
     if (!authenticator_) co_return ok();
+    if (!options_.login && ignores_password()) options_.login = plain_login({});
     if (!options_.login) {
         co_return fail(Errc::invalid_argument,
                        fmt::format("{} requires a user name and password ({}). Configure them for this cluster",

@@ -19,6 +19,11 @@ LoginPtr plain_login(const Credentials& credentials) {
     return login;
 }
 
+LoginPtr in_generation(LoginPtr login, std::uint32_t generation) {
+    if (!login || login->generation == generation) return login;
+    return std::make_shared<const Login>(Login{login->user, login->tokens, generation});
+}
+
 std::strong_ordering GroupKey::operator<=>(const GroupKey& other) const {
     if (const auto by_version = version <=> other.version; by_version != 0) return by_version;
     if (const auto by_keyspace = keyspace <=> other.keyspace; by_keyspace != 0) return by_keyspace;

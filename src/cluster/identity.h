@@ -1,6 +1,7 @@
 #pragma once
 
 #include <compare>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -24,12 +25,15 @@ struct Credentials {
 struct Login {
     std::string user;           ///< for messages; empty where the mechanism does not tell
     std::vector<Bytes> tokens;  ///< what its AUTH_RESPONSEs carry, in the order in which the server asks
+    std::uint32_t generation = 0;  ///< logins that differ only in this share no connections
 
     auto operator<=>(const Login&) const = default;
 };
 using LoginPtr = std::shared_ptr<const Login>;
 
 LoginPtr plain_login(const Credentials& credentials);
+/// `login` may be null.
+LoginPtr in_generation(LoginPtr login, std::uint32_t generation);
 
 /// Extra options of a STARTUP message.
 using StartupOptions = std::map<std::string, std::string>;

@@ -25,6 +25,7 @@ LoginAttempt::~LoginAttempt() {
 
 Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
     if (!connection_) co_return fail(Errc::conflict, "this login has ended");
+    CO_TRY(connection_->check_takes_passwords());
     if (login_.user.empty()) login_.user = plain_user(token);
     login_.tokens.push_back(token);
     auto answered = co_await connection_->authenticate(std::move(token), by);

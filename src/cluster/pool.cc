@@ -60,6 +60,8 @@ ConnectionOptions Pool::connection_options(const GroupKey& key) const {
     if (is_far) options.heartbeat = Link::kFarHeartbeat;
     options.meter = meter_;
     options.tls = options_.tls;
+    options.has_certificate = options_.has_certificate;
+    options.is_for_client = key.login != nullptr;
     if (options_.checks_membership) options.member_of = topology_;
     options.login = key.login ? key.login : service_login_;
     return options;
@@ -373,6 +375,13 @@ void Pool::not_sent(Request& request, const GroupKey& key, const Error& why) {
     }
     request.learns_ = nullptr;
     request.on_failed(why, Applied::no);
+}
+
+bool Pool::has_connections(const Login& login) const {
+    return std::ranges::any_of(open_groups_, [&](const auto& group) {
+        return group->key_.login && *group->key_.login == login &&
+               std::ranges::any_of(group->nodes_, [](const auto& node) { return node && node->is_up(); });
+    });
 }
 
 std::size_t Pool::nodes_up() const {

@@ -24,6 +24,7 @@ struct PoolOptions {
     std::string cluster;                                    ///< "source", "target": for messages
     Credentials credentials;                                ///< of the service user
     TlsContextPtr tls;                                      ///< of every connection to this cluster; null: in clear
+    bool has_certificate = false;                           ///< see ConnectionOptions
     cql::Compression compression = cql::Compression::none;  ///< where nodes offer it
     std::size_t connections = 1;        ///< per node, shard and group; a ScyllaDB node has one per shard of its own
     std::size_t max_in_flight = 4096;   ///< per connection
@@ -111,6 +112,9 @@ class Pool {
     Task<Result<std::unique_ptr<LoginAttempt>>> begin_login(cql::ProtocolVersion version, Deadline by);
     /// All of it at once, for a login that is known (mapped credentials).
     Task<Result<LoginVerdict>> log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by);
+
+    /// Whether a connection with this login is open, so that a request would not have to log in.
+    bool has_connections(const Login& login) const;
 
     /// Counts the local data centre only.
     std::size_t nodes_up() const;

@@ -17,6 +17,7 @@ constexpr Nanos kLastRequests = 1s;
 
 ProxyShard::ProxyShard(ProxyContext& context, routing::RouterPtr router)
     : shard_(Shard::here()), services_(context, std::move(router)), exchanges_(services_) {
+    follow_authenticators();
     sweep_timer_ = shard_.call_in(kSweepEvery, [this] { sweep(); });
 }
 
@@ -82,8 +83,18 @@ Task<void> ProxyShard::stop() {
 
 void ProxyShard::publish(routing::RouterPtr router) {
     services_.set_router(std::move(router));
+    follow_authenticators();
     // The plans are dropped later, because clients wait for this call during a switch.
     if (!drop_old_plans_at_) drop_old_plans_at_ = shard_.now() + 500ms;
+}
+
+/// A router is published after each new control connection, which is when an authenticator changes.
+void ProxyShard::follow_authenticators() {
+    std::array<bool, 2> now{};
+    for (const auto side : routing::kSides)
+        now[static_cast<std::size_t>(side)] = services_.context().cluster(side).authenticator().has_value();
+    if (std::exchange(checks_passwords_, now) == now) return;
+    for (auto* client : std::vector(clients_.begin(), clients_.end())) client->follow_authenticators();
 }
 
 void ProxyShard::take_part(FleetPart part) {

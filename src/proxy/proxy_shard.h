@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <optional>
 #include <set>
 
@@ -43,6 +44,7 @@ class ProxyShard final : ClientConnection::Host {
     void on_closed(ClientConnection& client) override { clients_.erase(&client); }
     bool begin_request(ClientConnection& client, const cql::FrameView& frame) override;
 
+    void follow_authenticators();
     /// Returns when no client has sent a request for a moment.
     Task<void> wait_for_quiet(Deadline by);
     /// Runs periodically: fires deadlines, retries the requests that wait for a leader, and drops old plans.
@@ -55,6 +57,7 @@ class ProxyShard final : ClientConnection::Host {
     ExchangePool exchanges_;
     std::optional<SteadyTime> drop_old_plans_at_;
     TimerId sweep_timer_ = 0;
+    std::array<bool, 2> checks_passwords_{};  ///< by Side, as the clients know it
 };
 
 }  // namespace penumbra::proxy

@@ -167,9 +167,11 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
         assert found[f"{side}_version"]["verdict"] == "good", found
         assert found[f"{side}_rights"]["verdict"] == "problem", found
         grants = re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]["detail"])
+        cidr_rules = ["GRANT SELECT ON TABLE system_auth.cidr_permissions TO mover;"] if side == "target" else []
         assert grants == [f"GRANT {right} ON KEYSPACE {KEYSPACE} TO mover;"
                           for right in ("MODIFY", "ALTER", "DROP", "CREATE")] + [
-            "GRANT SELECT ON TABLE system_views.clients TO mover;", "GRANT CREATE ON ALL KEYSPACES TO mover;"]
+            "GRANT SELECT ON TABLE system_views.clients TO mover;", *cidr_rules,
+            "GRANT CREATE ON ALL KEYSPACES TO mover;"]
         for grant in grants:
             session.execute(grant)
     found = {one["check"]: one for one in process.cli("check", "-o", "json")["checks"]}
@@ -316,7 +318,8 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         grant_for_roles(1)
         support.eventually(is_copied, "the roles are copied", interval=0.5)
         assert process.http("GET", "/v1/roles/diff")[1]["steps"] == []
-        assert users()["verdict"] == "good" and "1 of them checked by name" in users()["detail"]
+        support.eventually(lambda: "no SELECT permission" not in users()["detail"], "the last GRANT", interval=0.5)
+        assert users()["verdict"] == "good" and "1 of them checked by name" in users()["detail"], users()
         assert "_roles" not in process.cli("check")
         process.stop()
         connect(clusters["target"], auth_provider=as_user("nightly", "n")).execute(f"SELECT k FROM {user}.locks")

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "app/settings/addresses.h"
+#include "app/settings/certificate_login.h"
 #include "app/settings/tls_legs.h"
 #include "cluster/cluster.h"
 #include "runtime/async.h"
@@ -27,6 +28,7 @@ Result<cluster::ClusterOptions> survey_options(const Settings& settings, routing
     options.pool.credentials = {is_source ? settings.source_user() : settings.target_user(),
                                 is_source ? settings.source_password() : settings.target_password()};
     options.pool.tls = is_source ? legs.source : legs.target;
+    choose_certificate_login(settings, side, options);
     options.pool.connect_timeout = settings.connect_timeout();
     options.local_datacenter = is_source ? settings.source_datacenter() : settings.target_datacenter();
     options.request_timeout = settings.request_timeout();

@@ -136,7 +136,9 @@ struct Settings {
     config::Setting<std::string> shadow_login{
         registry,
         "shadow-login",
-        "User for writes to the shadow. service: Penumbra's own user. client: the application's user (see login-map).",
+        "User for writes to the shadow. service: Penumbra's own user, after the primary has accepted the write. "
+        "client: "
+        "the application's user (see login-map), at the same time as the primary.",
         "service",
         {.choices = {"service", "client"}}};
     config::Setting<std::filesystem::path> login_map{
@@ -275,6 +277,13 @@ struct Settings {
         "expected-clients",
         "Clients that may connect to the clusters directly, such as backup agents: USER, ADDRESS, USER@ADDRESS or a "
         "driver's name, with * as a wildcard.",
+        {},
+        {.live = true}};
+    config::Setting<std::vector<std::string>> accept_new_rights{
+        registry,
+        "accept-new-rights",
+        "Users who may gain rights by a switch or a failover, or log in although a CIDR rule cannot see their address: "
+        "names, with * as a wildcard.",
         {},
         {.live = true}};
     config::Setting<std::string> rollout_webhook{

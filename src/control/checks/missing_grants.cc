@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster/stored_roles.h"
 #include "cql/types/type.h"
 
 namespace penumbra::control {
@@ -94,6 +95,9 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
     } else if (there.table("system", "peers_v2") != nullptr) {
         read("system_views", "clients");  // both came with Cassandra 4.0
     }
+    // The proxy refuses a role with a CIDR rule, which would see only the proxy's address.
+    if (const auto rules = cluster::restriction_table(there, cluster::Restriction::cidr_groups); !rules.empty())
+        read("system_auth", rules);
     // `schema copy` may yet create views. missing_grants() covers those that exist.
     const auto is_absent = [&](const cql::Table* table) { return !there.table(table->keyspace, table->name); };
     if (std::ranges::any_of(tables, is_absent) && std::ranges::none_of(there.tables(), &cql::Table::is_view))

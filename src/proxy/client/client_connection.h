@@ -90,6 +90,9 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     /// Like group(), to the leader of the fleet, who takes this client's login as a cluster does.
     cluster::Group* leader_group(cluster::Pool& leader, std::string_view keyspace);
 
+    /// A cluster has begun or ceased to check passwords. Closes a client that would now have to log in.
+    void follow_authenticators();
+
     void exchange_began() { ++in_flight_; }
     void exchange_ended();
     void close();
@@ -126,6 +129,8 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     std::string unexpected(cql::Opcode opcode) const;
     void handle_register(const cql::FrameView& frame);
     static Task<void> authenticate(Ptr self, std::int16_t stream, Bytes token);
+    /// Ends a login that is valid on the cluster. Returns false if the proxy has refused it.
+    static Task<bool> admit_login(Ptr self, std::int16_t stream, cluster::LoginPtr login);
     void hold_back_if_busy();
 
     enum class State : std::uint8_t {

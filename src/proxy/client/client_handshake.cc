@@ -2,7 +2,9 @@
 
 #include "base/assert.h"
 #include "cql/protocol/requests.h"
+#include "cql/protocol/response_peeks.h"
 #include "proxy/client/client_connection.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/client/login_verifiers.h"
 #include "proxy/client/supported_options.h"
 #include "proxy/client/usage_report.h"
@@ -91,6 +93,35 @@ void ClientConnection::handle_startup(const cql::FrameView& frame) {
     }
 }
 
+void ClientConnection::follow_authenticators() {
+    if (state_ != State::ready || tells_of_fleet_) return;
+    const auto checks = [this](routing::Side side) {
+        return shard_.context().cluster(side).authenticator().has_value();
+    };
+    if (const auto login = identity_.login(login_side_, Role::primary)) {
+        identity_.accepted(login_side_, login, shard_.options().logins, checks(routing::other(login_side_)),
+                           identity_.generation());
+    } else if (checks(login_side_)) {
+        close();
+    }
+}
+
+Task<bool> ClientConnection::admit_login(Ptr self, std::int16_t stream, cluster::LoginPtr login) {
+    auto& shard = self->shard_;
+    const auto side = self->login_side_;
+    if (const auto why = address_refusal(shard, side, login); !why.empty()) {
+        self->state_ = State::authenticating;
+        self->reply_error(stream, cql::ErrorCode::bad_credentials, why);
+        co_return false;
+    }
+    const auto generation = co_await choose_generation(&shard, side, login, self->version_);
+    const bool other_asks = shard.context().cluster(routing::other(side)).authenticator().has_value();
+    self->identity_.accepted(side, std::move(login), shard.options().logins, other_asks, generation);
+    report_login(*shard.context().usage, self->identity_, Shard::here().now());
+    self->state_ = State::ready;
+    co_return true;
+}
+
 Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes token) {
     // The primary checks the credentials, and the client gets its response.
     auto& shard = self->shard_;
@@ -105,16 +136,16 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
         const auto login = std::make_shared<const cluster::Login>(cluster::Login{cluster::plain_user(token), {token}});
         bool is_known = false;
         if (verifiers) is_known = co_await verifiers->matches(login);
-        self->state_ = is_known ? State::ready : State::authenticating;
         if (!is_known) {
+            self->state_ = State::authenticating;
             self->reply_error(
                 stream, cql::ErrorCode::bad_credentials,
                 fmt::format("the {} cluster is down, and this proxy has no cached login for this user and password",
                             routing::to_string(side)));
             co_return;
         }
-        self->identity_.accepted(side, login, shard.options().logins, other_asks);
-        report_login(*shard.context().usage, self->identity_, Shard::here().now());
+        const bool is_admitted = co_await admit_login(self, stream, login);
+        if (!is_admitted) co_return;
         self->respond(stream,
                       [](Bytes& out, const cql::ResponseHead& head) { cql::encode_auth_success(out, head, {}); });
         co_return;
@@ -133,7 +164,7 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
         }
         attempt = std::move(begun).value();
     }
-    auto answered = co_await attempt->answer(std::move(token), by);
+    auto answered = co_await attempt->answer(token, by);
     if (!answered) {
         self->state_ = State::authenticating;
         self->reply_error(stream, cql::ErrorCode::server_error, answered.error().what);
@@ -146,13 +177,15 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
         co_return;
     }
     if (auto login = attempt->finish()) {
+        const bool is_admitted = co_await admit_login(self, stream, login);
+        if (!is_admitted) co_return;
         if (verifiers && !other_can_check(login->user) && !shard.router()->is_retired(other))
-            verifiers->remember(login);
-        self->identity_.accepted(side, std::move(login), shard.options().logins, other_asks);
-        report_login(*shard.context().usage, self->identity_, Shard::here().now());
-        self->state_ = State::ready;
+            verifiers->remember(std::move(login));
     } else {
         self->state_ = State::authenticating;
+        const auto code = cql::peek_error_code(verdict.value());
+        if (verifiers && code && code.value() == cql::ErrorCode::bad_credentials && shard.default_primary() == side)
+            verifiers->refused({cluster::plain_user(token), {token}});
     }
     if (verdict.value().header.opcode == cql::Opcode::auth_challenge) self->login_attempt_ = std::move(attempt);
     self->reply(stream, verdict.value(), side);

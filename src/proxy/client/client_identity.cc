@@ -6,17 +6,14 @@
 
 namespace penumbra::proxy {
 
-void ClientIdentity::accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks) {
+void ClientIdentity::accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks,
+                              std::uint32_t generation) {
     const auto other = routing::other(side);
     user_ = login->user;
     id_ = 0;
     for (const auto& token : login->tokens) id_ = id_ * 31 + std::hash<std::string_view>()(text_of(token));
-    auto there = other_asks ? login : nullptr;
-    if (other_asks) {
-        const auto& names = policy.names[index(other)];
-        if (const auto known = names.find(login->user); known != names.end())
-            there = cluster::plain_login(known->second);
-    }
+    generation_ = generation;
+    const auto there = other_asks ? cluster::in_generation(policy.login_on(other, login), generation) : nullptr;
     // Whatever the policy for shadows: who reads and writes a primary is the client itself, or its permissions would
     // grow with a switch.
     logins_[index(side)][index(Role::primary)] = login;
@@ -55,7 +52,8 @@ cluster::Group* ClientIdentity::leader_group(cluster::Pool& leader, routing::Sid
     }
     auto& kept = leader_groups_[keyspace.empty() ? 0 : 1];
     if (!is_group_for(kept, version, keyspace)) {
-        cluster::GroupKey key{version, std::string(keyspace), login(side, Role::primary)};
+        cluster::GroupKey key{version, std::string(keyspace),
+                              cluster::in_generation(login(side, Role::primary), generation_)};
         for (std::size_t i = 0; i < local.size(); ++i) key.startup.emplace(kDatacenterOptions[i], local[i]);
         kept = leader.group(key);
     }

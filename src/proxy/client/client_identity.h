@@ -19,10 +19,15 @@ enum class Role : std::uint8_t { primary, shadow };
 class ClientIdentity {
   public:
     /// `side` took this login. `other_asks`: the other cluster wants to know users as well.
-    void accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks);
+    /// `generation`: see LoginGenerations.
+    void accepted(routing::Side side, cluster::LoginPtr login, const LoginPolicy& policy, bool other_asks,
+                  std::uint32_t generation = 0);
+    std::uint32_t generation() const { return generation_; }
     /// Null: the configured user.
     const cluster::LoginPtr& login(routing::Side side, Role role) const { return logins_[index(side)][index(role)]; }
-    bool has_login() const { return login(routing::Side::source, Role::primary) || login(routing::Side::target, Role::primary); }
+    bool has_login() const {
+        return login(routing::Side::source, Role::primary) || login(routing::Side::target, Role::primary);
+    }
     /// Equal for clients with the same user and password; 0 without a login.
     std::uint64_t id() const { return id_; }
     /// The name that the client gave. Empty without a login, or if the mechanism hides it.
@@ -47,6 +52,7 @@ class ClientIdentity {
         return static_cast<std::size_t>(value);
     }
     std::uint64_t id_ = 0;
+    std::uint32_t generation_ = 0;
     std::string user_;
     cluster::LoginPtr logins_[2][2];
     cluster::GroupPtr groups_[2][2][2];   ///< by side, role, and whether it has a keyspace: then the last one used

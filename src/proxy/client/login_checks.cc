@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
@@ -10,6 +11,50 @@ std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& 
     if (client.login(side, Role::primary) || !shard.context().cluster(side).authenticator()) return {};
     return fmt::format("this statement requires a login on the {} cluster, and this client has none. Run it there",
                        routing::to_string(side));
+}
+
+std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login) {
+    for (const auto cluster : routing::kSides) {
+        const bool is_used = cluster == shard.default_primary() || shard.may_borrow_schema();
+        if ((cluster != side && !is_used) || shard.router()->is_retired(cluster)) continue;
+        const auto role = cluster == side ? login : shard.options().logins.login_on(cluster, login);
+        if (!shard.context().restricted_roles->refuses(cluster, role->user, login->user)) continue;
+        return fmt::format(
+            "the {} cluster restricts {} to CIDR groups, and would see the address of Penumbra instead of the "
+            "client's. Restrict access to the proxy, and add the user to its setting accept-new-rights",
+            routing::to_string(cluster), role->user);
+    }
+    return {};
+}
+
+Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, cluster::LoginPtr login,
+                                      cql::ProtocolVersion version) {
+    constexpr int kLoginRoundTrips = 6;
+    const auto other = routing::other(side);
+    auto& cluster = shard->context().cluster(other);
+    auto& generations = shard->login_generations();
+    const auto generation = generations.current(*login);
+    const auto there = shard->options().logins.login_on(other, login);
+    const bool is_checked = generations.is_checked(*login, Shard::here().now()) ||
+                            (shard->default_primary() == other && there == login) ||
+                            INJECT("proxy.share_withdrawn_login");
+    if (is_checked || !cluster.authenticator()) co_return generation;
+
+    const bool is_connected = shard->pool(other).has_connections(*cluster::in_generation(there, generation));
+    // The leader of a fleet has checked a follower's connection only when that was opened.
+    const auto* leader = shard->has_leader_link() && shard->may_borrow_schema() ? shard->leader().pool() : nullptr;
+    if (!is_connected && !(leader && leader->has_connections(*cluster::in_generation(login, generation))))
+        co_return generation;
+
+    // A stalled cluster must not fail the login, since the user's rows may be on the other one.
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(1) + kLoginRoundTrips * cluster.round_trip());
+    const auto verdict = co_await shard->pool(other).log_in(there, version, by);
+    if (verdict && verdict.value().accepted) {
+        generations.accepted(*login, Shard::here().now());
+    } else {
+        generations.refused(*login, is_connected, Shard::here().now());
+    }
+    co_return generations.current(*login);
 }
 
 }  // namespace penumbra::proxy

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "proxy/client/client_identity.h"
+#include "runtime/task.h"
 
 /// What the proxy checks itself, because a cluster sees Penumbra's connections and not the client's.
 namespace penumbra::proxy {
@@ -12,5 +14,13 @@ class ShardServices;
 /// Why the client must not run a statement about roles or system tables on `side`. Empty if it may. A client that was
 /// not asked for a password has Penumbra's own user on a cluster that requires one.
 std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& client, routing::Side side);
+
+/// Why the proxy refuses a login that is valid on `side`: see RestrictedRoles. Empty if it does not.
+std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login);
+
+/// The generation for a client whose login is valid on `side`: see LoginGenerations. The other cluster is asked if the
+/// client would otherwise get connections that have logged in there earlier.
+Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, cluster::LoginPtr login,
+                                      cql::ProtocolVersion version);
 
 }  // namespace penumbra::proxy

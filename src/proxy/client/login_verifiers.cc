@@ -1,13 +1,17 @@
 #include "proxy/client/login_verifiers.h"
 
+#include <algorithm>
 #include <array>
 #include <fstream>
+#include <utility>
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
+#include "base/clock.h"
+#include "base/inject.h"
 #include "storage/whole_file.h"
 
 namespace penumbra::proxy {
@@ -25,56 +29,186 @@ Result<std::string> login_hash(const cluster::Login& login, std::string_view sal
     return to_hex(hash);
 }
 
+bool is_same_secret(BytesView one, BytesView other) {
+    return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
+}
+
+// `verifiers` has a line of user in hex, salt and hash for each login. `confirmed` begins with "outage", "stopped", or
+// the minute in which the cluster was last watched. A line of user and fingerprint follows for each confirmed login.
+constexpr const char* kHashesFile = "verifiers";
+constexpr const char* kConfirmationsFile = "confirmed";
+constexpr std::string_view kNoFingerprint = "-";
+
+std::int64_t wall_minutes() {
+    return Micros(Clock::system().wall_micros()) / std::chrono::minutes(1);
+}
+
+bool was_watched(const std::string& state) {
+    if (state == "outage") return true;
+    for (std::int64_t ago = 0; ago < LoginVerifiers::kCrashGap / std::chrono::minutes(1); ++ago) {
+        if (state == std::to_string(wall_minutes() - ago)) return true;
+    }
+    return false;
+}
+
+std::string hex_of(const std::string& user) {
+    return to_hex(bytes_of(user));
+}
+
 }  // namespace
 
-LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory) : file_(directory / "logins" / "verifiers") {
-    std::ifstream in(file_);
+LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory) : directory_(directory / "logins") {
+    std::ifstream in(directory_ / kHashesFile);
     std::string user;
     Verifier verifier;
     while (in >> user >> verifier.salt >> verifier.hash) verifiers_[user] = verifier;
+    load_confirmations();
+}
+
+void LoginVerifiers::load_confirmations() {
+    std::ifstream in(directory_ / kConfirmationsFile);
+    std::string state;
+    if (!(in >> state)) return;  // Earlier releases have no such file.
+    for (auto& [user, verifier] : verifiers_) verifier.is_confirmed = false;
+    for (std::string user, fingerprint; in >> user >> fingerprint;) {
+        const auto found = verifiers_.find(user);
+        if (found == verifiers_.end()) continue;
+        found->second.is_confirmed = was_watched(state) || INJECT("proxy.trust_unwatched_logins");
+        if (fingerprint != kNoFingerprint) found->second.fingerprint = fingerprint;
+    }
 }
 
 bool LoginVerifiers::check(const cluster::LoginPtr& login) {
-    const auto found = verifiers_.find(to_hex(bytes_of(login->user)));
+    const auto found = verifiers_.find(hex_of(login->user));
     if (found == verifiers_.end()) return false;
     auto& verifier = found->second;
-    const auto same = [](BytesView one, BytesView other) {
-        return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
-    };
-    if (verifier.checked && same(verifier.checked->tokens.front(), login->tokens.front())) return true;
+    if (verifier.checked && is_same_secret(verifier.checked->tokens.front(), login->tokens.front())) return true;
     const auto hash = login_hash(*login, verifier.salt);
-    if (!hash || !same(bytes_of(hash.value()), bytes_of(verifier.hash))) return false;
+    if (!hash || !is_same_secret(bytes_of(hash.value()), bytes_of(verifier.hash))) return false;
     verifier.checked = login;
     return true;
 }
 
-Status LoginVerifiers::store(const cluster::LoginPtr& login) {
+Status LoginVerifiers::add(const cluster::LoginPtr& login) {
     std::array<Byte, 16> salt{};
     if (RAND_bytes(salt.data(), static_cast<int>(salt.size())) != 1)
         return fail(Errc::internal, "OpenSSL cannot generate random bytes");
     TRY(auto hash, login_hash(*login, to_hex(salt)));
-    verifiers_[to_hex(bytes_of(login->user))] = {to_hex(salt), std::move(hash), login};
+    verifiers_[hex_of(login->user)] = {to_hex(salt), std::move(hash), login};
+    return ok();
+}
+
+Status LoginVerifiers::write(const char* name, std::string text) {
+    if (const auto last = written_.find(name); last != written_.end() && last->second == text) return ok();
     std::error_code error;
-    std::filesystem::create_directory(file_.parent_path(), error);
-    if (!error) std::filesystem::permissions(file_.parent_path(), std::filesystem::perms::owner_all, error);
-    if (error) return fail(Errc::io, fmt::format("{}: {}", file_.parent_path().native(), error.message()));
-    std::string text;
-    for (const auto& [user, verifier] : verifiers_)
-        text += fmt::format("{} {} {}\n", user, verifier.salt, verifier.hash);
-    return storage::write_whole(file_, text);
+    std::filesystem::create_directory(directory_, error);
+    if (!error) std::filesystem::permissions(directory_, std::filesystem::perms::owner_all, error);
+    if (error) return fail(Errc::io, fmt::format("{}: {}", directory_.native(), error.message()));
+    TRY(storage::write_whole(directory_ / name, text));
+    written_[name] = std::move(text);
+    return ok();
+}
+
+void LoginVerifiers::save() {
+    auto confirmed = watch_ == Watch::running ? std::to_string(wall_minutes()) : "stopped";
+    if (watch_ == Watch::outage) confirmed = "outage";
+    confirmed += '\n';
+    std::string hashes;
+    for (const auto& [user, verifier] : verifiers_) {
+        hashes += fmt::format("{} {} {}\n", user, verifier.salt, verifier.hash);
+        if (!verifier.is_confirmed) continue;
+        confirmed += fmt::format("{} {}\n", user, verifier.fingerprint.empty() ? kNoFingerprint : verifier.fingerprint);
+    }
+    auto stored = write(kHashesFile, std::move(hashes));
+    if (stored) stored = write(kConfirmationsFile, std::move(confirmed));
+    if (!stored) log_.warn("cannot store the logins for use in an outage", {kv("error", stored.error())});
 }
 
 void LoginVerifiers::remember(cluster::LoginPtr login) {
     if (login->user.empty() || login->tokens.size() != 1) return;  // not a password
     worker_.submit([this, login = std::move(login)] {
-        if (check(login)) return;
-        if (const auto stored = store(login); !stored)
-            log_.warn("cannot cache a login for use after a failover", {kv("error", stored.error())});
+        if (check(login)) {
+            if (std::exchange(verifiers_[hex_of(login->user)].is_confirmed, true)) return;
+        } else if (const auto added = add(login); !added) {
+            return log_.warn("cannot cache a login for use after a failover", {kv("error", added.error())});
+        }
+        save();
+    });
+}
+
+void LoginVerifiers::refused(cluster::Login login) {
+    worker_.submit([this, login = std::move(login)] {
+        // Anybody can send a wrong password, so this computes no hash.
+        const auto found = verifiers_.find(hex_of(login.user));
+        const auto known = found == verifiers_.end() ? nullptr : found->second.checked;
+        if (!known || !is_same_secret(known->tokens.front(), login.tokens.front())) return;
+        verifiers_.erase(found);
+        save();
+    });
+}
+
+void LoginVerifiers::forget(std::string user) {
+    worker_.submit([this, user = std::move(user)] {
+        if (verifiers_.erase(hex_of(user)) > 0) save();
     });
 }
 
 Task<bool> LoginVerifiers::matches(cluster::LoginPtr login) {
-    return worker_.run([this, login = std::move(login)] { return check(login); });
+    return worker_.run(
+        [this, login = std::move(login)] { return check(login) && verifiers_[hex_of(login->user)].is_confirmed; });
+}
+
+Task<bool> LoginVerifiers::is_empty() {
+    return worker_.run([this] { return verifiers_.empty(); });
+}
+
+bool LoginVerifiers::follow_role(Verifier& verifier, const std::string* fingerprint) {
+    if (fingerprint == nullptr) return false;
+    if (!verifier.fingerprint.empty()) return verifier.is_confirmed = verifier.fingerprint == *fingerprint;
+    verifier.is_candidate_stable = std::exchange(verifier.candidate, *fingerprint) == *fingerprint;
+    return verifier.checked != nullptr;
+}
+
+Task<std::vector<cluster::LoginPtr>> LoginVerifiers::review(std::optional<Fingerprints> roles, std::size_t most) {
+    return worker_.run([this, roles = std::move(roles), most] {
+        Fingerprints by_hex;
+        for (const auto& [user, fingerprint] : roles.value_or(Fingerprints())) by_hex[hex_of(user)] = fingerprint;
+        std::vector<Verifier*> open;
+        for (auto next = verifiers_.begin(); next != verifiers_.end();) {
+            auto& verifier = next->second;
+            const auto role = by_hex.find(next->first);
+            const bool stays = roles ? follow_role(verifier, role == by_hex.end() ? nullptr : &role->second)
+                                     : verifier.checked != nullptr;
+            if (stays && (!roles || verifier.fingerprint.empty())) open.push_back(&verifier);
+            next = stays ? std::next(next) : verifiers_.erase(next);
+        }
+        save();
+        std::ranges::stable_sort(open, {}, &Verifier::turn);
+        open.resize(std::min(open.size(), most));
+        std::vector<cluster::LoginPtr> logins;
+        for (auto* verifier : open) {
+            verifier->turn = ++turns_;
+            logins.push_back(verifier->checked);
+        }
+        return logins;
+    });
+}
+
+void LoginVerifiers::confirm(cluster::LoginPtr login) {
+    worker_.submit([this, login = std::move(login)] {
+        const auto found = verifiers_.find(hex_of(login->user));
+        if (found == verifiers_.end() || found->second.checked != login) return;
+        found->second.is_confirmed = true;
+        if (found->second.is_candidate_stable) found->second.fingerprint = found->second.candidate;
+    });
+}
+
+Task<Unit> LoginVerifiers::set_watch(Watch watch) {
+    return worker_.run([this, watch] {
+        watch_ = watch;
+        if (!verifiers_.empty()) save();
+        return Unit{};
+    });
 }
 
 }  // namespace penumbra::proxy

@@ -1,8 +1,11 @@
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/log.h"
 #include "cluster/identity.h"
@@ -12,27 +15,63 @@ namespace penumbra::proxy {
 
 /// Salted PBKDF2 hashes of the logins that only one cluster can check: the other one asks for no password, or knows the
 /// user by another one (`login-map`). They let these users log in while that cluster is down. Any shard.
+///
+/// A hash counts only while it is confirmed. LoginWatch confirms the hashes while the cluster is up. A new process
+/// keeps the confirmations if the cluster was down when the last one ended, or if that one crashed within kCrashGap.
 class LoginVerifiers {
   public:
+    static constexpr Seconds kCrashGap{600};
+    /// A digest of the stored password of each role that may log in.
+    using Fingerprints = std::map<std::string, std::string>;
+    enum class Watch : std::uint8_t { running, outage, stopped };
+
     explicit LoginVerifiers(const std::filesystem::path& directory);
 
     /// The cluster has accepted this login.
     void remember(cluster::LoginPtr login);
+    /// The cluster has refused it.
+    void refused(cluster::Login login);
+    void forget(std::string user);
     /// Whether it is the last one that was accepted for its user.
     Task<bool> matches(cluster::LoginPtr login);
+
+    Task<bool> is_empty();
+    /// Confirms or removes the hashes that `roles` decides, and removes those that nothing can confirm. Returns up to
+    /// `most` logins that the cluster has to check again. `roles` is empty if Penumbra's user cannot read them.
+    Task<std::vector<cluster::LoginPtr>> review(std::optional<Fingerprints> roles, std::size_t most);
+    /// The cluster has accepted a login of review() again.
+    void confirm(cluster::LoginPtr login);
+    /// Stores for the next process whether the cluster is watched.
+    Task<Unit> set_watch(Watch watch);
 
   private:
     struct Verifier {
         std::string salt;
         std::string hash;
         cluster::LoginPtr checked = nullptr;  ///< saves the hashing for further connections
+        bool is_confirmed = true;
+        std::string fingerprint = {};  ///< of the role while it had this password; empty if that is not known
+        /// What review() saw last. A server caches passwords, so only a later login shows that they belong together.
+        std::string candidate = {};
+        bool is_candidate_stable = false;
+        std::uint64_t turn = 0;  ///< when review() returned it last
     };
 
+    void load_confirmations();
     bool check(const cluster::LoginPtr& login);
-    Status store(const cluster::LoginPtr& login);
+    Status add(const cluster::LoginPtr& login);
+    /// Returns false if the verifier has to be removed.
+    static bool follow_role(Verifier& verifier, const std::string* fingerprint);
+    /// Writes the files that have changed, and logs a failure.
+    void save();
+    Status write(const char* name, std::string text);
 
-    const std::filesystem::path file_;
-    std::map<std::string, Verifier> verifiers_;  ///< by user in hex; the worker's own
+    const std::filesystem::path directory_;
+    // The worker owns these four.
+    std::map<std::string, Verifier> verifiers_;   ///< by user in hex
+    std::map<std::string, std::string> written_;  ///< by file
+    Watch watch_ = Watch::running;
+    std::uint64_t turns_ = 0;
     Log log_{"proxy"};
     Worker worker_{"logins"};
 };

@@ -12,6 +12,7 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/login_checks.h"
+#include "proxy/client/login_verifiers.h"
 #include "proxy/plan/role_statement.h"
 #include "proxy/shard/shard_services.h"
 
@@ -79,7 +80,8 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
                            says("not granted") || says("isn't granted");
     if (removes && code == cql::ErrorCode::invalid && is_absent) co_return std::nullopt;
     // A server may quote the statement, and with it the password.
-    const bool may_quote = code && code != cql::ErrorCode::unauthorized && (statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter);
+    const bool may_quote = code && code != cql::ErrorCode::unauthorized &&
+                           (statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter);
     Unmirrored failure{message};
     if (may_quote)
         failure.why = is_absent ? "it has no such role" : fmt::format("it returned {}", cql::to_string(*code));
@@ -116,6 +118,9 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     auto frame = cluster::text_request(client->version(), text, traced);
     const auto by = Deadline::in(clock, shard->options().request_timeout);
     const auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), by);
+    const auto statement = RoleStatement::parse(text);
+    auto* verifiers = shard->context().login_verifiers;
+    if (verifiers && statement.ends_logins() && !cluster::is_surely_refused(reply)) verifiers->forget(statement.role);
     const bool has_roles = !shard->router()->is_retired(other) && shard->context().cluster(other).authenticator();
     Result<std::string> mirrored = std::string();
     if (has_roles && cluster::is_result(reply))
@@ -130,7 +135,6 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         reply_outcome(*client, stream, reply, primary);
         co_return;
     }
-    const auto statement = RoleStatement::parse(text);
     shard->log().warn(
         "a role change was not applied to the other cluster; see `penumbra roles diff`",
         {kv("cluster", routing::to_string(other)), kv("role", statement.role), kv("error", failure->why)});

@@ -190,7 +190,10 @@ Task<std::optional<Bytes>> Work::refusal_there(const Work* work) {
                                           "statement there",
                                           routing::to_string(side)));
     }
-    bool must_allow = is_foreign || (work->wanted_there && work->is_authority_there());
+    // The authority of a new table is not decided yet, so that of its keyspace counts.
+    const auto& [keyspace, name] = work->subject;
+    const bool is_known = router.schema() && router.schema()->table(keyspace, name) != nullptr;
+    bool must_allow = is_foreign || (work->wanted_there && router.has_rows_on(side, keyspace, is_known ? name : ""));
     // A cluster that checks nothing must not give the users of the other one the right to change the schema.
     if (!must_allow && side == routing::primary_of(router.default_phase()))
         must_allow = co_await checks_no_permissions(work->shard, work->client, work->primary);

@@ -19,6 +19,8 @@ struct RoleStatement {
     bool sets_rights = false;  ///< SUPERUSER, or the data centres or addresses that have access
 
     static RoleStatement parse(std::string_view text);
+    /// Whether the role's present password may be refused afterwards.
+    bool ends_logins() const { return verb == Verb::drop || (verb == Verb::alter && (sets_password || sets_login)); }
     /// Whether it can take access away.
     bool restricts() const { return verb == Verb::alter || verb == Verb::drop || verb == Verb::revoke; }
 };

@@ -12,6 +12,7 @@
 #include "proxy/shard/list_writes.h"
 #include "proxy/shard/partition_order.h"
 #include "proxy/shard/proxy_options.h"
+#include "proxy/shard/restricted_roles.h"
 #include "proxy/shard/whole_shadows.h"
 #include "proxy/stats/answer_times.h"
 #include "proxy/stats/condition_use.h"
@@ -54,6 +55,7 @@ struct ProxyContext {
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
     std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();
     LoginVerifiers* login_verifiers = nullptr;
+    std::shared_ptr<RestrictedRoles> restricted_roles = std::make_shared<RestrictedRoles>();
     std::shared_ptr<RefusedTexts> refused_texts = std::make_shared<RefusedTexts>();
     std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
     std::shared_ptr<AnswerTimes> answer_times = std::make_shared<AnswerTimes>();

@@ -9,6 +9,7 @@
 #include "proxy/forward/leader_link.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/shard/deadlines.h"
+#include "proxy/shard/login_generations.h"
 #include "proxy/shard/proxy_context.h"
 #include "proxy/shard/scope_gates.h"
 #include "proxy/shard/throttled_log.h"
@@ -60,6 +61,7 @@ class ShardServices {
     cluster::Pool& pool(routing::Side side) const { return *pools_[static_cast<std::size_t>(side)]; }
     cluster::Session& session(routing::Side side) { return *sessions_[static_cast<std::size_t>(side)]; }
     ShadowBreaker& breaker(routing::Side shadow) { return breakers_[static_cast<std::size_t>(shadow)]; }
+    LoginGenerations& login_generations() { return login_generations_; }
     /// The newest protocol version that the options and all clusters in use allow.
     cql::ProtocolVersion newest_version() const;
     /// The names under which clients know this cluster. Nothing until its own names are known.
@@ -121,6 +123,7 @@ class ShardServices {
     Timestamps timestamps_;
     ShadowBreaker breakers_[2];
     std::uint64_t uuid_node_ = 0;
+    LoginGenerations login_generations_;
 };
 
 }  // namespace penumbra::proxy

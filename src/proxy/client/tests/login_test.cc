@@ -95,6 +95,30 @@ TEST(Login, TheShadowIsTheConfiguredUsersUnlessSaidOtherwise) {
     EXPECT_EQ(logins.who_asked(*logins.world.target), "service");
 }
 
+TEST(Login, AClientWithoutALoginSeesAndChangesNoRolesAsTheConfiguredUser) {
+    World world(std::chrono::seconds(10), std::chrono::seconds(10), {}, kUsers,
+                [](World& made, ProxyContext&) { made.source->authenticator.reset(); });
+    const auto client = world.client();
+    world.set_phase(Phase::target_only, Phase::target_only);
+    world.target->asked.clear();
+    for (const auto* statement :
+         {"CREATE ROLE mallory WITH SUPERUSER = true", "LIST ROLES", "SELECT salted_hash FROM system_auth.roles"})
+        EXPECT_EQ(Client::error(client->run(statement)), ErrorCode::unauthorized) << statement;
+    EXPECT_TRUE(world.target->asked.empty());
+}
+
+TEST(Login, ARoleWithACidrRuleLogsInOnlyIfTheOperatorAcceptsIt) {
+    Logins logins;
+    auto& restricted = *logins.world.context().restricted_roles;
+    restricted.set(Side::source, {"alice"});
+    const auto client = logins.connect();
+    EXPECT_EQ(Client::error(Logins::log_in(*client, "alice", "a")), ErrorCode::bad_credentials);
+    EXPECT_EQ(Client::error(client->run(kInsert)), ErrorCode::protocol_error);
+    logins.as("bob");
+    restricted.accept({{"al*"}});
+    logins.as("alice");
+}
+
 TEST(Login, AfterASwitchTheClientIsItselfOnTheNewPrimary) {
     Logins logins;
     auto alice = logins.as("alice");

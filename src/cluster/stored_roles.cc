@@ -1,0 +1,79 @@
+#include "cluster/stored_roles.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/rights.h"
+#include "cql/protocol/error_message.h"
+
+namespace penumbra::cluster {
+
+namespace {
+
+Task<Result<cql::Rows>> read_role_table(Session* session, std::string select, Deadline by) {
+    QueryOptions options;
+    // Cassandra reads roles at this level, except for its default superuser.
+    options.consistency = cql::Consistency::local_quorum;
+    options.by = by;
+    return session->execute(std::move(select), {}, std::move(options));
+}
+
+bool is_true(const cql::Row& row, std::string_view column) {
+    const auto value = row.boolean(column);
+    return value && value.value();
+}
+
+std::set<std::string> names_in(const cql::Row& row, std::string_view column) {
+    const auto names = row.texts(column);
+    return names ? std::set(names.value().begin(), names.value().end()) : std::set<std::string>();
+}
+
+}  // namespace
+
+Task<Result<std::map<std::string, StoredRole>>> read_stored_roles(Session* session, Deadline by) {
+    const auto schema = session->schema();
+    if (!schema) co_return fail(Errc::unavailable, "its schema is not loaded yet");
+    std::map<std::string, StoredRole> roles;
+    for (const auto keyspace : auth_keyspaces(*schema, "roles")) {
+        if (!roles.empty()) break;
+        auto select =
+            fmt::format("SELECT role, can_login, is_superuser, member_of, salted_hash FROM {}.roles", keyspace);
+        auto read = co_await read_role_table(session, std::move(select), by);
+        CO_TRY(const auto rows, std::move(read));
+        for (const auto row : rows) {
+            roles[std::string(text_of(row["role"].bytes()))] = {is_true(row, "can_login"), is_true(row, "is_superuser"),
+                                                                std::string(text_of(row["salted_hash"].bytes())),
+                                                                names_in(row, "member_of")};
+        }
+    }
+    if (roles.empty()) co_return fail(Errc::not_found, "it stores its roles elsewhere");
+    co_return roles;
+}
+
+std::string_view restriction_table(const cql::Schema& schema, Restriction kind) {
+    const std::string_view name = kind == Restriction::cidr_groups ? "cidr_permissions" : "network_permissions";
+    return !schema.is_scylla() && schema.table("system_auth", name) != nullptr ? name : "";
+}
+
+Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Restriction kind, Deadline by) {
+    const auto schema = session->schema();
+    if (!schema) co_return fail(Errc::unavailable, "its schema is not loaded yet");
+    std::set<std::string> roles;
+    const auto table = restriction_table(*schema, kind);
+    if (table.empty()) co_return roles;
+    const std::string_view column = kind == Restriction::cidr_groups ? "cidr_groups" : "dcs";
+    auto read =
+        co_await read_role_table(session, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by);
+    CO_TRY(const auto rows, std::move(read));
+    for (const auto row : rows) {
+        if (!names_in(row, column).empty()) roles.emplace(text_of(row["role"].bytes()));
+    }
+    co_return roles;
+}
+
+bool is_unauthorized(const Error& error) {
+    return error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::unauthorized);
+}
+
+}  // namespace penumbra::cluster
