@@ -87,7 +87,8 @@ listen: 10.0.0.1:9042
 # Rack that drivers see for this proxy. Empty: that of the source's node.
 #rack: ''
 
-# User for writes to the shadow. service: Penumbra's own user. client: the application's user (see login-map).
+# User for writes to the shadow. service: Penumbra's own user, after the primary has accepted the write. client:
+# the application's user (see login-map), at the same time as the primary.
 # Allowed: one of service, client
 #shadow-login: service
 
@@ -274,6 +275,11 @@ state: /var/lib/penumbra
 # driver's name, with * as a wildcard.
 # A reload applies a change.
 #expected-clients: []
+
+# Users who may gain rights by a switch or a failover, or log in although a CIDR rule cannot see their address:
+# names, with * as a wildcard.
+# A reload applies a change.
+#accept-new-rights: []
 
 # An http:// or https:// URL that gets a POST with JSON when a rollout is done, stops or is cancelled.
 # A reload applies a change.

@@ -92,6 +92,7 @@ void Workflow::apply_settings() {
     coordinator_->set_failover_after(settings_.failover_after());
     coordinator_->set_hold_timeout(settings_.hold_timeout());
     readiness_->set_window(settings_.usage_window());
+    readiness_->rights().configure(routing::primary_of(with_.default_phase()), {settings_.accept_new_rights()});
     // The server has checked the setting.
     const auto accepted = schema::AcceptedLosses::parse(settings_.accept_schema_loss()).value();
     coordinator_->schema_adjuster().configure(settings_.defer_indexes(), accepted);
@@ -209,8 +210,11 @@ Task<Status> Workflow::start() {
     surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
+    rights_watch_ = std::make_unique<control::RightsWatch>(readiness_->rights(), coordinator_->book());
+    coordinator_->failover().set_rights(*rights_watch_);
     apply_settings();
-    auto loaded = co_await coordinator_->start();
+    auto loaded = co_await rights_watch_->load();
+    if (loaded) loaded = co_await coordinator_->start();
     is_running_ = loaded.has_value();
     co_return loaded;
 }
@@ -219,6 +223,7 @@ Task<Status> Workflow::start_upkeep() {
     usage_keeper_ = std::make_unique<control::UsageKeeper>(*context_.usage, coordinator_->book());
     auto remembered = co_await usage_keeper_->start();
     CO_TRY(std::move(remembered));
+    rights_watch_->start();
     const auto record = context_.usage->changes_after(0);
     for (const auto& incident : record.incidents) {
         const bool is_recent = Shard::here().now() - incident.seen_at < settings_.usage_window();
@@ -432,6 +437,7 @@ Task<void> Workflow::stop_commands() {
     detaching.spawn(stop_rollouts());
     if (admin_) detaching.spawn(admin_->detach());
     if (usage_keeper_) detaching.spawn(usage_keeper_->stop());
+    if (rights_watch_) detaching.spawn(rights_watch_->stop());
     if (schema_keeper_) co_await schema_keeper_->stop();
     if (coordinator_) co_await coordinator_->stop();
     co_await detaching.drained();

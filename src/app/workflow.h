@@ -120,6 +120,7 @@ class Workflow {
     std::unique_ptr<Background> work_;
     std::unique_ptr<control::Readiness> readiness_;
     std::unique_ptr<control::Coordinator> coordinator_;
+    std::unique_ptr<control::RightsWatch> rights_watch_;
     std::unique_ptr<control::UsageKeeper> usage_keeper_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
     std::unique_ptr<schema::SchemaCopy> schema_copy_;

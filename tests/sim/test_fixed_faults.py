@@ -18,7 +18,7 @@ ROUNDS = {
         "cluster_killed:576078 truncate:438556 writes_fail:94157 undo_restore:60851",
     ),
     "the_operator_confirms_the_rest_beside_that_of_a_rollout": (
-        1,
+        5,
         "fleet uuid_tenants shared_tables conditions concurrent_clients",
         "create_first:834481 rollout:447685 wait:931536 cancel:126245 delete:116124 etcd_flaky:486257 "
         "create_first:913420 run:280488 rollout:437535 state_backup:219204 edit:460271 state_restore:943784",

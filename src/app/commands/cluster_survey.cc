@@ -13,6 +13,7 @@
 #include "app/settings/certificate_login.h"
 #include "app/settings/tls_legs.h"
 #include "cluster/cluster.h"
+#include "control/readiness/cluster_probe.h"
 #include "runtime/async.h"
 
 namespace penumbra::app {
@@ -40,9 +41,15 @@ Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<Clu
     const auto by = Deadline::in(shard.clock(), options.pool.connect_timeout + options.request_timeout);
     cluster::Cluster surveyed(std::move(options), shard, std::vector<Shard*>{&shard});
     const auto started = co_await surveyed.start(by);
+    Result<control::RoleCatalog> roles = control::RoleCatalog();
+    if (started) {
+        const auto probe = control::probe_of(surveyed);
+        roles = co_await probe->access({}, Deadline::in(shard.clock(), surveyed.options().request_timeout));
+    }
     co_await surveyed.stop();
     if (started) {
-        outcome->emplace(ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip()});
+        outcome->emplace(
+            ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip(), std::move(roles)});
     } else {
         outcome->emplace(fail(started.error()));
     }

@@ -3,6 +3,7 @@
 #include "app/settings/settings.h"
 #include "base/result.h"
 #include "cluster/topology.h"
+#include "control/roles/role_catalog.h"
 #include "cql/schema/schema.h"
 #include "routing/phase.h"
 #include "runtime/endpoint.h"
@@ -14,6 +15,7 @@ struct ClusterSurvey {
     cluster::TopologyPtr topology;
     cql::SchemaPtr schema;
     Nanos round_trip{0};
+    Result<control::RoleCatalog> roles = control::RoleCatalog();
 };
 
 /// Connects as `penumbra serve` would, reads the system tables and disconnects. Blocks the calling thread.

@@ -14,6 +14,7 @@
 #include "app/commands/config_command.h"
 #include "app/commands/journal_command.h"
 #include "app/commands/proposal.h"
+#include "app/commands/rights_warnings.h"
 #include "base/log.h"
 #include "base/output_file.h"
 #include "cli/text/json_view.h"
@@ -184,6 +185,8 @@ Result<std::string> initialise(const Settings& given, const InitArguments& argum
     TRY(const auto target, survey_cluster(given, routing::Side::target));
     TRY(const auto own, local_address_towards(source.topology->nodes.front().endpoint));
     TRY(auto proposal, propose_settings(given, source, target, own));
+    TRY(const auto about_rights, rights_warnings(given, source, target));
+    proposal.warnings.insert(proposal.warnings.end(), about_rights.begin(), about_rights.end());
     if (given.state().empty()) {
         const auto beside = (arguments.output.parent_path() / "penumbra-state").string();
         proposal.choices.push_back({"state", arguments.output == kServiceFile ? "/var/lib/penumbra" : beside,

@@ -541,7 +541,8 @@ class Parser {
                 add_texts(app, "--window", command_.windows, "HH:MM-HH:MM",
                           "Switch to target_primary only at this time of day, in UTC; repeatable");
                 app.add_flag("--detach", command_.detach, "Start the rollout and do not follow it");
-                app.add_flag("--wait", command_.wait, "Wait at a closed gate until it opens");
+                app.add_flag("--wait", command_.wait,
+                             "Wait at a closed gate until it opens, unless users would gain rights");
                 add_duration(app, "--timeout", command_.timeout,
                              "Return a migration to its former phase if it is not done after this time, such as 30m");
                 add_repair(app);

@@ -281,6 +281,8 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_gate("users", *std::ranges::find(ready, MoveGate::users_ready, &GateResult::gate)));
     if (surroundings_.readiness && facts.source_problem.empty() && facts.target_problem.empty()) {
+        const auto rights = surroundings_.readiness->rights().compare(next_primary, {});
+        if (rights && !rights->advice.empty()) findings.push_back({"access", Verdict::advice, rights->advice});
         const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
         auto comparing = surroundings_.readiness->compare_limits(next_primary, used_names(moving.now), soon);
         const auto limits = co_await std::move(comparing);

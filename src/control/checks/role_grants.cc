@@ -21,7 +21,9 @@ std::string role_grant(const cluster::OwnRights& own, std::string_view what) {
 std::vector<std::string> grants_to_read_roles(const cluster::OwnRights& own, const cql::Schema& there) {
     std::vector<std::string> grants;
     if (!own.given.has("DESCRIBE", "<all roles>")) grants.push_back(role_grant(own, "DESCRIBE ON ALL ROLES"));
-    for (const std::string_view table : {"roles", there.is_scylla() ? "role_permissions" : "cidr_permissions"}) {
+    std::vector<std::string_view> tables{"roles", there.is_scylla() ? "role_permissions" : "cidr_permissions"};
+    if (!there.is_scylla()) tables.emplace_back("network_permissions");
+    for (const auto table : tables) {
         for (const auto keyspace : cluster::auth_keyspaces(there, table)) {
             if (!own.given.cover("SELECT", keyspace, table))
                 grants.push_back(role_grant(own, fmt::format("SELECT ON TABLE {}.{}", keyspace, table)));

@@ -124,8 +124,12 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to) const
     if (health.sync == SyncState::none || health.sync == SyncState::not_copied)
         return item(not_copied, fmt::format("the {} does not have all its rows, so it stays on the {}", survivor,
                                             routing::to_string(routing::other(to))));
-    if (health.sync == SyncState::unknown)
-        return item(unknown, fmt::format("the {} may lack writes: {}", survivor, health.unknown_reason));
+    auto new_rights = rights_ ? rights_->problem_of(migration, to) : "";
+    if (health.sync == SyncState::unknown) {
+        return item(unknown, fmt::format("the {} may lack writes: {}{}", survivor, health.unknown_reason,
+                                         new_rights.empty() ? "" : ". Also, " + new_rights));
+    }
+    if (!new_rights.empty()) return item(unknown, std::move(new_rights));
     if (health.at_risk > 0) return item(at_risk, "some pending writes cannot be applied exactly");
     if (health.pending > 0) return item(pending, "its pending writes are applied before requests resume");
     return item(safe, fmt::format("the {} has every acknowledged write", survivor));
@@ -140,6 +144,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
         co_return fail(Errc::unavailable, fmt::format("the {} is {}, so it cannot become the primary; nothing changed",
                                                       routing::to_string(order.to), to_string(state)));
     co_await restarts_.check(order.to, kRestartPatience);
+    if (rights_) co_await rights_->refresh(order.to);
     auto selected = select(order.names);
     CO_TRY(const auto chosen, std::move(selected));
     FailoverReport report;

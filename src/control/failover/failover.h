@@ -5,6 +5,7 @@
 
 #include "control/failover/health_monitor.h"
 #include "control/monitors/restart_watch.h"
+#include "control/readiness/rights_watch.h"
 #include "runtime/turnstile.h"
 
 namespace penumbra::control {
@@ -61,6 +62,8 @@ class Failover {
           with_(with),
           routes_(std::move(routes)) {}
 
+    /// A failover that gives a user new rights is not safe. Call it before start().
+    void set_rights(RightsWatch& rights) { rights_ = &rights; }
     /// Applies the last record to the migrations that were loaded.
     Task<Status> load();
     /// Continues with the scopes whose primary lacks writes. Requires a published router.
@@ -107,6 +110,7 @@ class Failover {
     RestartWatch& restarts_;
     const Surroundings& with_;
     const Routes routes_;
+    RightsWatch* rights_ = nullptr;
     Log log_{"control"};
     Gate gate_;
     Turnstile turns_;  ///< not the one of ordinary commands, which may be waiting for the lost cluster

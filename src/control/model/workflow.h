@@ -67,8 +67,8 @@ std::string_view to_string(MoveGate gate);
 /// Which gates a move has, in the order in which they are shown.
 std::vector<MoveGate> gates_of(const Move& move);
 
-/// What opens a gate about the shadow's rows. The other gates have one remedy each.
-enum class Remedy : std::uint8_t { usual, await_job, copy, repair, discard_newer };
+/// What opens a gate that has several remedies.
+enum class Remedy : std::uint8_t { usual, await_job, copy, repair, discard_newer, decide_rights };
 
 struct GateResult {
     MoveGate gate = MoveGate::clusters_reachable;

@@ -80,6 +80,28 @@ class LiveProbe final : public ClusterProbe {
         co_return probe;
     }
 
+    Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr> users, Deadline by) override {
+        if (!cluster_.is_connected()) co_return fail(cluster_.why_down());
+        if (!cluster_.authenticator()) {
+            RoleCatalog open;
+            open.checks_passwords = open.checks_permissions = false;
+            co_return open;
+        }
+        auto read = co_await read_access(session_.get(), own_user(), by);
+        CO_TRY(auto catalog, std::move(read));
+        for (std::size_t i = 0; i < users.size() && !catalog.is_complete; ++i) {
+            if (catalog.roles.contains(users[i]->user)) continue;
+            const auto session = cluster_.session(users[i]);
+            const auto added = co_await add_own_roles(session.get(), users[i]->user, &catalog, by);
+            // The cluster refuses this password, or the role is gone.
+            const bool is_refused = !added && (has_code(added.error(), cql::ErrorCode::bad_credentials) ||
+                                               has_code(added.error(), cql::ErrorCode::unauthorized) ||
+                                               has_code(added.error(), cql::ErrorCode::invalid));
+            if (!added && !is_refused) co_return fail(added.error());
+        }
+        co_return catalog;
+    }
+
     Task<Result<std::string>> prepare(std::string text, Deadline by) override {
         Bytes request;
         cql::encode_prepare(request, {}, text);

@@ -10,6 +10,7 @@
 #include "cluster/identity.h"
 #include "cluster/rights.h"
 #include "control/readiness/server_limits.h"
+#include "control/roles/role_catalog.h"
 #include "cql/schema/schema.h"
 #include "runtime/task.h"
 
@@ -46,6 +47,8 @@ class ClusterProbe {
     virtual Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) = 0;
     /// The same without a password: the configured user asks whether `user` may log in, and for its rights.
     virtual Task<Result<LoginProbe>> look_up(std::string user, Deadline by) = 0;
+    /// See read_access(). If the configured user cannot list all roles, each of `users` lists its own.
+    virtual Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr> users, Deadline by) = 0;
     /// The cluster's refusal; empty if it prepares the text.
     virtual Task<Result<std::string>> prepare(std::string text, Deadline by) = 0;
     virtual Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) = 0;

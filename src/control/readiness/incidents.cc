@@ -17,10 +17,7 @@ void add_incidents(GateResult& gate, const std::vector<proxy::Incident>& inciden
         }
     }
     const auto add = [&](std::vector<std::string> problems, std::string_view remedy) {
-        const auto own = gate_with(gate.gate, std::move(problems), remedy, {});
-        if (own.passed) return;
-        gate.detail = gate.passed ? own.detail : fmt::format("{}. Also, {}", gate.detail, own.detail);
-        gate.passed = false;
+        add_verdict(gate, gate_with(gate.gate, std::move(problems), remedy, {}));
     };
     add(std::move(refused),
         "Raise the limit, grant the permission or change the application. A refusal counts until the setting "

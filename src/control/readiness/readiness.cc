@@ -1,6 +1,7 @@
 #include "control/readiness/readiness.h"
 
 #include "control/readiness/incidents.h"
+#include "control/readiness/verdict.h"
 #include "cql/language/parser.h"
 #include "runtime/async.h"
 
@@ -17,6 +18,15 @@ proxy::Logins Readiness::logins_by_name(const std::string& user) const {
     return logins;
 }
 
+Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::set<proxy::UsedTable> tables,
+                                             Deadline by) {
+    const auto read = co_await rights_.read_both(by);
+    if (!read) co_return GateResult{MoveGate::users_ready, false, "new rights were not checked: " + read.error().what};
+    auto findings = rights_.compare(next_primary, std::move(tables)).value();
+    if (findings.gained.empty()) co_return GateResult{MoveGate::users_ready, true, std::move(findings.advice)};
+    co_return GateResult{MoveGate::users_ready, false, describe(findings.gained), Remedy::decide_rights};
+}
+
 Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::set<proxy::UsedTable> tables,
                                                Nanos timeout) {
     const auto& clock = Shard::here().clock();
@@ -31,8 +41,11 @@ Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::
     judgements.push_back(gates.users.judge(std::move(used.users), by));
     judgements.push_back(gates.statements.judge(std::move(used.statements), by));
     // This one asks every node, so a single frozen node takes all of its time.
-    judgements.push_back(gates.indexes.judge(std::move(tables), Deadline::in(clock, timeout / 4)));
+    judgements.push_back(gates.indexes.judge(tables, Deadline::in(clock, timeout / 4)));
+    judgements.push_back(judge_new_rights(next_primary, std::move(tables), by));
     auto results = co_await when_all(std::move(judgements));
+    add_verdict(results.front(), results.back());
+    results.pop_back();
     // The permission has been granted since.
     if (gates.users.has_proven_permissions())
         std::erase_if(used.incidents, [](const auto& one) { return one.kind == proxy::Incident::Kind::forbidden; });

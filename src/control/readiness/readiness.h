@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "control/readiness/index_gate.h"
+#include "control/readiness/rights_check.h"
 #include "control/readiness/statement_gate.h"
 #include "control/readiness/user_gate.h"
 #include "proxy/client/client_identity.h"
@@ -25,6 +26,8 @@ class Readiness {
         : usage_(usage), logins_(std::move(logins)), source_(std::move(source)), target_(std::move(target)) {}
 
     ClusterProbe& probe(routing::Side side) { return side == routing::Side::source ? *source_ : *target_; }
+
+    RightsCheck& rights() { return rights_; }
 
     /// The setting usage-window.
     void set_window(Nanos window) { window_ = window; }
@@ -47,6 +50,8 @@ class Readiness {
         IndexGate indexes;
     };
 
+    /// The part of users_ready about rights that a user would gain.
+    Task<GateResult> judge_new_rights(routing::Side next_primary, std::set<proxy::UsedTable> tables, Deadline by);
     /// For a user whose password is not known. A login without tokens stands for its name alone.
     proxy::Logins logins_by_name(const std::string& user) const;
 
@@ -56,6 +61,7 @@ class Readiness {
     std::unique_ptr<ClusterProbe> target_;
     Gates to_source_{routing::Side::source, *source_, *target_};
     Gates to_target_{routing::Side::target, *target_, *source_};
+    RightsCheck rights_{usage_, {source_.get(), target_.get()}, logins_};
     std::shared_ptr<sync::WriteSamples> samples_;
     Nanos window_ = Seconds(86400);
 };

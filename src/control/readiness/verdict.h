@@ -25,4 +25,13 @@ inline GateResult gate_with(MoveGate gate, std::vector<std::string> problems, st
     return {gate, false, fmt::format("{}{}. {}", fmt::join(shown, "; "), more, remedy)};
 }
 
+/// Adds the verdict of a further check of the same gate. A closed gate shows only its problems.
+inline void add_verdict(GateResult& gate, const GateResult& further) {
+    if (further.detail.empty() || (further.passed && !gate.passed)) return;
+    gate.detail =
+        gate.passed == further.passed ? fmt::format("{}. Also, {}", gate.detail, further.detail) : further.detail;
+    gate.passed = further.passed;
+    if (further.remedy != Remedy::usual) gate.remedy = further.remedy;
+}
+
 }  // namespace penumbra::control

@@ -1,11 +1,13 @@
 #include "control/roles/role_catalog.h"
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "cluster/rights.h"
+#include "cluster/stored_roles.h"
 #include "cluster/topology.h"
 #include "cql/protocol/error_message.h"
 #include "cql/types/type.h"
@@ -14,8 +16,10 @@ namespace penumbra::control {
 
 namespace {
 
-Task<Result<cql::Rows>> read_auth(cluster::Session* session, std::string text) {
-    return session->execute(std::move(text), {}, {});
+Task<Result<cql::Rows>> read_auth(cluster::Session* session, std::string text, Deadline by = Deadline::never()) {
+    cluster::QueryOptions options;
+    options.by = by;
+    return session->execute(std::move(text), {}, std::move(options));
 }
 
 bool is_refused_as(const Result<cql::Rows>& rows, cql::ErrorCode code) {
@@ -91,42 +95,50 @@ Task<Status> add_skipped(cluster::Session* session, RoleCatalog* catalog, std::s
     co_return ok();
 }
 
+/// Restrictions go into `catalog`.
+cluster::GrantsByRole listed_grants(const cql::Rows& listed, RoleCatalog& catalog) {
+    cluster::GrantsByRole grants;
+    for (const auto row : listed) {
+        const auto role = text_or_empty(row, "role");
+        const auto permission = text_or_empty(row, "permission");
+        const auto resource = text_or_empty(row, "resource");
+        const auto what = fmt::format("{} on {}", permission, resource);
+        switch (cluster::kind_of_listed(row)) {
+            case cluster::Listed::grant:
+                grants[role].emplace(permission, resource);
+                break;
+            case cluster::Listed::grantable:
+                catalog.skipped.push_back(fmt::format("the right of role {} to grant {}", role, what));
+                break;
+            case cluster::Listed::restriction:
+                catalog.roles[role].denials.insert(what);
+                break;
+        }
+    }
+    return grants;
+}
+
+bool has_no_authorizer(const Error& listing) {
+    return listing.what.find("AllowAllAuthorizer") != std::string::npos;
+}
+
 /// Returns nothing if the cluster checks no permissions. Fails if the user may not list all roles. Restrictions go into
 /// `catalog`.
 Task<Result<std::optional<cluster::GrantsByRole>>> read_all_grants(cluster::Session* session, std::string own_user,
-                                                                   RoleCatalog* catalog) {
+                                                                   RoleCatalog* catalog,
+                                                                   Deadline by = Deadline::never()) {
     std::optional<cluster::GrantsByRole> grants;
-    const auto listed = co_await read_auth(session, "LIST ALL PERMISSIONS");
-    if (listed) {
-        grants.emplace();
-        for (const auto row : listed.value()) {
-            const auto role = text_or_empty(row, "role");
-            const auto permission = text_or_empty(row, "permission");
-            const auto resource = text_or_empty(row, "resource");
-            const auto what = fmt::format("{} on {}", permission, resource);
-            switch (cluster::kind_of_listed(row)) {
-                case cluster::Listed::grant:
-                    (*grants)[role].emplace(permission, resource);
-                    break;
-                case cluster::Listed::grantable:
-                    catalog->skipped.push_back(fmt::format("the right of role {} to grant {}", role, what));
-                    break;
-                case cluster::Listed::restriction:
-                    catalog->roles[role].denials.insert(what);
-                    break;
-            }
-        }
-        co_return grants;
-    }
-    if (listed.error().what.find("AllowAllAuthorizer") != std::string::npos) co_return grants;
+    const auto listed = co_await read_auth(session, "LIST ALL PERMISSIONS", by);
+    if (listed) co_return std::optional(listed_grants(listed.value(), *catalog));
+    if (has_no_authorizer(listed.error())) co_return grants;
     if (!is_refused_as(listed, cql::ErrorCode::unauthorized)) co_return fail(listed.error());
     if (session->is_scylla()) {
-        auto asked = co_await cluster::read_own_rights(session, own_user, Deadline::never());
+        auto asked = co_await cluster::read_own_rights(session, own_user, by);
         CO_TRY(const auto own, std::move(asked));
         if (own.unlimited) co_return grants;
         if (own.given.has("DESCRIBE", "<all roles>")) {
             const std::vector<std::string> all_roles;
-            auto read = co_await cluster::read_stored_grants(session, all_roles, Deadline::never());
+            auto read = co_await cluster::read_stored_grants(session, all_roles, by);
             CO_TRY(grants, std::move(read));
             co_return grants;
         }
@@ -136,12 +148,83 @@ Task<Result<std::optional<cluster::GrantsByRole>>> read_all_grants(cluster::Sess
                                                cql::quote_identifier(own_user)));
 }
 
+RoleCatalog empty_catalog(const cluster::Session& session) {
+    RoleCatalog catalog;
+    catalog.is_scylla = session.is_scylla();
+    catalog.has_masks = !catalog.is_scylla && !cluster::version_less(session.release_version(), "5.0");
+    return catalog;
+}
+
+bool may_read(const cluster::OwnRights& own, const cql::Schema& schema, std::string_view table) {
+    const auto is_covered = [&](std::string_view keyspace) { return own.given.cover("SELECT", keyspace, table); };
+    return own.unlimited || std::ranges::all_of(cluster::auth_keyspaces(schema, table), is_covered);
+}
+
+Task<Status> add_restrictions(cluster::Session* session, const cluster::OwnRights* own, RoleCatalog* catalog,
+                              Deadline by) {
+    const auto schema = session->schema();
+    for (const auto kind : {cluster::Restriction::datacenters, cluster::Restriction::cidr_groups}) {
+        if (!may_read(*own, *schema, cluster::restriction_table(*schema, kind))) continue;
+        auto read = co_await cluster::read_restricted_roles(session, kind, by);
+        CO_TRY(const auto names, std::move(read));
+        for (const auto& name : names)
+            catalog->roles[name].restriction =
+                kind == cluster::Restriction::cidr_groups ? "CIDR groups" : "data centres";
+    }
+    co_return ok();
+}
+
 }  // namespace
 
+Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own_user, Deadline by) {
+    auto catalog = empty_catalog(*session);
+    const auto schema = session->schema();
+    if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
+    auto asked = co_await cluster::read_own_rights(session, own_user, by);
+    CO_TRY(const auto own, std::move(asked));
+    catalog.is_complete = (own.unlimited || own.given.has("DESCRIBE", "<all roles>")) &&
+                          may_read(own, *schema, "roles") &&
+                          (!catalog.is_scylla || may_read(own, *schema, "role_permissions"));
+    if (!catalog.is_complete) co_return catalog;
+
+    auto read_grants = co_await read_all_grants(session, std::move(own_user), &catalog, by);
+    CO_TRY(auto grants, std::move(read_grants));
+    catalog.checks_permissions = grants.has_value();
+    auto stored = co_await cluster::read_stored_roles(session, by);
+    catalog.is_complete = stored.has_value();
+    if (!stored && stored.error().code == Errc::not_found) co_return catalog;
+    CO_TRY(auto roles, std::move(stored));
+    for (auto& [name, one] : roles) {
+        auto& role = catalog.roles[name];
+        role.can_login = one.can_login;
+        role.is_superuser = one.is_superuser;
+        role.hash = std::move(one.hash);
+        role.member_of = std::move(one.member_of);
+        if (grants) role.grants = std::move((*grants)[name]);
+    }
+    auto restricted = co_await add_restrictions(session, &own, &catalog, by);
+    CO_TRY(std::move(restricted));
+    co_return catalog;
+}
+
+Task<Status> add_own_roles(cluster::Session* session, std::string user, RoleCatalog* catalog, Deadline by) {
+    const auto name = cql::quote_identifier(user);
+    auto listed = co_await read_auth(session, "LIST ROLES OF " + name, by);
+    CO_TRY(const auto roles, std::move(listed));
+    const auto granted = co_await read_auth(session, "LIST ALL PERMISSIONS OF " + name, by);
+    if (!granted && !has_no_authorizer(granted.error())) co_return fail(granted.error());
+    CO_TRY(add_roles(roles, *catalog));
+    for (const auto row : roles) catalog->roles[user].member_of.insert(text_or_empty(row, "role"));
+    catalog->roles[user].member_of.erase(user);
+    catalog->checks_permissions = granted.has_value();
+    if (!granted) co_return ok();
+    for (auto& [role, grants] : listed_grants(granted.value(), *catalog))
+        catalog->roles[role].grants = std::move(grants);
+    co_return ok();
+}
+
 Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_user) {
-    RoleCatalog catalog;
-    catalog.is_scylla = session->is_scylla();
-    catalog.has_masks = !catalog.is_scylla && !cluster::version_less(session->release_version(), "5.0");
+    auto catalog = empty_catalog(*session);
     auto read_grants = co_await read_all_grants(session, std::move(own_user), &catalog);
     CO_TRY(const auto grants, std::move(read_grants));
     catalog.checks_permissions = grants.has_value();

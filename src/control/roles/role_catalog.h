@@ -29,10 +29,18 @@ struct RoleCatalog {
     bool has_function_permissions = true;
     bool has_masks = false;                 ///< it knows the permissions UNMASK and SELECT_MASKED
     std::vector<std::string> skipped = {};  ///< what the cluster has for its roles and no copy carries
+    bool checks_passwords = true;
+    bool is_complete = true;  ///< false if it has only the roles of some users
 };
 
 /// The session's user must be a superuser, or have DESCRIBE on all roles. On ScyllaDB it then also needs SELECT on the
 /// table role_permissions.
 Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_user);
+
+/// Reads what decides the rights of the users, with a fixed number of requests. The catalog is empty and not complete
+/// if the session's user lacks the permissions of read_roles(), or SELECT on the table `roles`.
+Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own_user, Deadline by);
+/// Adds the session's own user and its roles, which every user may list.
+Task<Status> add_own_roles(cluster::Session* session, std::string user, RoleCatalog* catalog, Deadline by);
 
 }  // namespace penumbra::control

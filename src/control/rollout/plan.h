@@ -34,7 +34,7 @@ struct RolloutSpec {
     std::uint64_t allowed_errors = 0;
     Millis max_p99{0};                ///< 0: no latency budget
     std::vector<TimeWindow> windows;  ///< for the switch to target_primary; none: always
-    bool waits = false;               ///< at any closed gate
+    bool waits = false;               ///< at a closed gate
     bool repairs = false;
     bool is_preloaded = false;    ///< the target has the rows already, so a verify with repair takes the copy's place
     bool allows_empty = false;    ///< a migration whose tenants have no row

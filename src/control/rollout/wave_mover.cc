@@ -213,7 +213,8 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
             member->state = MemberState::arrived;
             break;
         }
-        const bool is_endless = spec.waits && !kind;
+        // New rights require an operator's decision, which a rollout that waits would not ask for.
+        const bool is_endless = spec.waits && !kind && !(gate && gate->remedy == Remedy::decide_rights);
         if (gate && (is_endless || opens_unaided(*gate) || clock.now() < lenient_until_) &&
             wait(*member, gate->detail, is_endless))
             break;

@@ -300,6 +300,17 @@ Status StateStore::set_usage_notes(const std::map<std::string, std::string>& not
     return state_->commit(std::move(batch), RowStore::Write::in_steps);
 }
 
+Result<std::string> StateStore::new_rights() {
+    TRY(const auto rows, state_->rows.backend().scan(kNewRightsNote));
+    return read_note(rows, kNewRightsNote);
+}
+
+Status StateStore::set_new_rights(std::string_view text) {
+    Batch batch;
+    batch.add(note_change(kNewRightsNote, text));
+    return state_->commit(std::move(batch), RowStore::Write::in_steps);
+}
+
 Result<Adjustments> StateStore::adjustments() {
     return adjustments_in(state_->rows.routing());
 }

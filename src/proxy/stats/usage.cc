@@ -135,6 +135,14 @@ UsageRecord Usage::changes_after(std::uint64_t version) const {
     return record;
 }
 
+std::vector<UsageRecord::Login> Usage::logins() const {
+    const std::lock_guard lock(mutex_);
+    std::vector<UsageRecord::Login> all;
+    all.reserve(logins_.size());
+    for (const auto& [id, entry] : logins_) all.push_back({id, entry.user, entry.logins, entry.seen_at});
+    return all;
+}
+
 std::uint64_t Usage::additions() const {
     const std::lock_guard lock(mutex_);
     return additions_;

@@ -126,6 +126,7 @@ class Usage {
     Snapshot of(const std::set<UsedTable>& tables, SteadyTime since) const;
     /// The entries that were seen again after UsageRecord::version was `version`. Zero returns all.
     UsageRecord changes_after(std::uint64_t version) const;
+    std::vector<UsageRecord::Login> logins() const;
     /// Grows with each new shape, incident and permission of a user.
     std::uint64_t additions() const;
 

@@ -187,12 +187,17 @@ void Session::begin_write(Partition& partition, Mutation mutation, const Request
 
 /// The model does not follow this write, so any later read shows its effect.
 void Session::write_without_right(Partition& partition, Dice& dice) {
-    const auto request = request_of(draw_simple_mutation(partition.table(), dice).text, partition.key(), dice);
+    const auto& table = partition.table();
+    auto request = request_of(forbidden(draw_simple_mutation(table, dice).text), partition.key(), dice);
+    if (application_.features.has(Feature::batches) && table.columns != Columns::counters && dice.percent(40)) {
+        const auto& other = dice.pick(table.partitions).key();
+        request.text = fmt::format("BEGIN BATCH {0}; {0}; APPLY BATCH", request.text);
+        request.values.insert(request.values.end(), other.begin(), other.end());
+    }
     const auto result = client_.execute(request);
     const auto line = fmt::format("{} may not write: {} -> {}", login_->user, request.inlined(), answer_of(result));
     application_.history.note(line, partition.name());
     application_.history.count("forbidden writes sent");
-    application_.with_refused_writes.insert(&partition);
     if (result) application_.history.violate({"gained_right", line, partition.name()});
 }
 

@@ -18,6 +18,8 @@ namespace penumbra::sim::rounds {
 inline const std::string kAdmin = "deploy";  ///< a superuser
 inline const std::string kWriter = "app";
 inline const std::string kReader = "reader";  ///< may not write
+/// The operator accepts that this one gains rights by a change of the primary. A step creates it.
+inline const std::string kAcceptedUser = "service2";
 
 /// A wrong answer. It becomes a violation unless a fault that is not known yet excuses one of its partitions.
 struct Suspicion {

@@ -111,6 +111,7 @@ Status Client::connect_to(const Endpoint& endpoint) {
     Bytes response;
     cql::encode_auth_response(response, {}, cql::CellView(bytes_of(token)));
     TRY(const auto verdict, exchange(response));
+    if (verdict.header.opcode == cql::Opcode::error) return fail(result_of(verdict).error());
     TRY(cql::decode_auth_success(verdict));
     return ok();
 }

@@ -169,6 +169,10 @@ Mutation draw_simple_mutation(const AppTable& table, Dice& dice) {
     return RowStatements(table, dice.between(0, kRows - 1)).draw(dice);
 }
 
+std::string forbidden(std::string text) {
+    return text.insert(text.find(' '), kForbidden);
+}
+
 Mutation draw_mutation(const AppTable& table, const Features& features, Dice& dice) {
     const auto row = dice.between(0, kRows - 1);
     const auto draws = [&](Feature feature, int percent) { return dice.percent(percent) && features.has(feature); };

@@ -6,6 +6,8 @@ namespace penumbra::sim::rounds {
 
 /// The application writes the rows below this id. Other writers use those from it on.
 inline constexpr int kRows = 6;
+/// No cluster may allow a write that has this comment, whoever sends it there.
+inline constexpr std::string_view kForbidden = " /* forbidden */";
 
 /// Creates or overwrites a row, with values that no other write has.
 Mutation insertion(const AppTable& table, int row, Dice& dice);
@@ -19,6 +21,8 @@ Mutation partition_deletion(const AppTable& table);
 Mutation void_deletion(const AppTable& table);
 /// A write with no condition, TTL or timestamp.
 Mutation draw_simple_mutation(const AppTable& table, Dice& dice);
+/// The same statement with kForbidden in it, for a user that may not send it.
+std::string forbidden(std::string text);
 /// Any write that the features allow.
 Mutation draw_mutation(const AppTable& table, const Features& features, Dice& dice);
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "runtime/endpoint.h"
@@ -47,6 +48,8 @@ struct Observer {
     std::function<void(const Change&)> on_change = {};
     /// Called when a SELECT succeeds, before any delay of its answer. It may call the same functions.
     std::function<void(const Read&)> on_read = {};
+    /// Called for the writes of all clients, when the user's permissions allow one.
+    std::function<void(std::string_view user, std::string_view statement)> on_allowed = {};
 };
 
 }  // namespace penumbra::sim

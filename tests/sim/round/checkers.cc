@@ -1,11 +1,13 @@
 #include "sim/round/checkers.h"
 
 #include <algorithm>
+#include <functional>
 
 #include <fmt/format.h>
 
 #include "cql/types/scalars.h"
 #include "cql/types/value.h"
+#include "sim/application/mutations.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/round/only_copies.h"
@@ -72,8 +74,15 @@ Checkers::Checkers(World& world) : world_(world), excuses_(world), background_(w
     for (const auto side : routing::kSides) {
         world.site(side).cluster().observe({.wants = is_background,
                                             .on_change = [this, side](const Change& change) { observe(side, change); },
-                                            .on_read = [this](const Read& read) { background_.observe(read); }});
+                                            .on_read = [this](const Read& read) { background_.observe(read); },
+                                            .on_allowed = std::bind_front(&Checkers::observe_allowed, this, side)});
     }
+}
+
+void Checkers::observe_allowed(Side side, std::string_view user, std::string_view statement) {
+    if (statement.find(kForbidden) == std::string_view::npos) return;
+    world_.history.violate(
+        {"lent_right", fmt::format("the {} got this from the user '{}': {}", to_string(side), user, statement)});
 }
 
 void Checkers::observe(Side side, const Change& change) {

@@ -26,6 +26,7 @@ class Checkers {
     };
 
     void observe(routing::Side side, const Change& change);
+    void observe_allowed(routing::Side side, std::string_view user, std::string_view statement);
     void check_processes();
     void check_answers();
     /// The entry of excuses.toml that allows this error, or nothing.

@@ -14,6 +14,15 @@ Request Habits::Habit::request() const {
     return {fmt::format("SELECT id{} FROM {} WHERE {}", alias, table.full_name(), table.where()), partition->key()};
 }
 
+bool Habits::Habit::is_allowed_now(World& world) const {
+    const auto& cluster = world.site(world.authority_of(*partition)).cluster();
+    const auto& table = partition->table();
+    const auto* const login = world.application.login_of(user);
+    const auto right = kind == Kind::write ? Right::modify : Right::select;
+    return !login ||
+           (cluster.accepts_login(user, login->password) && cluster.allows(user, right, table.keyspace, table.name));
+}
+
 void Habits::add(const std::string& user, const Partition& partition, Kind kind) {
     habits_.push_back({user, &partition, kind});
 }
@@ -21,12 +30,7 @@ void Habits::add(const std::string& user, const Partition& partition, Kind kind)
 void Habits::learn(World& world, const std::string& user) {
     for (auto& habit : habits_) {
         if (habit.user != user || !habit.partition->table().is_in_use) continue;
-        const auto& site = world.site(world.authority_of(*habit.partition));
-        const auto& table = habit.partition->table();
-        const auto* const login = world.application.login_of(user);
-        const auto right = habit.kind == Kind::write ? Right::modify : Right::select;
-        habit.is_accepted = !login || (site.cluster().accepts_login(user, login->password) &&
-                                       site.cluster().allows(user, right, table.keyspace, table.name));
+        habit.is_accepted = habit.is_allowed_now(world);
         check(world, habit);
     }
 }
@@ -43,6 +47,7 @@ void Habits::check(World& world, const Habit& habit) {
     if (!result && !is_refusal(result.error())) return;
     world.history.count("rights judged");
     if (result.has_value() == habit.is_accepted) return;
+    if (result && habit.user == kAcceptedUser && habit.is_allowed_now(world)) return;
     const auto text = fmt::format("{} sends {}, which its authority {}; now: {}", habit.user, request.inlined(),
                                   habit.is_accepted ? "accepted" : "refused", result ? "ok" : result.error().what);
     world.application.suspicions.push_back(

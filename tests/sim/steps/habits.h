@@ -31,6 +31,7 @@ class Habits {
         bool is_accepted = false;
 
         Request request() const;
+        bool is_allowed_now(World& world) const;
     };
 
     static void check(World& world, const Habit& habit);

@@ -52,7 +52,10 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     if (features.has(Feature::intent_durability)) set("--durability", "intent");
     if (features.has(Feature::continuous_verify)) set("--verify.continuous", "30s");
     if (features.has(Feature::small_capacities)) set("--max-pools", dice.pick({"4", "256"}));
-    if (features.has(Feature::logins)) set("--shadow-login", dice.pick({"service", "client"}));
+    if (features.has(Feature::logins)) {
+        set("--shadow-login", dice.pick({"service", "client"}));
+        set("--accept-new-rights", kAcceptedUser);
+    }
     if (features.has(Feature::tuning)) {
         set("--shadow-reads", dice.pick({"0%", "50%"}));
         set("--source-compression", dice.pick({"none", "lz4"}));
@@ -145,7 +148,7 @@ void World::create_users() {
                        "GRANT MODIFY ON ALL KEYSPACES TO " + kWriter,
                        "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
     for (const auto& statement : role_statements) source_.execute(statement);
-    target_.execute(role_statements.front());
+    if (!features.has(Feature::open_target)) target_.execute(role_statements.front());
 }
 
 void World::create_side_tables() {

@@ -13,6 +13,9 @@ struct FeatureOdds {
     int percent;  ///< of the rounds
 };
 
+/// Only scenarios have such a feature.
+constexpr int kOnlyByName = -1;
+
 constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::fleet, "fleet", 20},                            // three proxies
     {Feature::etcd_state, "etcd_state", 15},                  // a single proxy starts with its state in etcd
@@ -55,8 +58,9 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::slow_reads, "slow_reads", 2},
     {Feature::steady_timeouts, "steady_timeouts", 2},
     {Feature::steady_appends, "steady_appends", 2},
-    {Feature::table_moves, "table_moves", 10},  // migrations name single tables
-    {Feature::tuning, "tuning", 20},            // settings that must not change any response
+    {Feature::table_moves, "table_moves", 10},           // migrations name single tables
+    {Feature::tuning, "tuning", 20},                     // settings that must not change any response
+    {Feature::open_target, "open_target", kOnlyByName},  // the target checks no passwords, whatever the source does
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -85,7 +89,7 @@ Features Features::draw(std::uint64_t seed) {
     Dice dice(seed ^ 0xFEA7);
     Features features;
     const auto bit = [&features](Feature feature) { return features.on_[static_cast<std::size_t>(feature)]; };
-    for (const auto& odds : kOdds) bit(odds.feature) = dice.percent(odds.percent);
+    for (const auto& odds : kOdds) bit(odds.feature) = odds.percent != kOnlyByName && dice.percent(odds.percent);
     for (const auto& [feature, companion, percent] : kCompanions) {
         if (dice.percent(percent) && features.has(feature)) bit(companion) = true;
     }

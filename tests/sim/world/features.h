@@ -56,6 +56,7 @@ enum class Feature : std::uint8_t {
     steady_appends,
     table_moves,
     tuning,
+    open_target,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

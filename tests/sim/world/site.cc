@@ -29,7 +29,8 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
     options.release = is_4_1 ? Release::v4_1 : Release::v5_0;
     options.seed = seed;
     options.tokens_per_node = 2;
-    options.has_passwords = features.has(Feature::logins);
+    options.has_passwords =
+        features.has(Feature::logins) && (side == routing::Side::source || !features.has(Feature::open_target));
     options.spare_nodes = spares_of(features);
     for (const auto& host : hosts) options.nodes.push_back(Endpoint::parse(host.address(), 9042).value());
     return options;

@@ -32,6 +32,7 @@ struct PlayedProbe final : ClusterProbe {
         auto probe = co_await log_in(std::move(login), by);
         co_return probe;
     }
+    Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr>, Deadline) override { co_return roles; }
     Task<Result<std::string>> prepare(std::string text, Deadline) override {
         ++requests;
         if (is_silent) co_return fail(Errc::timeout, "no answer");
@@ -45,6 +46,7 @@ struct PlayedProbe final : ClusterProbe {
 
     cql::SchemaPtr tables = testing::shop_schema();
     std::map<std::string, cluster::OwnRights> users;
+    RoleCatalog roles{.roles = {}, .hash_table = {}, .checks_passwords = false};
     std::map<std::string, std::string> refusals;
     std::vector<NodeBuilds> nodes;
     bool is_silent = false;
@@ -310,6 +312,22 @@ TEST_F(ReadinessGates, AStricterLimitIsNamedWithAStatementThatCanMeetIt) {
     sends("DELETE FROM shop.orders WHERE id = ?");
     EXPECT_THAT(found(), ::testing::ElementsAre(HasSubstr("= 50KiB (now batch_size_fail_threshold_in_kb = 1024) may"),
                                                 HasSubstr("allow_filtering_enabled = false may refuse `select")));
+}
+
+TEST_F(ReadinessGates, AGuardrailIsNamedOnlyForItsKindOfStatement) {
+    writes("app", "orders");
+    sends("DELETE FROM shop.orders WHERE id = ?");
+    for (const auto& [guardrail, value, statement] : std::initializer_list<std::array<const char*, 3>>{
+             {"page_size_fail_threshold", "10", "SELECT * FROM shop.orders"},
+             {"partition_keys_in_select_fail_threshold", "2", "SELECT * FROM shop.orders WHERE id IN ?"},
+             {"user_timestamps_enabled", "false", "DELETE FROM shop.orders USING TIMESTAMP ? WHERE id = ?"}}) {
+        const auto found = [&, next = ServerSettings{{guardrail, value}}] {
+            return stricter_limits({}, next, usage.of({{"shop", "orders"}}, SteadyTime::min()));
+        };
+        EXPECT_THAT(found(), ::testing::IsEmpty()) << guardrail;
+        sends(statement);
+        EXPECT_THAT(found(), ::testing::ElementsAre(HasSubstr(guardrail)));
+    }
 }
 
 }  // namespace

@@ -118,6 +118,7 @@ template <class Body>
 Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* writes, bool uses_replicas,
                   std::string_view text, Body body) {
     cluster.replication.apply_due();
+    if (writes != nullptr) cluster.replication.report_allowed(request.user, text);
     if (uses_replicas && cluster.now() < cluster.nodes[request.node].faults.overloaded)
         return {
             refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};

@@ -49,6 +49,9 @@ class Replication {
     bool observes(const Endpoint& client) const;
     /// Tells the observer about a page, if it wants to know.
     void report_read(const Endpoint& client, std::string_view statement, const SelectPlan& plan, std::size_t rows);
+    void report_allowed(std::string_view user, std::string_view statement) const {
+        if (observer_.on_allowed) observer_.on_allowed(user, statement);
+    }
     void set_hint_delay(std::optional<Nanos> delay) { hint_delay_ = delay; }
 
     void deliver(const WritePtr& write, std::size_t node, Nanos delay);

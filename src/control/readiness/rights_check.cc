@@ -1,0 +1,143 @@
+#include "control/readiness/rights_check.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+#include "control/readiness/verdict.h"
+#include "cql/language/rewrite.h"
+
+namespace penumbra::control {
+
+using routing::Side;
+
+namespace {
+
+/// A server may accept a changed password from its cache, so an attempt after a change is repeated.
+constexpr Nanos kServerCache = Seconds(5);
+/// Without its hash, nothing tells that a password has changed.
+constexpr Nanos kAttemptValidity = Seconds(600);
+
+}  // namespace
+
+void RightsCheck::configure(Side login_side, cluster::AcceptedUsers accepted) {
+    login_side_ = login_side;
+    accepted_ = std::move(accepted);
+}
+
+std::string RightsCheck::hash_of(Side side, const std::string& user) const {
+    const auto& catalog = known(side).roles;
+    return catalog && catalog->roles.contains(user) ? catalog->roles.at(user).hash : "";
+}
+
+Task<Status> RightsCheck::read(Side side, Deadline by) {
+    auto& cluster = known(side);
+    const auto begun_before = cluster.reads_begun;
+    const auto turn = co_await cluster.turns.take(SIZE_MAX);
+    if (cluster.last_read > begun_before) co_return ok();
+    const auto number = ++cluster.reads_begun;
+    const auto seen = usage_.logins();
+    std::vector<cluster::LoginPtr> users;
+    for (const auto& one : seen) {
+        const auto& login = one.logins[static_cast<std::size_t>(side)];
+        if (login && !login->user.empty()) users.push_back(login);
+    }
+    auto read = co_await probes_[static_cast<std::size_t>(side)]->access(std::move(users), by);
+    if (!read) co_return fail(read.error().in(fmt::format("the roles of the {}", routing::to_string(side))));
+    cluster.roles = std::move(read).value();
+    auto tried = co_await try_passwords(side, &seen, by);
+    if (tried) cluster.last_read = number;
+    co_return tried;
+}
+
+Task<Status> RightsCheck::read_both(Deadline by) {
+    auto first = co_await read(login_side_, by);
+    if (!has_logins()) co_return ok();
+    auto second = co_await read(routing::other(login_side_), by);
+    co_return first ? second : first;
+}
+
+Task<Status> RightsCheck::try_passwords(Side side, const std::vector<proxy::UsageRecord::Login>* seen, Deadline by) {
+    auto& attempts = known(side).attempts;
+    std::map<std::uint64_t, Attempt> kept;
+    std::size_t tried = 0;
+    for (const auto& one : *seen) {
+        if (!known(side).roles.value().checks_passwords) break;
+        const auto& [on_source, on_target] = one.logins;
+        // The login map has its own password for the other cluster.
+        if (!on_source || !on_target || on_source->tokens != on_target->tokens) continue;
+        const auto hash = hash_of(side, one.user);
+        if (!hash.empty() && hash == hash_of(routing::other(side), one.user)) continue;
+        const auto now = Shard::here().now();
+        const auto last = attempts.find(one.id);
+        const bool has_changed = last == attempts.end() || last->second.hash != hash;
+        if (last != attempts.end()) kept[one.id] = last->second;
+        if ((!has_changed && now < last->second.due_at) || tried++ >= kLoginsPerRead) continue;
+        auto answered = co_await probes_[static_cast<std::size_t>(side)]->log_in(on_source, by);
+        CO_TRY(const auto answer, std::move(answered));
+        const auto due_at = has_changed    ? now + kServerCache
+                            : hash.empty() ? now + kAttemptValidity
+                                           : SteadyTime::max();
+        kept[one.id] = {one.user, hash, answer.is_accepted, due_at};
+    }
+    attempts = std::move(kept);
+    co_return ok();
+}
+
+void RightsCheck::add_old_passwords(Side next_primary, std::vector<NewRight>& out) const {
+    const auto current = routing::other(next_primary);
+    for (const auto& [id, there] : known(next_primary).attempts) {
+        const auto here = known(current).attempts.find(id);
+        if (!there.is_accepted || here == known(current).attempts.end() || here->second.is_accepted) continue;
+        const bool is_named = std::ranges::count(out, there.user, &NewRight::user) > 0;
+        if (is_named || accepted_.contains(there.user)) continue;
+        out.push_back({there.user, "",
+                       fmt::format("the {} accepts a password of {} that the {} refuses (ALTER ROLE {} WITH PASSWORD)",
+                                   routing::to_string(next_primary), there.user, routing::to_string(current),
+                                   cql::identifier(there.user))});
+    }
+}
+
+std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std::set<proxy::UsedTable> tables) const {
+    if (!has_logins() || INJECT("control.ignore_new_rights")) return Findings();
+    const auto& current = known(routing::other(next_primary)).roles;
+    const auto& next = known(next_primary).roles;
+    if (!current || !next) return std::nullopt;
+    const bool has_tables = !tables.empty();
+    const PrimaryChange change{.next = next_primary,
+                               .tables = std::move(tables),
+                               .is_login_cluster = next_primary == login_side_,
+                               .names = mapped_names(logins_, next_primary),
+                               .own_user = probes_[static_cast<std::size_t>(next_primary)]->own_user(),
+                               .accepted = accepted_};
+    Findings findings{new_rights(*current, *next, change), weaker_checks(*current, *next, next_primary)};
+    // The cluster that checks the logins accepts its own passwords in every phase.
+    if (has_tables && !change.is_login_cluster) add_old_passwords(next_primary, findings.gained);
+    if (findings.advice.empty() && !(current->is_complete && next->is_complete)) {
+        findings.advice =
+            "new rights are checked only for users that have connected, because Penumbra's user cannot list the "
+            "roles; `penumbra check` prints the grants for `roles diff`";
+    }
+    return findings;
+}
+
+std::map<std::string, std::string> mapped_names(const proxy::LoginPolicy& logins, Side next_primary) {
+    std::map<std::string, std::string> names;
+    for (const auto& [user, there] : logins.names[static_cast<std::size_t>(next_primary)]) names[user] = there.username;
+    for (const auto& [there, user] : logins.names[static_cast<std::size_t>(routing::other(next_primary))])
+        names.emplace(user.username, there);
+    return names;
+}
+
+std::string describe(const std::vector<NewRight>& gained) {
+    std::vector<std::string> problems;
+    std::ranges::transform(gained, std::back_inserter(problems), &NewRight::problem);
+    return gate_with(MoveGate::users_ready, std::move(problems),
+                     "Remove these rights, or name the users in the setting accept-new-rights", {})
+        .detail;
+}
+
+}  // namespace penumbra::control

@@ -1,0 +1,224 @@
+#include "control/roles/new_rights.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "cluster/rights.h"
+#include "control/roles/role_plan.h"
+#include "cql/language/rewrite.h"
+
+namespace penumbra::control {
+
+namespace {
+
+using TableName = std::pair<std::string, std::string>;
+
+constexpr std::array<std::string_view, 5> kOnRows{"SELECT", "MODIFY", "UNMASK", "SELECT_MASKED", "EXECUTE"};
+
+/// What one user may do on one cluster.
+struct Access {
+    std::map<std::string, std::string>
+        roles;  ///< the user and all its roles, each with the direct role that leads to it
+    cluster::Rights rights;
+    bool is_superuser = false;
+};
+
+Access access_of(const RoleCatalog& catalog, const std::string& user) {
+    Access access;
+    for (std::vector<std::pair<std::string, std::string>> open{{user, user}}; !open.empty();) {
+        const auto [name, through] = open.back();
+        open.pop_back();
+        const auto role = catalog.roles.find(name);
+        if (role == catalog.roles.end() || !access.roles.emplace(name, through).second) continue;
+        access.is_superuser |= role->second.is_superuser;
+        for (const auto& [permission, resource] : role->second.grants) access.rights.add(permission, resource);
+        for (const auto& parent : role->second.member_of) open.emplace_back(parent, name == user ? parent : through);
+    }
+    return access;
+}
+
+bool can_log_in(const RoleCatalog& catalog, const std::string& user) {
+    const auto role = catalog.roles.find(user);
+    return role != catalog.roles.end() && role->second.can_login;
+}
+
+/// The keyspace of a resource as LIST PERMISSIONS prints it. Empty if it is not within one.
+std::string keyspace_of_resource(std::string_view resource) {
+    for (const std::string_view prefix :
+         {"<keyspace ", "<all tables in ", "<all functions in ", "<table ", "<function "}) {
+        if (resource.starts_with(prefix))
+            return std::string(resource.substr(prefix.size(), resource.find_first_of(".>") - prefix.size()));
+    }
+    return {};
+}
+
+std::string enable_checks(routing::Side side, const RoleCatalog& catalog) {
+    return fmt::format("set {}authorizer: CassandraAuthorizer on the {}, and run `penumbra roles copy`",
+                       catalog.checks_passwords ? "" : "authenticator: PasswordAuthenticator and ",
+                       routing::to_string(side));
+}
+
+/// Compares one user on the two clusters.
+class UserComparison {
+  public:
+    UserComparison(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change, std::string user,
+                   std::string name_there)
+        : current_(current),
+          next_(next),
+          change_(change),
+          user_(std::move(user)),
+          name_there_(std::move(name_there)),
+          here_(can_log_in(current, user_) ? access_of(current, user_) : Access()) {}
+
+    void add_new_rights(std::vector<NewRight>& out) const {
+        if (!next_.checks_permissions) {
+            // Schema and role changes still require the permission of the current primary.
+            if (const auto right = new_right_on_rows(); !right.empty())
+                add(out, "", right + ", because permissions are not checked there", enable_checks(change_.next, next_));
+            return;
+        }
+        add_lost_restriction(out);
+        if (here_.is_superuser) return;
+        std::vector<NewRight> gained;
+        const auto there = access_of(next_, name_there_);
+        for (const auto& [role, through] : there.roles) add_rights_of(role, through, gained);
+        if (can_log_in(current_, user_) || gained.empty()) {
+            out.insert(out.end(), gained.begin(), gained.end());
+        } else {
+            add(out, gained.size() == 1 ? gained.front().keyspace : "", "a login with access to these tables",
+                fmt::format("ALTER ROLE {} WITH LOGIN = false", cql::identifier(name_there_)));
+        }
+    }
+
+  private:
+    void add(std::vector<NewRight>& out, std::string keyspace, std::string_view what, std::string_view remedy) const {
+        out.push_back(
+            {user_, std::move(keyspace),
+             fmt::format("on the {}, {} would gain {} ({})", routing::to_string(change_.next), user_, what, remedy)});
+    }
+
+    bool has(std::string_view permission, const TableName& table) const {
+        return here_.is_superuser || here_.rights.cover(permission, table.first, table.second);
+    }
+
+    /// The first right on a table of the change that the user lacks now. Empty if it has all.
+    std::string new_right_on_rows() const {
+        for (const std::string_view permission : {"MODIFY", "SELECT"}) {
+            const auto table =
+                std::ranges::find_if(change_.tables, [&](const auto& one) { return !has(permission, one); });
+            if (table != change_.tables.end())
+                return fmt::format("{} on {}.{}", permission, table->first, table->second);
+        }
+        return {};
+    }
+
+    bool is_new(const std::string& permission, const std::string& resource) const {
+        const bool is_on_rows = std::ranges::count(kOnRows, permission) > 0;
+        const bool is_about_masks = permission == "UNMASK" || permission == "SELECT_MASKED";
+        if (here_.rights.has(permission, resource) || (change_.is_login_cluster && !is_on_rows)) return false;
+        if (is_about_masks && !current_.has_masks) return false;
+        if (resource == "<all roles>" || resource.starts_with("<role "))
+            return can_log_in(current_, user_) && !here_.rights.has(permission, "<all roles>");
+        const auto keyspace = keyspace_of_resource(resource);
+        const bool is_function = resource.starts_with("<function ") || resource.starts_with("<all functions");
+        cluster::Rights grant;
+        grant.add(permission, resource);
+        for (auto table = change_.tables.lower_bound({keyspace, ""}); table != change_.tables.end(); ++table) {
+            if (!keyspace.empty() && table->first != keyspace) break;
+            if (is_function
+                    ? current_.has_function_permissions && !here_.rights.cover_functions(permission, table->first)
+                    : grant.cover(permission, table->first, table->second) && !has(permission, *table))
+                return true;
+        }
+        return false;
+    }
+
+    void add_rights_of(const std::string& name, const std::string& through, std::vector<NewRight>& out) const {
+        const auto& role = next_.roles.at(name);
+        // A role that the user has only there is the cause, whatever that role may do.
+        const bool is_new_role = name != name_there_ && !here_.roles.contains(through);
+        const auto leave = fmt::format("REVOKE {} FROM {}", cql::identifier(through), cql::identifier(name_there_));
+        if (role.is_superuser) {
+            if (change_.is_login_cluster && new_right_on_rows().empty()) return;
+            return add(
+                out, "", "the rights of a superuser",
+                is_new_role ? leave : fmt::format("ALTER ROLE {} WITH SUPERUSER = false", cql::identifier(name)));
+        }
+        for (const auto& [permission, resource] : role.grants) {
+            if (!is_new(permission, resource)) continue;
+            const auto right = fmt::format("{} ON {}", permission, resource_cql(resource));
+            add(out, keyspace_of_resource(resource), right,
+                is_new_role ? leave : fmt::format("REVOKE {} FROM {}", right, cql::identifier(name)));
+        }
+    }
+
+    void add_lost_restriction(std::vector<NewRight>& out) const {
+        if (!can_log_in(current_, user_)) return;
+        const auto& restriction = current_.roles.at(user_).restriction;
+        if (restriction.empty() || !next_.roles.at(name_there_).restriction.empty()) return;
+        add(out, "", "access from outside its " + restriction,
+            fmt::format("restrict the role {} there too", cql::identifier(name_there_)));
+    }
+
+    const RoleCatalog& current_;
+    const RoleCatalog& next_;
+    const PrimaryChange& change_;
+    const std::string user_;
+    const std::string name_there_;
+    const Access here_;
+};
+
+/// The users who can use the next primary, each with its name there.
+std::map<std::string, std::string> users_after(const RoleCatalog& current, const RoleCatalog& next,
+                                               const PrimaryChange& change) {
+    std::map<std::string, std::string> users;
+    std::set<std::string> taken;
+    for (const auto& [user, role] : current.roles) {
+        const auto mapped = change.names.find(user);
+        const auto& there = mapped == change.names.end() ? user : mapped->second;
+        // A cluster without passwords is reached only by those whom the other one lets in.
+        if (next.checks_passwords ? !can_log_in(next, there) : !role.can_login) continue;
+        if (mapped != change.names.end() && !role.can_login) continue;
+        users[user] = there;
+        taken.insert(there);
+    }
+    // These can log in through the proxy while the current primary is down.
+    for (const auto& [user, role] : next.roles) {
+        if (role.can_login && current.is_complete && !taken.contains(user)) users.emplace(user, user);
+    }
+    return users;
+}
+
+}  // namespace
+
+std::vector<NewRight> new_rights(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change) {
+    std::vector<NewRight> found;
+    if (!current.checks_permissions || change.tables.empty()) return found;
+    for (const auto& [user, there] : users_after(current, next, change)) {
+        const bool is_own = user == change.own_user && user == there && next.checks_permissions;
+        if (!is_own && !change.accepted.contains(user))
+            UserComparison(current, next, change, user, there).add_new_rights(found);
+    }
+    if (!next.checks_permissions && !current.is_complete && !change.accepted.contains("")) {
+        found.push_back(
+            {"", "",
+             fmt::format("the {} checks no permissions, and not every user who would gain some is known ({})",
+                         routing::to_string(change.next), enable_checks(change.next, next))});
+    }
+    return found;
+}
+
+std::string weaker_checks(const RoleCatalog& current, const RoleCatalog& next, routing::Side next_primary) {
+    const bool loses_passwords = current.checks_passwords && !next.checks_passwords;
+    if (!loses_passwords && (next.checks_permissions || !current.checks_permissions)) return {};
+    return fmt::format("the {} checks no {}, and the {} does. Without the {}, {} can do everything: {}",
+                       routing::to_string(next_primary), loses_passwords ? "passwords" : "permissions",
+                       routing::to_string(routing::other(next_primary)),
+                       routing::to_string(routing::other(next_primary)), loses_passwords ? "anybody" : "every user",
+                       enable_checks(next_primary, next));
+}
+
+}  // namespace penumbra::control

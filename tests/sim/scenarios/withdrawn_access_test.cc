@@ -1,0 +1,124 @@
+// A password or a role that was withdrawn lets nobody in.
+
+#include <string>
+#include <thread>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "sim/os/network.h"
+#include "sim/scenarios/scenario.h"
+#include "sim/scenarios/users.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+using testing::Each;
+using testing::HasSubstr;
+
+/// What a new connection of the user gets for a read of acme, on each proxy.
+Words reads_of(Scenario& scenario, const std::string& user) {
+    Words outcomes;
+    for (std::size_t proxy = 0; proxy < scenario.deployment().proxies().size(); ++proxy)
+        outcomes.push_back(outcome_for(scenario.world(), user, scenario.partition("acme").select(), proxy));
+    return outcomes;
+}
+
+/// Only the source checks passwords, so the proxies cache the logins for its outage.
+void begin_with_cached_logins(Scenario& scenario) {
+    scenario.world().site(Side::source).execute("GRANT MODIFY ON ALL KEYSPACES TO " + kReader);
+    scenario.begin("acme", Phase::target_primary);
+    for (const auto& user : {kReader, kWriter}) EXPECT_THAT(reads_of(scenario, user), Each("ok"));
+}
+
+void lose_source(Scenario& scenario) {
+    scenario.set_links(Side::source, network::cut);
+    std::this_thread::sleep_for(Seconds(10));
+}
+
+void stop_proxies(Scenario& scenario) {
+    for (auto& proxy : scenario.deployment().proxies()) EXPECT_TRUE(scenario.deployment().stop(proxy));
+}
+
+void expect_only_the_writer_logs_in(Scenario& scenario) {
+    Scenario::await("the writer reads", Seconds(60),
+                    [&] { return testing::Value(reads_of(scenario, kWriter), Each("ok")); });
+    EXPECT_THAT(reads_of(scenario, kReader), Each(HasSubstr("bad_credentials")));
+}
+
+TEST(WithdrawnAccess, ARoleThatIsDroppedThroughTheProxyIsForgottenAtOnce) {
+    Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
+        begin_with_cached_logins(scenario);
+        EXPECT_EQ(outcome_for(scenario.world(), kAdmin, "DROP ROLE " + kReader), "ok");
+        lose_source(scenario);
+        expect_only_the_writer_logs_in(scenario);
+    });
+}
+
+TEST(WithdrawnAccess, EveryProxyNoticesAChangeOnTheCluster) {
+    for (const auto* const change :
+         {"DROP ROLE reader", "ALTER ROLE reader WITH LOGIN = false", "ALTER ROLE reader WITH PASSWORD = 'other'"}) {
+        Scenario::play({"logins", "open_target", "fleet"}, [change](Scenario& scenario) {
+            begin_with_cached_logins(scenario);
+            std::this_thread::sleep_for(Seconds(20));
+            scenario.world().site(Side::source).execute(change);
+            std::this_thread::sleep_for(Seconds(6));
+            lose_source(scenario);
+            expect_only_the_writer_logs_in(scenario);
+            stop_proxies(scenario);
+            scenario.deployment().start_all();
+            expect_only_the_writer_logs_in(scenario);
+        });
+    }
+}
+
+TEST(WithdrawnAccess, AProxyThatWasStoppedTrustsNoCachedLogin) {
+    Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
+        begin_with_cached_logins(scenario);
+        stop_proxies(scenario);
+        scenario.world().site(Side::source).execute("DROP ROLE " + kReader);
+        lose_source(scenario);
+        scenario.deployment().start_all();
+        EXPECT_THAT(reads_of(scenario, kReader), Each(HasSubstr("bad_credentials")));
+    });
+}
+
+TEST(WithdrawnAccess, AProxyThatCrashedKeepsItsCachedLogins) {
+    Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
+        begin_with_cached_logins(scenario);
+        std::this_thread::sleep_for(Seconds(20));
+        scenario.deployment().kill(scenario.deployment().proxies().front());
+        lose_source(scenario);
+        scenario.deployment().start_all();
+        EXPECT_THAT(reads_of(scenario, kWriter), Each("ok"));
+    });
+}
+
+TEST(WithdrawnAccess, ANewClientDoesNotGetTheConnectionsOfAnEarlierOne) {
+    for (const auto& features : {Words{"logins"}, Words{"logins", "fleet"}}) {
+        Scenario::play(features, [](Scenario& scenario) {
+            auto& world = scenario.world();
+            succeed(world, {"roles", "copy"});
+            scenario.begin("acme", Phase::target_primary);
+            const Request read{scenario.partition("acme").select()};
+            Client earlier(scenario.deployment().contact_points(), world.application.login_of(kReader));
+            EXPECT_TRUE(earlier.execute(read));
+            for (int shard = 0; shard < 4; ++shard) EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
+
+            world.site(Side::target).execute("ALTER ROLE " + kReader + " WITH PASSWORD = 'withdrawn'");
+            std::this_thread::sleep_for(Seconds(3));
+            EXPECT_THAT(reads_of(scenario, kReader), Each(HasSubstr("bad_credentials")));
+            EXPECT_TRUE(earlier.execute(read)) << "a direct connection would stay open too";
+
+            world.site(Side::target)
+                .execute(fmt::format("ALTER ROLE {} WITH PASSWORD = '{}'", kReader, kFirstPassword));
+            std::this_thread::sleep_for(Seconds(10));
+            EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
+        });
+    }
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
