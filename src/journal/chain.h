@@ -36,7 +36,6 @@ class Chain {
     /// Reads what there is into the index. `next_sequence` is raised above all that were ever used here.
     Status recover(std::uint64_t& next_sequence);
 
-    std::uint8_t stream() const { return stream_; }
     std::uint64_t bytes() const { return bytes_; }
     bool has_records() const { return newest() && newest()->size > kSegmentHeaderBytes; }
     /// The newest segment holds records and takes more.

@@ -15,7 +15,6 @@ class MigrationStore {
     MigrationStore(RowStore& rows, std::vector<Migration> stored);
 
     std::vector<Migration> all() const;
-    bool empty() const { return migrations_.empty(); }
     bool contains(routing::ScopeId id) const { return migrations_.contains(id); }
 
     /// Assigns the id. Errc::already_exists if the name is taken.

@@ -48,11 +48,6 @@ PreparedTextPtr PreparedRegistry::find(const cql::Md5& id) {
     return found ? *found : nullptr;
 }
 
-std::size_t PreparedRegistry::size() const {
-    const std::lock_guard lock(mutex_);
-    return texts_.size();
-}
-
 const PreparedPtr& Statements::find(BytesView bytes) {
     if (cql::Md5 id; bytes.size() == id.size()) {  // any other is none of ours
         std::memcpy(id.data(), bytes.data(), id.size());

@@ -58,7 +58,6 @@ class PreparedRegistry {
     void on_new(std::function<void(const PreparedTextPtr&)> listener) { on_new_ = std::move(listener); }
     void add(const PreparedTextPtr& text);
     PreparedTextPtr find(const cql::Md5& id);
-    std::size_t size() const;
 
   private:
     mutable std::mutex mutex_;  // guards the cache

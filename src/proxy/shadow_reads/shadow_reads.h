@@ -68,7 +68,6 @@ class ShadowReads {
     enum class Replicas : std::uint8_t { as_asked, majority };
 
     ReadReports& reports() { return reports_; }
-    std::size_t under_way() const { return under_way_; }
 
   private:
     using ReadPtr = std::shared_ptr<const DrawnRead>;

@@ -190,11 +190,6 @@ Result<Bytes> TableShape::partition_of_tenant(std::string_view tenant) const {
     return cql::from_text(*partition_key_[0].type, tenant);
 }
 
-bool TableShape::is_whole(std::size_t column) const {
-    const auto& type = *columns_[column].type;
-    return type.is_counter() || (type.kind == cql::TypeKind::list && type.is_multi_cell());
-}
-
 std::string TableShape::selected(ElementTimes times) const {
     auto out = key_names_;
     for (const auto& column : columns_) {

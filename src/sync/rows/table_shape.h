@@ -46,7 +46,6 @@ class TableShape {
     /// Static and regular columns.
     const std::vector<cql::ColumnDef>& columns() const { return columns_; }
     const cql::ColumnDef& column(std::size_t index) const { return columns_[index]; }
-    bool is_whole(std::size_t column) const;  ///< a non-frozen list or a counter
 
     /// Whether the tenant column is the whole partition key, so that each tenant of the scope is one partition.
     bool tenants_are_partitions() const { return tenants_are_partitions_; }
