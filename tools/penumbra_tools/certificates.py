@@ -9,6 +9,7 @@ from pathlib import Path
 from .common import ToolError
 
 PASSWORD = "penumbra"  # Protects nothing: the keys live and die with the cluster's directory.
+CLIENT_IDENTITY = "spiffe://penumbra.test/client"  # MutualTlsAuthenticator maps this to a role.
 
 
 def make_certificates(directory: Path, addresses: list[str]) -> None:
@@ -31,7 +32,8 @@ def make_certificates(directory: Path, addresses: list[str]) -> None:
         "-subj", "/CN=Penumbra test authority", "-addext", "basicConstraints=critical,CA:TRUE",
         "-addext", "keyUsage=critical,keyCertSign,cRLSign")
     names = ",".join([*(f"IP:{address}" for address in addresses), "DNS:localhost"])
-    for who, extension in (("server", f"subjectAltName={names}"), ("client", "extendedKeyUsage=clientAuth")):
+    client = f"extendedKeyUsage=clientAuth\nsubjectAltName=URI:{CLIENT_IDENTITY}"
+    for who, extension in (("server", f"subjectAltName={names}"), ("client", client)):
         (directory / f"{who}.ext").write_text(extension + "\n")
         run("openssl", "req", "-new", *key, "-keyout", f"{who}.key", "-out", f"{who}.csr", "-subj", f"/CN={who}")
         run("openssl", "x509", "-req", "-in", f"{who}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial",

@@ -250,6 +250,8 @@ def _kill(base: Path, options: argparse.Namespace) -> int:
 
 def _restart(base: Path, options: argparse.Namespace) -> int:
     cluster = _existing(base, options.name)
+    if options.set:
+        cluster = Cluster(base, options.name, cluster.shape | {"settings": cluster.shape["settings"] | dict(options.set)})
     chosen = _chosen(cluster, options)
     if options.node:
         for complaint in cluster.stop(chosen):
@@ -371,8 +373,10 @@ def _parser() -> argparse.ArgumentParser:
                       help="drain, and keep data and logs for a later up or restart")
     command("stop", "stop nodes gracefully and keep their data", node=True)
     command("kill", "kill nodes with SIGKILL and keep their data", node=True)
-    command("restart", "start nodes that are down, with their data; a node named by --node is stopped first", node=True,
-            output=True)
+    restart = command("restart", "start nodes that are down, with their data; a node named by --node is stopped first",
+                      node=True, output=True)
+    restart.add_argument("--set", action="append", default=[], type=_setting, metavar="KEY=VALUE",
+                         help="change a setting of cassandra.yaml, as with `up`")
     command("pause", "freeze nodes (SIGSTOP): connections stay open, but nothing responds", node=True)
     command("resume", "resume paused nodes (SIGCONT)", node=True)
     nodetool = command("nodetool", "run Cassandra's nodetool on a node (the first, or --node)", node=True)
