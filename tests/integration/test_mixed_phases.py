@@ -59,6 +59,8 @@ def test_answers_equal_those_of_one_cluster(penumbra, connect, both, keyspace) -
     for write in WRITES:
         app.execute(write.format(t="items"))
         both[0].execute(write.format(t="control"))
+    with pytest.raises(InvalidRequest, match="Unknown function"):
+        app.execute("UPDATE items SET v = 1 WHERE tenant = no_such_function('done') AND id = 1")
     for read in READS:
         expected = rows(both[0], read.format(t="control"))
         assert expected, read

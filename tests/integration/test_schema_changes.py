@@ -130,3 +130,17 @@ def test_datacenters_have_their_own_names(penumbra, connect, source, target, key
                              f"{{'class': 'NetworkTopologyStrategy', 'datacenter1': '3'}}", timeout=60)
     assert shape_of(connect(source), keyspace)["replication"]["datacenter1"] == "3"
     assert shape_of(connect(target), keyspace)["replication"]["datacenter1"] == "1"
+
+
+@pytest.mark.slow
+@pytest.mark.cassandra_only("ScyllaDB has no functions in Java")
+def test_functions_and_aggregates_are_copied(penumbra, both, keyspace) -> None:
+    for statement in (
+        "CREATE FUNCTION plus(total int, n int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE java AS 'return total + n;'",
+        "CREATE AGGREGATE total(int) SFUNC plus STYPE int INITCOND 100",
+        "CREATE TABLE numbers (k int PRIMARY KEY)",
+    ):
+        both[0].execute(statement, timeout=60)
+    penumbra().cli("schema", "copy")
+    both[1].execute("INSERT INTO numbers (k) VALUES (7)")
+    assert tuple(both[1].execute("SELECT total(k) FROM numbers").one()) == (107,)

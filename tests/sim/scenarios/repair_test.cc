@@ -121,6 +121,24 @@ TEST(Repair, TheStatusNamesTheRemedyOfARefusedRepair) {
     });
 }
 
+TEST(Repair, UndoCountsAndDropsSingleEntries) {
+    Scenario::play({}, [](Scenario& scenario) {
+        using ::testing::HasSubstr;
+        auto& world = scenario.world();
+        repair_a_future_cell(scenario);
+        const auto saved = [&] { return world.command({"undo", "export", "acme"}).output; };
+        EXPECT_THAT(world.command({"undo", "drop", "acme", "--entry", "9"}).errors, HasSubstr("no undo entry 9"));
+        for (const auto& selection : {Words{"--entry", "1"}, Words{"--all"}}) {
+            Words dry_run{"undo", "drop", "acme", "--dry-run"};
+            dry_run.insert(dry_run.end(), selection.begin(), selection.end());
+            EXPECT_THAT(world.command(dry_run).output, HasSubstr("1 "));
+        }
+        EXPECT_THAT(saved(), HasSubstr("SET n = 1"));
+        succeed(world, {"undo", "drop", "acme", "--entry", "1"});
+        EXPECT_THAT(saved(), ::testing::Not(HasSubstr("SET n = 1")));
+    });
+}
+
 void expect_undo_restores_no_row(Scenario& scenario) {
     auto& world = scenario.world();
     ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("SET n = 1"));

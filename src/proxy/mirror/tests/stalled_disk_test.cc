@@ -71,6 +71,14 @@ TEST_F(StalledDiskTest, AConditionalWriteEndsInTimeAndIsOwed) {
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
 }
 
+TEST_F(StalledDiskTest, AWriteThatAFullDiskRefusesIsNotAcknowledged) {
+    start(10s, 60ms);
+    silence_shadow();
+    disk.set_capacity(0);
+    EXPECT_EQ(Client::error(client->run(kInsert)), ErrorCode::write_timeout);
+    disk.set_capacity(SIZE_MAX);
+}
+
 TEST_F(StalledDiskTest, AnAdditionToAListEndsInTimeAndIsOwed) {
     start(200ms, 60ms);
     expect_write_timeout("UPDATE app.rows SET tags = tags + ['x'] WHERE tenant = 'acme' AND id = 1", "SIMPLE");

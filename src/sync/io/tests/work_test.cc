@@ -1,0 +1,50 @@
+#include "sync/io/work.h"
+
+#include <cstddef>
+
+#include <gtest/gtest.h>
+
+#include "cluster/tests/support/loop.h"
+#include "sync/tests/fake_session.h"
+
+namespace penumbra::sync {
+namespace {
+
+/// The clients' requests drain only at a later attempt.
+struct BusyTraffic final : LiveTraffic {
+    Task<Status> settle(routing::ScopeId /*scope*/, Deadline /*by*/) override {
+        if (++attempts < drains_at) co_return fail(Errc::timeout, "requests are in flight");
+        co_return ok();
+    }
+    Task<Status> hold(routing::ScopeId /*scope*/, Deadline /*by*/) override { co_return ok(); }
+    Task<void> release(routing::ScopeId /*scope*/) override { co_return; }
+    Task<Status> hold(routing::ScopeId /*scope*/, PlacePtr /*place*/, Deadline /*by*/) override { co_return ok(); }
+    Task<void> release(routing::ScopeId /*scope*/, PlacePtr /*place*/) override { co_return; }
+
+    std::size_t attempts = 0;
+    std::size_t drains_at = 0;
+};
+
+Task<Status> settle_in_two_attempts(BusyTraffic* traffic) {
+    testing::FakeSession cluster;
+    RangeLock range_lock;
+    StopSignal stop;
+    WorkOptions options;
+    options.attempts = 2;
+    Work work(Pair{cluster, cluster, *traffic, range_lock}, options, stop);
+    auto settled = co_await work.settle();
+    co_return settled;
+}
+
+TEST(BackgroundWork, ItWaitsForRequestsOnlyAsOftenAsItsOptionsSay) {
+    cluster::testing::Loop loop;
+    for (const std::size_t drains_at : {2, 3}) {
+        BusyTraffic traffic;
+        traffic.drains_at = drains_at;
+        EXPECT_EQ(loop.run<Status>([&] { return settle_in_two_attempts(&traffic); }).has_value(), drains_at == 2);
+        EXPECT_EQ(traffic.attempts, 2U);
+    }
+}
+
+}  // namespace
+}  // namespace penumbra::sync
