@@ -3,6 +3,8 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/inject.h"
+#include "proxy/client/login_verifiers.h"
 
 namespace penumbra::proxy {
 
@@ -97,6 +99,16 @@ void ProxyShard::follow_authenticators() {
     for (auto* client : std::vector(clients_.begin(), clients_.end())) client->follow_authenticators();
 }
 
+void ProxyShard::close_dropped_users() {
+    const auto* verifiers = services_.context().login_verifiers;
+    if (verifiers == nullptr) return;
+    const auto users = verifiers->dropped().since(dropped_users_seen_);
+    if (users.empty() || INJECT("proxy.serve_dropped_users")) return;
+    for (auto* client : std::vector(clients_.begin(), clients_.end())) {
+        if (users.contains(client->identity().user())) client->close();
+    }
+}
+
 void ProxyShard::take_part(FleetPart part) {
     const auto& fleet = services_.fleet();
     const bool begins_to_lead = part.leads && !(fleet && fleet->leads);
@@ -138,6 +150,7 @@ void ProxyShard::sweep() {
     const bool has_more = services_.deadlines().expire(now);
     if (services_.has_leader_link() && services_.leader().has_waiting()) services_.leader().look_again(now);
     exchanges_.trim();
+    close_dropped_users();
     if (drop_old_plans_at_ && *drop_old_plans_at_ <= now) {
         drop_old_plans_at_.reset();
         services_.statements().keep_plans_of(services_.router());

@@ -45,6 +45,7 @@ class ProxyShard final : ClientConnection::Host {
     bool begin_request(ClientConnection& client, const cql::FrameView& frame) override;
 
     void follow_authenticators();
+    void close_dropped_users();
     /// Returns when no client has sent a request for a moment.
     Task<void> wait_for_quiet(Deadline by);
     /// Runs periodically: fires deadlines, retries the requests that wait for a leader, and drops old plans.
@@ -57,6 +58,7 @@ class ProxyShard final : ClientConnection::Host {
     ExchangePool exchanges_;
     std::optional<SteadyTime> drop_old_plans_at_;
     TimerId sweep_timer_ = 0;
+    std::uint64_t dropped_users_seen_ = 0;
     std::array<bool, 2> checks_passwords_{};  ///< by Side, as the clients know it
 };
 

@@ -83,6 +83,14 @@ def login_error(process, login):
     return str(refused.value)
 
 
+def is_locked_out(session):
+    try:
+        session.execute(INSERT)
+    except NoHostAvailable:
+        return True
+    return False
+
+
 def run_init(tmp_path, source, target, *flags):
     command = [support.binary(), "init", "--source", source.contact_point, "--target", target.contact_point]
     command += ["--output", tmp_path / "penumbra.yaml", "--overwrite", "--start-timeout=3s", *flags]
@@ -128,6 +136,21 @@ def test_the_fallback_checks_passwords_without_a_certificate(penumbra, secured, 
     assert status == 0 and "checks no passwords" in told and "reader would gain MODIFY" in told, told
     checks = {one["check"]: one["detail"] for one in process.http("GET", "/v1/check")[1]["checks"]}
     assert "checks no passwords" in checks["access"] and "reader would gain MODIFY" in checks["users"], checks
+
+
+def test_a_target_without_passwords_outlasts_no_drop_and_no_revoke_unnoticed(penumbra, secured, connect):
+    choose(secured, FALLBACK, allows_plain=True)
+    process = penumbra(*OWN_LOGIN, *tenants.FLAGS, "--accept-new-rights=*", source=secured)
+    admin, direct = (connect(way, auth_provider=SUPERUSER) for way in (process, secured))
+    admin.execute("CREATE ROLE leaver WITH LOGIN = true AND PASSWORD = 'secret'")
+    admin.execute("GRANT MODIFY ON KEYSPACE identities TO leaver")
+    tenants.move(process, "identities", "acme", "target_primary")
+    leaver = connect(process, auth_provider=PlainTextAuthProvider("leaver", "secret"))
+    leaver.execute(INSERT)
+    (warning,) = admin.execute("REVOKE MODIFY ON KEYSPACE identities FROM leaver").response_future.warnings
+    assert "checks no permissions" in warning
+    direct.execute("DROP ROLE leaver")
+    eventually(lambda: is_locked_out(leaver), "the connection ends", interval=0.5)
 
 
 def test_a_role_with_a_cidr_rule_is_refused_unless_accepted(penumbra, secured, connect):

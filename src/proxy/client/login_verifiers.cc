@@ -127,6 +127,7 @@ void LoginVerifiers::save() {
 void LoginVerifiers::remember(cluster::LoginPtr login) {
     if (login->user.empty() || login->tokens.size() != 1) return;  // not a password
     worker_.submit([this, login = std::move(login)] {
+        users_.try_emplace(login->user, Listing::unknown);
         if (check(login)) {
             if (std::exchange(verifiers_[hex_of(login->user)].is_confirmed, true)) return;
         } else if (const auto added = add(login); !added) {
@@ -143,27 +144,47 @@ void LoginVerifiers::refused(cluster::Login login) {
         const auto known = found == verifiers_.end() ? nullptr : found->second.checked;
         if (!known || !is_same_secret(known->tokens.front(), login.tokens.front())) return;
         verifiers_.erase(found);
+        if (const auto user = users_.find(login.user); user != users_.end() && user->second == Listing::unlisted)
+            drop(login.user);
         save();
     });
 }
 
-void LoginVerifiers::forget(std::string user) {
-    worker_.submit([this, user = std::move(user)] {
+void LoginVerifiers::forget(std::string user, Dropped dropped) {
+    worker_.submit([this, user = std::move(user), dropped] {
+        if (dropped == Dropped::yes) drop(user);
         if (verifiers_.erase(hex_of(user)) > 0) save();
     });
 }
 
 Task<bool> LoginVerifiers::matches(cluster::LoginPtr login) {
-    return worker_.run(
-        [this, login = std::move(login)] { return check(login) && verifiers_[hex_of(login->user)].is_confirmed; });
+    return worker_.run([this, login = std::move(login)] {
+        if (!check(login) || !verifiers_[hex_of(login->user)].is_confirmed) return false;
+        users_.try_emplace(login->user, Listing::unknown);
+        return true;
+    });
 }
 
 Task<bool> LoginVerifiers::is_empty() {
-    return worker_.run([this] { return verifiers_.empty(); });
+    return worker_.run([this] { return verifiers_.empty() && users_.empty(); });
+}
+
+void LoginVerifiers::drop(const std::string& user) {
+    if (users_.erase(user) > 0) dropped_.add(user);
+}
+
+void LoginVerifiers::follow_users(const Fingerprints& roles) {
+    std::vector<std::string> gone;
+    for (auto& [user, listing] : users_) {
+        const auto now = roles.contains(user) ? Listing::listed : Listing::unlisted;
+        if (std::exchange(listing, now) == Listing::listed && now == Listing::unlisted) gone.push_back(user);
+    }
+    for (const auto& user : gone) drop(user);
 }
 
 bool LoginVerifiers::follow_role(Verifier& verifier, const std::string* fingerprint) {
-    if (fingerprint == nullptr) return false;
+    // Only a login can tell about a user that was never listed.
+    if (fingerprint == nullptr) return verifier.checked && verifier.candidate.empty() && verifier.fingerprint.empty();
     if (!verifier.fingerprint.empty()) return verifier.is_confirmed = verifier.fingerprint == *fingerprint;
     verifier.is_candidate_stable = std::exchange(verifier.candidate, *fingerprint) == *fingerprint;
     return verifier.checked != nullptr;
@@ -171,6 +192,7 @@ bool LoginVerifiers::follow_role(Verifier& verifier, const std::string* fingerpr
 
 Task<std::vector<cluster::LoginPtr>> LoginVerifiers::review(std::optional<Fingerprints> roles, std::size_t most) {
     return worker_.run([this, roles = std::move(roles), most] {
+        if (roles) follow_users(*roles);
         Fingerprints by_hex;
         for (const auto& [user, fingerprint] : roles.value_or(Fingerprints())) by_hex[hex_of(user)] = fingerprint;
         std::vector<Verifier*> open;

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "cluster/identity.h"
+#include "proxy/client/dropped_users.h"
 #include "runtime/async.h"
 
 namespace penumbra::proxy {
@@ -23,6 +24,7 @@ class LoginVerifiers {
     static constexpr Seconds kCrashGap{600};
     /// A digest of the stored password of each role that may log in.
     using Fingerprints = std::map<std::string, std::string>;
+    enum class Dropped : std::uint8_t { no, yes };
     enum class Watch : std::uint8_t { running, outage, stopped };
 
     explicit LoginVerifiers(const std::filesystem::path& directory);
@@ -31,10 +33,14 @@ class LoginVerifiers {
     void remember(cluster::LoginPtr login);
     /// The cluster has refused it.
     void refused(cluster::Login login);
-    void forget(std::string user);
+    /// The cluster has changed this user's login.
+    void forget(std::string user, Dropped dropped);
+    /// Of the users that have logged in at this process.
+    const DroppedUsers& dropped() const { return dropped_; }
     /// Whether it is the last one that was accepted for its user.
     Task<bool> matches(cluster::LoginPtr login);
 
+    /// Whether review() has nothing to do.
     Task<bool> is_empty();
     /// Confirms or removes the hashes that `roles` decides, and removes those that nothing can confirm. Returns up to
     /// `most` logins that the cluster has to check again. `roles` is empty if Penumbra's user cannot read them.
@@ -45,6 +51,9 @@ class LoginVerifiers {
     Task<Unit> set_watch(Watch watch);
 
   private:
+    /// Whether the last review() found a user's role. A directory service may have users that it never finds.
+    enum class Listing : std::uint8_t { unknown, listed, unlisted };
+
     struct Verifier {
         std::string salt;
         std::string hash;
@@ -60,6 +69,8 @@ class LoginVerifiers {
     void load_confirmations();
     bool check(const cluster::LoginPtr& login);
     Status add(const cluster::LoginPtr& login);
+    void drop(const std::string& user);
+    void follow_users(const Fingerprints& roles);
     /// Returns false if the verifier has to be removed.
     static bool follow_role(Verifier& verifier, const std::string* fingerprint);
     /// Writes the files that have changed, and logs a failure.
@@ -67,8 +78,10 @@ class LoginVerifiers {
     Status write(const char* name, std::string text);
 
     const std::filesystem::path directory_;
-    // The worker owns these four.
-    std::map<std::string, Verifier> verifiers_;   ///< by user in hex
+    DroppedUsers dropped_;
+    // The worker owns these five.
+    std::map<std::string, Listing> users_;       ///< that may have clients, also with a password that has changed since
+    std::map<std::string, Verifier> verifiers_;  ///< by user in hex
     std::map<std::string, std::string> written_;  ///< by file
     Watch watch_ = Watch::running;
     std::uint64_t turns_ = 0;

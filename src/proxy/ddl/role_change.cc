@@ -88,12 +88,25 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     co_return failure;
 }
 
-/// A missing login or grant closes a gate before the next switch. A missing restriction would go unnoticed.
+template <class Predicate>
+bool any_phase(const routing::Router& router, Predicate holds) {
+    return holds(router.default_phase()) || std::ranges::any_of(router.migration_phases(), holds);
+}
+
+bool is_primary(const routing::Router& router, routing::Side side) {
+    return any_phase(router, [side](routing::Phase phase) { return routing::primary_of(phase) == side; });
+}
+
+/// A missing login or grant closes a gate before the next switch. A missing restriction must not wait for that.
 bool matters_to_tenants(const routing::Router& router, routing::Side other, const RoleStatement& statement) {
-    const auto matters = [&](routing::Phase phase) {
-        return routing::primary_of(phase) == other || (routing::is_shadowed(phase) && statement.restricts());
-    };
-    return matters(router.default_phase()) || std::ranges::any_of(router.migration_phases(), matters);
+    return is_primary(router, other) || (statement.restricts() && any_phase(router, routing::is_shadowed));
+}
+
+void respond_with_warning(ClientConnection& client, std::int16_t stream, const std::string& warning) {
+    client.respond(stream, [&](Bytes& out, cql::ResponseHead head) {
+        if (head.version != cql::ProtocolVersion::v3) head.warnings.emplace_back(warning);
+        cql::encode_void(out, head);
+    });
 }
 
 }  // namespace
@@ -120,7 +133,11 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     const auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), by);
     const auto statement = RoleStatement::parse(text);
     auto* verifiers = shard->context().login_verifiers;
-    if (verifiers && statement.ends_logins() && !cluster::is_surely_refused(reply)) verifiers->forget(statement.role);
+    // After a timeout the sender may lack the permission, so LoginWatch decides.
+    if (verifiers && statement.ends_logins() && cluster::is_result(reply)) {
+        using enum LoginVerifiers::Dropped;
+        verifiers->forget(statement.role, statement.verb == RoleVerb::drop ? yes : no);
+    }
     const bool has_roles = !shard->router()->is_retired(other) && shard->context().cluster(other).authenticator();
     Result<std::string> mirrored = std::string();
     if (has_roles && cluster::is_result(reply))
@@ -130,6 +147,14 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         failure = Unmirrored{mirrored.error().what};
     } else if (!mirrored.value().empty()) {
         failure = co_await mirror_role_change(shard, client, other, mirrored.value());
+    }
+    if (statement.verb == RoleVerb::revoke && cluster::is_result(reply) && !has_roles &&
+        is_primary(*shard->router(), other)) {
+        respond_with_warning(
+            *client, stream,
+            fmt::format("the {} cluster checks no permissions, so this has no effect on the rows whose primary it is",
+                        routing::to_string(other)));
+        co_return;
     }
     if (!failure) {
         reply_outcome(*client, stream, reply, primary);
@@ -146,10 +171,7 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         client->reply_error(stream, cql::ErrorCode::invalid, message);
         co_return;
     }
-    client->respond(stream, [&](Bytes& out, cql::ResponseHead head) {
-        if (head.version != cql::ProtocolVersion::v3) head.warnings.emplace_back(message);
-        cql::encode_void(out, head);
-    });
+    respond_with_warning(*client, stream, message);
 }
 
 }  // namespace penumbra::proxy

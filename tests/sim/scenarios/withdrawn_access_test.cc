@@ -74,6 +74,38 @@ TEST(WithdrawnAccess, EveryProxyNoticesAChangeOnTheCluster) {
     }
 }
 
+TEST(WithdrawnAccess, TheClientsOfADroppedRoleLoseATargetWithoutPasswords) {
+    for (const bool is_direct : {false, true}) {
+        Scenario::play({"logins", "open_target"}, [is_direct](Scenario& scenario) {
+            auto& world = scenario.world();
+            begin_with_cached_logins(scenario);
+            const Request read{scenario.partition("acme").select()};
+            Client reader(scenario.deployment().contact_points(), world.application.login_of(kReader));
+            EXPECT_TRUE(reader.execute(read));
+            EXPECT_EQ(outcome_for(world, kAdmin, "ALTER ROLE reader WITH PASSWORD = 'other'"), "ok");
+            std::this_thread::sleep_for(Seconds(12));
+            EXPECT_TRUE(reader.execute(read)) << "a new password ends no connection";
+
+            if (is_direct) world.site(Side::source).execute("DROP ROLE reader");
+            if (!is_direct) outcome_for(world, kAdmin, "DROP ROLE reader");
+            std::this_thread::sleep_for(is_direct ? Millis(5500) : Millis(100));
+            EXPECT_FALSE(reader.execute(read));
+        });
+    }
+}
+
+TEST(WithdrawnAccess, AForbiddenDropWithoutAVerdictLocksNobodyOut) {
+    Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
+        begin_with_cached_logins(scenario);
+        Client reader(scenario.deployment().contact_points(), scenario.world().application.login_of(kReader));
+        EXPECT_TRUE(reader.execute({"LIST ROLES OF " + kReader}));
+        scenario.set_links(Side::source, network::blackhole);
+        EXPECT_FALSE(reader.execute({"DROP ROLE " + kWriter}));
+        lose_source(scenario);
+        EXPECT_THAT(reads_of(scenario, kWriter), Each("ok"));
+    });
+}
+
 TEST(WithdrawnAccess, AProxyThatWasStoppedTrustsNoCachedLogin) {
     Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
         begin_with_cached_logins(scenario);

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <set>
+#include <string>
+#include <utility>
+
+namespace penumbra::proxy {
+
+/// The latest users that have lost their role or its LOGIN. Each shard closes their connections, because the cluster
+/// that does not know them would go on serving these. Any thread.
+class DroppedUsers {
+  public:
+    /// More than are dropped between two looks of a shard.
+    static constexpr std::size_t kCapacity = 16384;
+
+    void add(std::string user) {
+        const std::lock_guard lock(mutex_);
+        users_.push_back(std::move(user));
+        if (users_.size() > kCapacity) users_.pop_front();
+        ++added_;
+    }
+    /// Returns the users that were added after the first `seen`, and advances `seen`. Takes no lock if there are none.
+    std::set<std::string> since(std::uint64_t& seen) const {
+        std::set<std::string> fresh;
+        if (seen == added_) return fresh;
+        const std::lock_guard lock(mutex_);
+        for (auto user = users_.rbegin(); user != users_.rend() && seen < added_; ++user, ++seen) fresh.insert(*user);
+        seen = added_;
+        return fresh;
+    }
+
+  private:
+    mutable std::mutex mutex_;
+    std::deque<std::string> users_;
+    std::atomic<std::uint64_t> added_ = 0;
+};
+
+}  // namespace penumbra::proxy
