@@ -1,10 +1,23 @@
 #include "cluster/login.h"
 
 #include <algorithm>
+#include <array>
 
 #include "cluster/pool.h"
+#include "cql/protocol/error_message.h"
 
 namespace penumbra::cluster {
+
+bool refuses_password(BytesView response) {
+    const auto frame = cql::view_frame(response, cql::Direction::response);
+    if (!frame || frame.value().header.opcode != cql::Opcode::error) return false;
+    const auto error = cql::decode_error(frame.value());
+    if (!error || error.value().code != cql::ErrorCode::bad_credentials) return false;
+    constexpr std::array kFailures{"Unable to perform authentication", "Error during authentication",
+                                   "consistency level", "timed out"};
+    return std::ranges::none_of(
+        kFailures, [&](const char* words) { return error.value().message.find(words) != std::string::npos; });
+}
 
 std::string plain_user(BytesView token) {
     // RFC 4616: [authzid] NUL authcid NUL passwd.

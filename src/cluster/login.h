@@ -18,6 +18,10 @@ struct LoginVerdict {
     Bytes frame;  ///< AUTH_SUCCESS, READY (it asks nobody), or ERROR; of the version asked for
 };
 
+/// Whether the response says that the password is wrong or withdrawn. A server that cannot read its roles sends the
+/// same error code.
+bool refuses_password(BytesView response);
+
 /// A client that logs in to a cluster through us: its AUTH_RESPONSEs go to a connection made for it, and the server's
 /// AUTH_CHALLENGE, AUTH_SUCCESS and ERROR come back as they are, over as many rounds as the mechanism takes.
 /// Lives on the Pool's shard, and not longer than the Pool.

@@ -11,6 +11,7 @@ from authority import trusting
 from cassandra import Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
+from cassandra.connection import ConnectionShutdown
 from support import CassandraCluster, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.cassandra_only("the secured cluster of this file is its own")]
@@ -86,7 +87,7 @@ def login_error(process, login):
 def is_locked_out(session):
     try:
         session.execute(INSERT)
-    except NoHostAvailable:
+    except (NoHostAvailable, ConnectionShutdown):
         return True
     return False
 

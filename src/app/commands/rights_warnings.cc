@@ -26,6 +26,7 @@ Result<std::vector<std::string>> rights_warnings(const Settings& settings, const
                                   .accepted = {settings.accept_new_rights()}};
     for (const auto* table : source.schema->tables()) {
         if (routing::is_application_table(*source.schema, *table)) change.tables.emplace(table->keyspace, table->name);
+        if (!table->masks.empty()) change.masked_tables.emplace(table->keyspace, table->name);
     }
     const auto& current = source.roles.value();
     const auto& next = target.roles.value();

@@ -4,6 +4,7 @@
 
 #include "cluster/clients.h"
 #include "cluster/cluster.h"
+#include "control/readiness/own_roles.h"
 #include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
@@ -45,8 +46,7 @@ class LiveProbe final : public ClusterProbe {
         probe.is_accepted = verdict.accepted;
         if (!verdict.accepted) {
             const auto refusal = status_of_frame(verdict.frame);
-            if (!refusal && !has_code(refusal.error(), cql::ErrorCode::bad_credentials))
-                co_return fail(refusal.error());
+            if (!refusal && !cluster::refuses_password(verdict.frame)) co_return fail(refusal.error());
         }
         if (!verdict.accepted || login->user.empty()) co_return probe;
         // Every user may list its own permissions, so the configured user needs no grant for this.
@@ -89,16 +89,9 @@ class LiveProbe final : public ClusterProbe {
         }
         auto read = co_await read_access(session_.get(), own_user(), by);
         CO_TRY(auto catalog, std::move(read));
-        for (std::size_t i = 0; i < users.size() && !catalog.is_complete; ++i) {
-            if (catalog.roles.contains(users[i]->user)) continue;
-            const auto session = cluster_.session(users[i]);
-            const auto added = co_await add_own_roles(session.get(), users[i]->user, &catalog, by);
-            // The cluster refuses this password, or the role is gone.
-            const bool is_refused = !added && (has_code(added.error(), cql::ErrorCode::bad_credentials) ||
-                                               has_code(added.error(), cql::ErrorCode::unauthorized) ||
-                                               has_code(added.error(), cql::ErrorCode::invalid));
-            if (!added && !is_refused) co_return fail(added.error());
-        }
+        if (catalog.is_complete) co_return catalog;
+        auto added = co_await own_roles_.add_to(&catalog, std::move(users), by);
+        CO_TRY(std::move(added));
         co_return catalog;
     }
 
@@ -158,6 +151,7 @@ class LiveProbe final : public ClusterProbe {
   private:
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
+    OwnRoles own_roles_{cluster_};
 };
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "base/inject.h"
 #include "control/readiness/verdict.h"
 #include "cql/language/rewrite.h"
+#include "runtime/async.h"
 
 namespace penumbra::control {
 
@@ -20,6 +21,8 @@ namespace {
 constexpr Nanos kServerCache = Seconds(5);
 /// Without its hash, nothing tells that a password has changed.
 constexpr Nanos kAttemptValidity = Seconds(600);
+/// A server's cache may last longer, and must not close a gate for good.
+constexpr Nanos kDifferenceValidity = Seconds(60);
 
 }  // namespace
 
@@ -60,45 +63,72 @@ Task<Status> RightsCheck::read_both(Deadline by) {
     co_return first ? second : first;
 }
 
+Task<Status> RightsCheck::try_password(Side side, const proxy::UsageRecord::Login* login, Deadline by) {
+    auto answered = co_await probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by);
+    CO_TRY(const auto answer, std::move(answered));
+    const auto hash = hash_of(side, login->user);
+    const auto& others = known(routing::other(side)).attempts;
+    const bool differs = others.contains(login->id) && others.at(login->id).is_accepted != answer.is_accepted;
+    const auto [place, is_new] = known(side).attempts.try_emplace(login->id);
+    const auto now = Shard::here().now();
+    auto due_at = hash.empty() ? now + kAttemptValidity : SteadyTime::max();
+    if (differs) due_at = now + kDifferenceValidity;
+    if (is_new || place->second.hash != hash) due_at = now + kServerCache;
+    place->second = {login->user, hash, answer.is_accepted, due_at};
+    co_return ok();
+}
+
 Task<Status> RightsCheck::try_passwords(Side side, const std::vector<proxy::UsageRecord::Login>* seen, Deadline by) {
     auto& attempts = known(side).attempts;
-    std::map<std::uint64_t, Attempt> kept;
-    std::size_t tried = 0;
+    std::set<std::uint64_t> compared;
+    std::vector<const proxy::UsageRecord::Login*> due;
+    std::size_t repeated = 0;
     for (const auto& one : *seen) {
-        if (!known(side).roles.value().checks_passwords) break;
         const auto& [on_source, on_target] = one.logins;
         // The login map has its own password for the other cluster.
         if (!on_source || !on_target || on_source->tokens != on_target->tokens) continue;
         const auto hash = hash_of(side, one.user);
         if (!hash.empty() && hash == hash_of(routing::other(side), one.user)) continue;
-        const auto now = Shard::here().now();
+        compared.insert(one.id);
         const auto last = attempts.find(one.id);
-        const bool has_changed = last == attempts.end() || last->second.hash != hash;
-        if (last != attempts.end()) kept[one.id] = last->second;
-        if ((!has_changed && now < last->second.due_at) || tried++ >= kLoginsPerRead) continue;
-        auto answered = co_await probes_[static_cast<std::size_t>(side)]->log_in(on_source, by);
-        CO_TRY(const auto answer, std::move(answered));
-        const auto due_at = has_changed    ? now + kServerCache
-                            : hash.empty() ? now + kAttemptValidity
-                                           : SteadyTime::max();
-        kept[one.id] = {one.user, hash, answer.is_accepted, due_at};
+        const bool is_new = last == attempts.end() || last->second.hash != hash;
+        if (is_new || (last->second.due_at <= Shard::here().now() && repeated++ < kLoginsAtOnce)) due.push_back(&one);
     }
-    attempts = std::move(kept);
+    std::erase_if(attempts, [&](const auto& one) { return !compared.contains(one.first); });
+    while (!due.empty() && known(side).roles.value().checks_passwords) {
+        std::vector<Task<Status>> tries;
+        for (; !due.empty() && tries.size() < kLoginsAtOnce; due.pop_back())
+            tries.push_back(try_password(side, due.back(), by));
+        auto answers = co_await when_all(std::move(tries));
+        for (auto& answer : answers) {
+            CO_TRY(std::move(answer));
+        }
+    }
     co_return ok();
 }
 
 void RightsCheck::add_old_passwords(Side next_primary, std::vector<NewRight>& out) const {
     const auto current = routing::other(next_primary);
+    const auto& roles = known(next_primary).roles.value().roles;
     for (const auto& [id, there] : known(next_primary).attempts) {
         const auto here = known(current).attempts.find(id);
-        if (!there.is_accepted || here == known(current).attempts.end() || here->second.is_accepted) continue;
+        if (here == known(current).attempts.end() || here->second.is_accepted == there.is_accepted) continue;
+        // A role that refuses the present password has another one, which may be the one before it.
+        if (!there.is_accepted && (hash_of(next_primary, there.user).empty() || !roles.at(there.user).can_login))
+            continue;
         const bool is_named = std::ranges::count(out, there.user, &NewRight::user) > 0;
         if (is_named || accepted_.contains(there.user)) continue;
         out.push_back({there.user, "",
-                       fmt::format("the {} accepts a password of {} that the {} refuses (ALTER ROLE {} WITH PASSWORD)",
+                       fmt::format("the {} has another password of {} than the {} (ALTER ROLE {} WITH PASSWORD)",
                                    routing::to_string(next_primary), there.user, routing::to_string(current),
                                    cql::identifier(there.user))});
     }
+}
+
+bool RightsCheck::knows(const std::string& user) const {
+    return std::ranges::all_of(known_, [&](const Known& cluster) {
+        return cluster.roles && (cluster.roles->is_complete || cluster.roles->roles.contains(user));
+    });
 }
 
 std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std::set<proxy::UsedTable> tables) const {
@@ -107,8 +137,15 @@ std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std
     const auto& next = known(next_primary).roles;
     if (!current || !next) return std::nullopt;
     const bool has_tables = !tables.empty();
+    std::set<proxy::UsedTable> masked;
+    const auto definitions = schema(routing::other(next_primary));
+    for (const auto& name : tables) {
+        const auto* table = definitions ? definitions->table(name.first, name.second) : nullptr;
+        if (table && !table->masks.empty()) masked.insert(name);
+    }
     const PrimaryChange change{.next = next_primary,
                                .tables = std::move(tables),
+                               .masked_tables = std::move(masked),
                                .is_login_cluster = next_primary == login_side_,
                                .names = mapped_names(logins_, next_primary),
                                .own_user = probes_[static_cast<std::size_t>(next_primary)]->own_user(),

@@ -17,11 +17,11 @@
 namespace penumbra::control {
 
 /// Knows the roles of both clusters as they were read last, and finds the rights that a change of the primary would
-/// give. It also finds a password of a client that only the next primary accepts. Control shard.
+/// give. It also finds a user whose passwords differ. Control shard.
 class RightsCheck {
   public:
-    /// Passwords that one read() tries. Each costs the server a hash.
-    static constexpr std::size_t kLoginsPerRead = 8;
+    /// Each costs the server a hash. One read() tries every new password, and this many others again.
+    static constexpr std::size_t kLoginsAtOnce = 8;
 
     struct Findings {
         std::vector<NewRight> gained;
@@ -43,6 +43,8 @@ class RightsCheck {
     Task<Status> read(routing::Side side, Deadline by);
     /// Reads both clusters, unless the clients have no logins.
     Task<Status> read_both(Deadline by);
+    /// Whether compare() can tell about this user.
+    bool knows(const std::string& user) const;
     /// Nothing until both clusters have been read.
     std::optional<Findings> compare(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
 
@@ -66,6 +68,7 @@ class RightsCheck {
     const Known& known(routing::Side side) const { return known_[static_cast<std::size_t>(side)]; }
     std::string hash_of(routing::Side side, const std::string& user) const;
     Task<Status> try_passwords(routing::Side side, const std::vector<proxy::UsageRecord::Login>* seen, Deadline by);
+    Task<Status> try_password(routing::Side side, const proxy::UsageRecord::Login* login, Deadline by);
     void add_old_passwords(routing::Side next_primary, std::vector<NewRight>& out) const;
 
     const proxy::Usage& usage_;

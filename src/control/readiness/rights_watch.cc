@@ -83,8 +83,9 @@ Task<void> RightsWatch::run() {
         if (clock.now() >= due_at && std::ranges::any_of(book_.all(), is_shadowed)) {
             const auto began = clock.now();
             const auto read = co_await check_.read_both(Deadline::in(clock, kTimeout));
+            failures_ = !read && read.error().code != Errc::unavailable ? failures_ + 1 : 0;
             if (std::uint64_t dropped = 0; !read && failure_limit_.pass(clock.now(), dropped))
-                log_.info("the users' rights were not compared; the last findings stay", {kv("error", read.error())});
+                log_.warn("the users' rights were not compared; the last findings stay", {kv("error", read.error())});
             due_at = clock.now() + std::max(kInterval, read ? kPausePerRead * (clock.now() - began) : Nanos(0));
             epoch = {};
         }
@@ -109,9 +110,20 @@ void RightsWatch::update(Side next_primary) {
         if (routing::is_application_table(*schema, *table) && std::ranges::any_of(scopes, covers))
             tables.emplace(table->keyspace, table->name);
     }
+    const bool has_tables = !tables.empty();
     auto findings = check_.compare(next_primary, std::move(tables));
     auto& gained = gained_[static_cast<std::size_t>(next_primary)];
-    if (!findings || findings->gained == gained) return;
+    if (!findings && has_tables && gained.empty() && failures_ >= kMaxFailures)
+        gained.push_back({"", "", "the users' rights cannot be compared; `penumbra check` has the reason"});
+    if (!findings) return;
+    // Without the permission to list all roles, a user is compared only after it has connected to this process.
+    std::ranges::copy_if(gained, std::back_inserter(findings->gained), [&](const NewRight& one) {
+        return has_tables && !one.user.empty() && !check_.knows(one.user);
+    });
+    std::ranges::sort(findings->gained);
+    const auto repeated = std::ranges::unique(findings->gained);
+    findings->gained.erase(repeated.begin(), repeated.end());
+    if (findings->gained == gained) return;
     gained = std::move(findings->gained);
     if (!gained.empty())
         log_.warn("a failover would give users new rights, so it is not automatic", {kv("rights", describe(gained))});

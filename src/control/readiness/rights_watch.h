@@ -19,6 +19,9 @@ class RightsWatch {
     /// Of each cluster. Further findings are stored as one that applies to every migration.
     static constexpr std::size_t kMaxStored = 200;
 
+    /// After so many failed reads of clusters that are up, a failover is not safe until the first comparison.
+    static constexpr int kMaxFailures = 3;
+
     RightsWatch(RightsCheck& check, Book& book) : check_(check), book_(book) {}
 
     /// Call it before the first failover can be decided.
@@ -40,6 +43,7 @@ class RightsWatch {
     Book& book_;
     std::array<std::vector<NewRight>, 2> gained_;  ///< by the next primary
     std::string stored_;
+    int failures_ = 0;  ///< in a row
     LogLimit failure_limit_{Seconds(600)};
     Log log_{"control"};
     Gate gate_;

@@ -45,6 +45,13 @@ bool can_log_in(const RoleCatalog& catalog, const std::string& user) {
     return role != catalog.roles.end() && role->second.can_login;
 }
 
+Access present_access(const RoleCatalog& catalog, const std::string& user) {
+    if (!can_log_in(catalog, user)) return {};
+    auto access = access_of(catalog, user);
+    access.is_superuser |= !catalog.checks_permissions;
+    return access;
+}
+
 /// The keyspace of a resource as LIST PERMISSIONS prints it. Empty if it is not within one.
 std::string keyspace_of_resource(std::string_view resource) {
     for (const std::string_view prefix :
@@ -71,16 +78,17 @@ class UserComparison {
           change_(change),
           user_(std::move(user)),
           name_there_(std::move(name_there)),
-          here_(can_log_in(current, user_) ? access_of(current, user_) : Access()) {}
+          here_(present_access(current, user_)) {}
 
     void add_new_rights(std::vector<NewRight>& out) const {
+        if (next_.checks_passwords) add_lost_restriction(out);
         if (!next_.checks_permissions) {
+            if (!can_log_in(current_, user_)) return add_new_login(out, "");
             // Schema and role changes still require the permission of the current primary.
             if (const auto right = new_right_on_rows(); !right.empty())
                 add(out, "", right + ", because permissions are not checked there", enable_checks(change_.next, next_));
             return;
         }
-        add_lost_restriction(out);
         if (here_.is_superuser) return;
         std::vector<NewRight> gained;
         const auto there = access_of(next_, name_there_);
@@ -88,8 +96,7 @@ class UserComparison {
         if (can_log_in(current_, user_) || gained.empty()) {
             out.insert(out.end(), gained.begin(), gained.end());
         } else {
-            add(out, gained.size() == 1 ? gained.front().keyspace : "", "a login with access to these tables",
-                fmt::format("ALTER ROLE {} WITH LOGIN = false", cql::identifier(name_there_)));
+            add_new_login(out, gained.size() == 1 ? gained.front().keyspace : "");
         }
     }
 
@@ -100,17 +107,21 @@ class UserComparison {
              fmt::format("on the {}, {} would gain {} ({})", routing::to_string(change_.next), user_, what, remedy)});
     }
 
+    void add_new_login(std::vector<NewRight>& out, std::string keyspace) const {
+        add(out, std::move(keyspace), "a login with access to these tables",
+            fmt::format("ALTER ROLE {} WITH LOGIN = false", cql::identifier(name_there_)));
+    }
+
     bool has(std::string_view permission, const TableName& table) const {
         return here_.is_superuser || here_.rights.cover(permission, table.first, table.second);
     }
 
     /// The first right on a table of the change that the user lacks now. Empty if it has all.
     std::string new_right_on_rows() const {
-        for (const std::string_view permission : {"MODIFY", "SELECT"}) {
-            const auto table =
-                std::ranges::find_if(change_.tables, [&](const auto& one) { return !has(permission, one); });
-            if (table != change_.tables.end())
-                return fmt::format("{} on {}.{}", permission, table->first, table->second);
+        for (const std::string_view permission : {"MODIFY", "SELECT", "UNMASK"}) {
+            const auto& tables = permission == "UNMASK" ? change_.masked_tables : change_.tables;
+            const auto table = std::ranges::find_if(tables, [&](const auto& one) { return !has(permission, one); });
+            if (table != tables.end()) return fmt::format("{} on {}.{}", permission, table->first, table->second);
         }
         return {};
     }
@@ -196,13 +207,14 @@ std::map<std::string, std::string> users_after(const RoleCatalog& current, const
 
 std::vector<NewRight> new_rights(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change) {
     std::vector<NewRight> found;
-    if (!current.checks_permissions || change.tables.empty()) return found;
+    if (!current.checks_passwords || change.tables.empty()) return found;
     for (const auto& [user, there] : users_after(current, next, change)) {
-        const bool is_own = user == change.own_user && user == there && next.checks_permissions;
+        const bool is_own = user == change.own_user && user == there && next.checks_passwords;
         if (!is_own && !change.accepted.contains(user))
             UserComparison(current, next, change, user, there).add_new_rights(found);
     }
-    if (!next.checks_permissions && !current.is_complete && !change.accepted.contains("")) {
+    if (current.checks_permissions && !next.checks_permissions && !current.is_complete &&
+        !change.accepted.contains("")) {
         found.push_back(
             {"", "",
              fmt::format("the {} checks no permissions, and not every user who would gain some is known ({})",

@@ -24,6 +24,7 @@ struct NewRight {
 struct PrimaryChange {
     routing::Side next = routing::Side::target;
     std::set<std::pair<std::string, std::string>> tables;  ///< keyspace and name of those that change their primary
+    std::set<std::pair<std::string, std::string>> masked_tables = {};
     /// The next primary checks the clients' passwords and schema changes in every phase. Only rights on rows are new.
     bool is_login_cluster = false;
     std::map<std::string, std::string> names = {};  ///< from the login map: the next primary's name of a user

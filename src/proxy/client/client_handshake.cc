@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "cql/protocol/requests.h"
-#include "cql/protocol/response_peeks.h"
 #include "proxy/client/client_connection.h"
 #include "proxy/client/login_checks.h"
 #include "proxy/client/login_verifiers.h"
@@ -183,8 +182,7 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
             verifiers->remember(std::move(login));
     } else {
         self->state_ = State::authenticating;
-        const auto code = cql::peek_error_code(verdict.value());
-        if (verifiers && code && code.value() == cql::ErrorCode::bad_credentials && shard.default_primary() == side)
+        if (verifiers && cluster::refuses_password(verdict.value().whole) && shard.default_primary() == side)
             verifiers->refused({cluster::plain_user(token), {token}});
     }
     if (verdict.value().header.opcode == cql::Opcode::auth_challenge) self->login_attempt_ = std::move(attempt);

@@ -13,6 +13,14 @@ std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& 
                        routing::to_string(side));
 }
 
+std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& client) {
+    const auto authority = routing::primary_of(shard.router()->default_phase());
+    if (shard.default_primary() == authority || shard.router()->is_retired(authority) || !client.has_login()) return {};
+    return fmt::format(
+        "this statement requires a permission on the {} cluster, which is down. Run it directly on the {} cluster",
+        routing::to_string(authority), routing::to_string(shard.default_primary()));
+}
+
 std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login) {
     for (const auto cluster : routing::kSides) {
         const bool is_used = cluster == shard.default_primary() || shard.may_borrow_schema();
@@ -48,7 +56,8 @@ Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, 
 
     // A stalled cluster must not fail the login, since the user's rows may be on the other one.
     const auto by = Deadline::in(Shard::here().clock(), Seconds(1) + kLoginRoundTrips * cluster.round_trip());
-    const auto verdict = co_await shard->pool(other).log_in(there, version, by);
+    Result<cluster::LoginVerdict> verdict = fail(cluster.why_down());
+    if (!cluster.is_down()) verdict = co_await shard->pool(other).log_in(there, version, by);
     if (verdict && verdict.value().accepted) {
         generations.accepted(*login, Shard::here().now());
     } else {

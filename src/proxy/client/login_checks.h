@@ -15,6 +15,10 @@ class ShardServices;
 /// not asked for a password has Penumbra's own user on a cluster that requires one.
 std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& client, routing::Side side);
 
+/// Why a cluster that stands in for the primary of `phase` must not judge the client's access to roles: it may check
+/// less. Empty if none stands in, or the client has no login.
+std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& client);
+
 /// Why the proxy refuses a login that is valid on `side`: see RestrictedRoles. Empty if it does not.
 std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login);
 

@@ -7,7 +7,6 @@
 
 #include "base/inject.h"
 #include "cluster/stored_roles.h"
-#include "cql/protocol/response_peeks.h"
 
 namespace penumbra::proxy {
 
@@ -23,13 +22,6 @@ std::string fingerprint_of(const cluster::StoredRole& role) {
     std::array<Byte, SHA256_DIGEST_LENGTH> digest{};
     SHA256(bytes_of(role.hash).data(), role.hash.size(), digest.data());
     return to_hex(digest);
-}
-
-bool refuses_password(const cluster::LoginVerdict& verdict) {
-    const auto frame = cql::view_frame(verdict.frame, cql::Direction::response);
-    if (!frame) return false;
-    const auto code = cql::peek_error_code(frame.value());
-    return code && code.value() == cql::ErrorCode::bad_credentials;
 }
 
 }  // namespace
@@ -120,7 +112,7 @@ Task<Unit> LoginWatch::check_login(cluster::LoginPtr login) {
     const auto verdict = co_await cluster.pool().log_in(login, cluster.newest_version(), round_deadline());
     if (verdict && verdict.value().accepted) {
         verifiers_.confirm(std::move(login));
-    } else if (verdict && refuses_password(verdict.value())) {
+    } else if (verdict && cluster::refuses_password(verdict.value().frame)) {
         verifiers_.refused(*login);
     }
     co_return Unit{};

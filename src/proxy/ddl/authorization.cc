@@ -1,11 +1,13 @@
 #include "proxy/ddl/authorization.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "cql/ddl/effect.h"
 #include "cql/types/type.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/shard/shard_services.h"
@@ -66,6 +68,31 @@ std::string lacking_permission(const cluster::OwnRights& rights, const cql::Stat
             break;
     }
     return "SUPERUSER";
+}
+
+bool changes_nothing_of(const cql::Statement& statement, std::string_view keyspace, const schema::SchemaObject& subject,
+                        const cql::Schema& schema) {
+    if (statement.schema && statement.schema->verb == Ddl::Verb::create) return false;
+    const bool has_subject = subject.name.empty() ? schema.has_keyspace(subject.keyspace)
+                                                  : schema.table(subject.keyspace, subject.name) != nullptr;
+    return !has_subject || cql::ddl::effect_of(statement, keyspace, schema) == cql::ddl::Effect::there;
+}
+
+bool changes_foreign_object(const cql::Statement& statement, std::string_view keyspace,
+                            const schema::SchemaObject& subject, const cql::Schema& primary, const cql::Schema& other) {
+    if (changes_nothing_of(statement, keyspace, subject, primary))
+        return !changes_nothing_of(statement, keyspace, subject, other);
+    if (!statement.schema || statement.schema->verb != Ddl::Verb::drop) return false;
+    const auto is_foreign_table = [&](const cql::Table* table) {
+        return table->keyspace == subject.keyspace && primary.table(table->keyspace, table->name) == nullptr;
+    };
+    const auto is_foreign_function = [&](const cql::Function& function) {
+        return function.keyspace == subject.keyspace && std::ranges::count(primary.functions(), function) == 0;
+    };
+    const auto object = statement.schema->object;
+    if (object == Ddl::Object::keyspace && std::ranges::any_of(other.tables(), is_foreign_table)) return true;
+    return (object == Ddl::Object::keyspace || object == Ddl::Object::function || object == Ddl::Object::aggregate) &&
+           std::ranges::any_of(other.functions(), is_foreign_function);
 }
 
 Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, routing::Side side,

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "cluster/rights.h"
 #include "cql/language/statement.h"
@@ -16,6 +17,13 @@ namespace penumbra::proxy {
 /// user has it. `subject` names the base table of an index or a view.
 std::string lacking_permission(const cluster::OwnRights& rights, const cql::Statement& statement,
                                const schema::SchemaObject& subject);
+
+/// Whether the statement alters or drops something that `schema` does not have.
+bool changes_nothing_of(const cql::Statement& statement, std::string_view keyspace, const schema::SchemaObject& subject,
+                        const cql::Schema& schema);
+/// Whether it alters or drops something that only `other` has. The primary's acceptance does not cover that.
+bool changes_foreign_object(const cql::Statement& statement, std::string_view keyspace,
+                            const schema::SchemaObject& subject, const cql::Schema& primary, const cql::Schema& other);
 
 /// Returns the client's error response, unless `side` lists the permission for the client's user.
 Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, routing::Side side,

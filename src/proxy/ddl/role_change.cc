@@ -13,6 +13,7 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/login_checks.h"
 #include "proxy/client/login_verifiers.h"
+#include "proxy/ddl/authorization.h"
 #include "proxy/plan/role_statement.h"
 #include "proxy/shard/shard_services.h"
 
@@ -45,15 +46,14 @@ Result<std::string> mirrored_text(const std::string& text, const std::string& ke
     const auto mapped = names.find(statement.role);
     if (mapped == names.end()) return qualified;
     const auto& there = mapped->second.username;
-    if (statement.verb != RoleVerb::grant && statement.verb != RoleVerb::revoke) {
-        const bool alters_access = statement.verb == RoleVerb::alter && (statement.sets_login || statement.sets_rights);
-        if (statement.verb != RoleVerb::drop && !alters_access) return std::string();
-        const auto has_same_role = [&](const auto& one) { return one.second.username == there; };
-        if (std::ranges::count_if(names, has_same_role) > 1)
-            return fail(Errc::conflict, fmt::format("login-map gives its role {} to several users", there));
-        if (statement.sets_password)
-            return fail(Errc::conflict, fmt::format("login-map has the password of its role {}", there));
-    }
+    const bool alters_access = statement.verb == RoleVerb::alter && (statement.sets_login || statement.sets_rights);
+    if ((statement.verb == RoleVerb::create || statement.verb == RoleVerb::alter) && !alters_access)
+        return std::string();
+    const auto has_same_role = [&](const auto& one) { return one.second.username == there; };
+    if (statement.verb != RoleVerb::revoke && std::ranges::count_if(names, has_same_role) > 1)
+        return fail(Errc::conflict, fmt::format("login-map gives its role {} to several users", there));
+    if (alters_access && statement.sets_password)
+        return fail(Errc::conflict, fmt::format("login-map has the password of its role {}", there));
     const auto name = cql::string_literal(there);
     return cql::replace(qualified, std::array{cql::Replacement{statement.role_range, name}});
 }
@@ -118,6 +118,13 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     const auto& clock = Shard::here().clock();
     if (const auto why = anonymous_refusal(*shard, client->identity(), primary); !why.empty()) {
         client->reply_error(stream, cql::ErrorCode::unauthorized, why);
+        co_return;
+    }
+    const auto why_not = stand_in_refusal(*shard, client->identity());
+    bool is_unchecked = false;
+    if (!why_not.empty()) is_unchecked = co_await checks_no_permissions(shard, client, primary);
+    if (is_unchecked) {
+        client->reply_error(stream, cql::ErrorCode::unauthorized, why_not);
         co_return;
     }
     // A GRANT and a REVOKE must reach both clusters in the same order.

@@ -118,15 +118,17 @@ struct Work {
         const auto schema = cluster(primary).schema();
         return schema && cql::ddl::effect_of(*statement, keyspace, *schema) == cql::ddl::Effect::there;
     }
-    /// The statement would alter or drop something that the primary does not have.
+    /// The other cluster's schema is not known, so it may have an object that the primary lacks.
+    bool may_change_foreign_object() const {
+        const auto own = cluster(primary).schema();
+        return !cluster(there()).schema() && cluster(there()).authenticator() && own &&
+               changes_nothing_of(*statement, keyspace, subject, *own);
+    }
     bool changes_foreign_object() const {
-        const auto has_subject = [this](const cql::SchemaPtr& schema) {
-            return schema && (subject.name.empty() ? schema->has_keyspace(subject.keyspace)
-                                                   : schema->table(subject.keyspace, subject.name) != nullptr);
-        };
-        const bool creates = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::create;
-        return wanted_there && !creates && has_subject(cluster(there()).schema()) &&
-               (!has_subject(cluster(primary).schema()) || (looks_applied() && !changes_nothing()));
+        const auto own = cluster(primary).schema();
+        const auto other = cluster(there()).schema();
+        return wanted_there && own && other &&
+               proxy::changes_foreign_object(*statement, keyspace, subject, *own, *other);
     }
     Task<Result<Bytes>> ask() const {
         auto frame = cluster::text_request(client->version(), text_for_primary(), traced);
@@ -352,6 +354,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
         // Another instance of the application may have made it meanwhile.
         if (!reply && work.changes_nothing()) turn.reset();
     }
+    if (work.may_change_foreign_object()) work.wanted_there = false;
     auto refusal = reply ? std::nullopt : work.refusal();
     if (!refusal) refusal = co_await Work::refusal_there(&work);
     if (refusal) {

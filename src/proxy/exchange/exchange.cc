@@ -158,7 +158,10 @@ bool Exchange::screen() {
     }
     if (request_.any_plan(&Plan::is_privileged)) {
         const auto side = request_.page_side.value_or(routing::primary_of(request_.phase));
-        if (const auto why = anonymous_refusal(shard_, request_.client->identity(), side); !why.empty()) {
+        auto why = anonymous_refusal(shard_, request_.client->identity(), side);
+        if (why.empty() && request_.any_plan(&Plan::names_role_table))
+            why = stand_in_refusal(shard_, request_.client->identity());
+        if (!why.empty()) {
             gates_.end_hold();
             refuse(cql::ErrorCode::unauthorized, why);
             return false;

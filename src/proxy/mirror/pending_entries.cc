@@ -64,15 +64,18 @@ void PendingEntries::on_intent(Result<journal::EntryId> appended) {
 void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
+    const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {
         promote_intents();
         progress_.state = Owing::durable;
     } else if (shard_.journal_is_full() && request_.touches_rows()) {
         append_ranges();
-    } else if (form == PendingForm::rows && request_.touches_rows()) {
+    } else if ((form == PendingForm::rows || !may_replay) && request_.touches_rows()) {
         append_resyncs(outcome);
-    } else {
+    } else if (may_replay) {
         append_statement(form, outcome);
+    } else {
+        progress_.state = Owing::durable;  // It has no rows to resync.
     }
 }
 

@@ -262,8 +262,9 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
                                       table->keyspace == "system_schema" && is_plain_schema_select(statement);
         if (plan->is_select && table) plan->estimated = estimated_table_of(statement, *table, finder);
     }
-    plan->is_privileged = plan->kind == Plan::Kind::primary_only || statement.kind == StatementKind::list ||
-                          std::ranges::any_of(plan->parts, has_roles);
+    plan->names_role_table = std::ranges::any_of(plan->parts, has_roles);
+    plan->is_privileged =
+        plan->kind == Plan::Kind::primary_only || statement.kind == StatementKind::list || plan->names_role_table;
     plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
                             plan->estimated || plan->is_privileged || may_be_closed(*plan);
     if (plan->kind == Plan::Kind::write) {

@@ -144,6 +144,7 @@ struct Plan {
     /// It reads or changes roles, password hashes, service levels or a system table, which an anonymous client must not
     /// do as Penumbra's own user.
     bool is_privileged = false;
+    bool names_role_table = false;
     /// One of those five, or it may touch closed rows. Other requests pay one branch for all.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.

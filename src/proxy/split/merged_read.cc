@@ -12,6 +12,7 @@
 #include "proxy/shard/shard_services.h"
 #include "proxy/split/merge_cursor.h"
 #include "proxy/split/merge_query.h"
+#include "proxy/split/permissions.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::proxy {
@@ -93,15 +94,15 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     co_return true;
 }
 
-/// `side` is not the authority of all the rows. The client chooses it by its paging state, so it must check the user.
+/// `side` may not be the authority of all the rows. The other cluster then has to allow the read too.
 Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
-    const auto& client = request->client->identity();
-    if (client.has_login() && !client.login(side, Role::primary) && !INJECT("proxy.read_unchecked_shadow")) {
+    const auto is_elsewhere = [side](const routing::Route& route) { return routing::primary_of(route.phase) != side; };
+    if (std::ranges::any_of(read_routes(*request), is_elsewhere) && !INJECT("proxy.read_unchecked_shadow")) {
         const auto& part = read_part(*request);
-        co_return request->refusal(fmt::format(
-            "read {}.{} from the {}, which is not the primary of all its rows and checks no permissions. Start the "
-            "read again, for one tenant",
-            part.keyspace, part.table, routing::to_string(side)));
+        const auto& schema = request->pieces.front().plan->router->schema();
+        const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+        auto refusal = co_await refusal_to_read(request, table, routing::other(side));
+        if (refusal) co_return SplitResponse{std::move(*refusal)};
     }
     const auto sent = request->send(side, copy_of(request->frame.whole));
     auto response = co_await sent->response;

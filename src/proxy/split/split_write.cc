@@ -7,8 +7,8 @@
 #include "cluster/raw_reply.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/shard/shard_services.h"
+#include "proxy/split/permissions.h"
 #include "proxy/split/write_parts.h"
-#include "proxy/split/write_permissions.h"
 
 namespace penumbra::proxy {
 

@@ -115,7 +115,15 @@ TEST(Rights, ARightOnTheSourceDropsNothingThatOnlyTheTargetHas) {
         target.execute("CREATE TABLE shop.salaries (tenant_id text PRIMARY KEY)");
         world.site(Side::source).execute("GRANT DROP ON ALL KEYSPACES TO " + kReader);
         std::this_thread::sleep_for(Seconds(5));
-        outcome_for(world, kReader, "DROP TABLE IF EXISTS shop.salaries");
+        for (const auto* statement : {"DROP TABLE IF EXISTS shop.salaries", "DROP KEYSPACE shop"})
+            EXPECT_THAT(outcome_for(world, kReader, statement), HasSubstr("unauthorized"));
+
+        // The next process does not know the target's schema.
+        EXPECT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+        scenario.set_links(Side::target, network::cut);
+        scenario.deployment().start_all();
+        EXPECT_EQ(outcome_for(world, kReader, "DROP TABLE IF EXISTS shop.salaries"), "ok");
+        scenario.set_links(Side::target, network::open);
         std::this_thread::sleep_for(Seconds(30));
         EXPECT_TRUE(target.cluster().catalog().table("shop", "salaries"));
     });
@@ -196,8 +204,74 @@ TEST(Rights, APagingStateReadsNoShadowThatChecksNoPermissions) {
         Request page{.text = partition.select(), .page_size = 1};
         page.paging_state = reader.execute(page).value().paging_state;
         scenario.change_primary("acme");
+        EXPECT_TRUE(reader.execute(page));
         world.site(Side::source).execute("REVOKE SELECT ON ALL KEYSPACES FROM " + kReader);
         EXPECT_FALSE(reader.execute(page));
+    });
+}
+
+TEST(Rights, AReadThatTheSourceServesRequiresThePermissionOfEachPrimary) {
+    play_with_roles({}, Phase::target_primary, [](Scenario& scenario) {
+        const auto read = "SELECT sum(n) FROM " + scenario.partition("acme").table().full_name();
+        EXPECT_EQ(outcome_for(scenario.world(), kReader, read), "ok");
+        scenario.world().site(Side::target).execute("REVOKE SELECT ON ALL KEYSPACES FROM " + kReader);
+        EXPECT_THAT(outcome_for(scenario.world(), kReader, read), HasSubstr("has no SELECT permission"));
+    });
+}
+
+TEST(Rights, ASchemaChangeThatBothClustersHaveRequiresNothingOfTheShadow) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::source).execute("GRANT ALTER ON KEYSPACE shop TO " + kReader);
+        EXPECT_THAT(outcome_for(world, kReader, "ALTER TABLE shop.orders ADD n int"), HasSubstr("invalid"));
+    });
+}
+
+TEST(Rights, ASurvivorThatChecksNothingGivesNoAccessToRoles) {
+    Scenario::play({"logins", "open_target"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::source).execute("GRANT MODIFY ON ALL KEYSPACES TO " + kReader);
+        scenario.begin("acme", Phase::target_primary);
+        EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok");
+        scenario.set_links(Side::source, network::cut);
+        std::this_thread::sleep_for(Seconds(10));
+        for (const auto* statement : {"CREATE ROLE intruder", "SELECT * FROM system_auth.roles"})
+            EXPECT_THAT(outcome_for(world, kReader, statement), HasSubstr("which is down")) << statement;
+    });
+}
+
+std::string verdict_after_restart(Scenario& scenario, const std::function<void()>& after_start) {
+    std::this_thread::sleep_for(Seconds(15));
+    EXPECT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+    scenario.deployment().start_all();
+    after_start();
+    std::this_thread::sleep_for(Seconds(30));
+    return scenario.world().command({"failover", "acme", "--to", "target", "--dry-run", "-o", "json"}).output;
+}
+
+TEST(Rights, AUserThatHasNotConnectedAgainKeepsItsFinding) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        for (const auto side : routing::kSides) {
+            for (const auto* right : {"SELECT", "MODIFY"}) {
+                for (const auto& keyspace : kKeyspaces)
+                    world.site(side).execute(fmt::format("GRANT {} ON KEYSPACE {} TO {}", right, keyspace, kOwnUser));
+            }
+            world.site(side).execute("ALTER ROLE " + kOwnUser + " WITH SUPERUSER = false");
+        }
+        world.site(Side::target).execute("GRANT MODIFY ON KEYSPACE shop TO " + kReader);
+        EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok");
+        EXPECT_THAT(verdict_after_restart(scenario, [] {}), HasSubstr(kReader + " would gain MODIFY"));
+    });
+}
+
+TEST(Rights, APasswordThatOnlyTheSourceHasChangedIsNamedAlsoAfterARestart) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::source).execute("ALTER ROLE " + kReader + " WITH PASSWORD = 'rotated'");
+        world.application.logins.at(kReader).password = "rotated";
+        const auto connect = [&] { EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok"); };
+        EXPECT_THAT(verdict_after_restart(scenario, connect), HasSubstr("has another password of " + kReader));
     });
 }
 

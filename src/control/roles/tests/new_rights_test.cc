@@ -95,5 +95,20 @@ TEST_F(NewRights, AClusterWithoutChecksGivesEveryUserWhatItLacks) {
     EXPECT_THAT(problems(), IsEmpty());
 }
 
+TEST_F(NewRights, ALoginCountsAlsoWithoutAnyAuthorizer) {
+    source.checks_permissions = target.checks_permissions = false;
+    EXPECT_THAT(problems(), IsEmpty());
+    source.roles.erase("ann");
+    EXPECT_THAT(problems(), ElementsAre(EndsWith("(ALTER ROLE ann WITH LOGIN = false)")));
+}
+
+TEST_F(NewRights, AClusterWithoutAnAuthorizerUnmasks) {
+    source.roles["ann"].grants.emplace("MODIFY", "<keyspace shop>");
+    target.checks_permissions = false;
+    EXPECT_THAT(problems(), IsEmpty());
+    change.masked_tables = change.tables;
+    EXPECT_THAT(problems(), ElementsAre(HasSubstr("UNMASK on shop.orders")));
+}
+
 }  // namespace
 }  // namespace penumbra::control

@@ -210,5 +210,40 @@ TEST(Login, APrimaryThatIsSilentIsNoYes) {
     EXPECT_EQ(Client::error(client.run(kInsert)), ErrorCode::protocol_error);
 }
 
+TEST(Login, AWriteWithoutATableAndWithoutAVerdictLeavesNothingPending) {
+    World world(std::chrono::milliseconds(400), std::chrono::milliseconds(60), {}, kUsers);
+    world.set_phase(Phase::shadow_sync, Phase::shadow_sync);
+    Client client(world.loop, world.address);
+    client.ask_startup();
+    ASSERT_EQ(Client::opcode(Logins::log_in(client, "alice", "a")), Opcode::auth_success);
+    world.source->on_request = [](const auto&) {};
+    EXPECT_TRUE(Client::error(client.run("BEGIN BATCH APPLY BATCH")));
+    world.settle();
+    EXPECT_TRUE(world.owed(Side::target).empty());
+    EXPECT_TRUE(world.target->applied.empty());
+}
+
+TEST(Login, AServerThatCannotReadItsRolesRefusesNoPassword) {
+    const auto refuses = [](const char* message) {
+        Bytes frame;
+        cql::encode_error(frame, {}, {ErrorCode::bad_credentials, message});
+        return cluster::refuses_password(frame);
+    };
+    EXPECT_TRUE(refuses("Provided username alice and/or password are incorrect"));
+    EXPECT_TRUE(refuses("alice is not permitted to log in"));
+    EXPECT_FALSE(refuses("Unable to perform authentication: Cannot achieve consistency level LOCAL_QUORUM"));
+}
+
+TEST(Login, AGrantToOneUserDoesNotReachARoleThatSeveralShare) {
+    LoginPolicy policy;
+    for (const auto* user : {"alice", "carol"})
+        policy.names[static_cast<std::size_t>(Side::target)][user] = {"bob", "b"};
+    Logins logins(policy);
+    logins.world.set_phase(Phase::target_primary);
+    logins.world.target->asked.clear();
+    EXPECT_EQ(Client::error(logins.as("bob")->run("GRANT MODIFY ON app.rows TO alice")), ErrorCode::invalid);
+    EXPECT_TRUE(logins.world.target->asked.empty());
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

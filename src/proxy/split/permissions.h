@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <span>
 #include <variant>
 
@@ -15,5 +16,8 @@ using WriteVerdict = std::variant<sync::Acceptance, Bytes>;
 /// The question is a DELETE of no partition, which a server authorizes like any write and which changes nothing.
 Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* parts,
                                       std::span<const routing::Side> primaries);
+
+/// The error response, unless `primary` lets the client read the table. The question is a SELECT of no partition.
+Task<std::optional<Bytes>> refusal_to_read(SplitRequest* request, const cql::Table* table, routing::Side primary);
 
 }  // namespace penumbra::proxy

@@ -1,4 +1,4 @@
-#include "proxy/split/write_permissions.h"
+#include "proxy/split/permissions.h"
 
 #include <set>
 #include <string>
@@ -16,11 +16,11 @@ namespace penumbra::proxy {
 
 namespace {
 
-Bytes empty_deletion(const SplitRequest& request, const cql::Table& table) {
+Bytes of_no_partition(const SplitRequest& request, std::string_view verb, const cql::Table& table) {
     std::vector<std::string> relations;
     for (const auto* column : table.partition_key())
         relations.push_back(cql::quote_identifier(column->name) + " IN ()");
-    const auto text = fmt::format("DELETE FROM {} WHERE {}", table.cql_name(), fmt::join(relations, " AND "));
+    const auto text = fmt::format("{} FROM {} WHERE {}", verb, table.cql_name(), fmt::join(relations, " AND "));
     Bytes frame;
     cql::encode_query(frame, {.version = request.frame.version()}, text,
                       {.consistency = request.parameters.consistency});
@@ -38,7 +38,7 @@ std::set<const cql::Table*> tables_on(routing::Side primary, const WriteParts& p
 Bytes unanswered(const SplitRequest& request, std::string_view why) {
     return error_frame(
         request.frame.version(), cql::ErrorCode::overloaded,
-        fmt::format("Penumbra cannot check the permissions for a write that spans both clusters: {}. It was not "
+        fmt::format("Penumbra cannot check the permissions for a request that spans both clusters: {}. It was not "
                     "executed",
                     why));
 }
@@ -57,7 +57,8 @@ Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* p
             continue;
         }
         for (const auto* table : tables_on(side, *parts))
-            questions.push_back(ask_primary(request->client, side, {}, empty_deletion(*request, *table), request->by));
+            questions.push_back(
+                ask_primary(request->client, side, {}, of_no_partition(*request, "DELETE", *table), request->by));
     }
     auto responses = co_await when_all(std::move(questions));
     for (auto& response : responses) {
@@ -70,6 +71,17 @@ Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* p
     }
     if (!accepted) co_return unanswered(*request, "its tables are unknown");
     co_return *accepted;
+}
+
+Task<std::optional<Bytes>> refusal_to_read(SplitRequest* request, const cql::Table* table, routing::Side primary) {
+    if (!request->client->identity().login(primary, Role::primary)) co_return std::nullopt;
+    if (table == nullptr) co_return unanswered(*request, "its table is unknown");
+    auto question =
+        ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table), request->by);
+    auto response = co_await std::move(question);
+    if (!response) co_return unanswered(*request, response.error().what);
+    if (cluster::is_result(response)) co_return std::nullopt;
+    co_return std::move(response).value();
 }
 
 }  // namespace penumbra::proxy
