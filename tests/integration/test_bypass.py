@@ -20,6 +20,7 @@ def test_status_lists_other_clients(penumbra) -> None:
     assert drivers() == {(True, True)}
 
 
+@pytest.mark.slow
 def test_rows_of_a_bypassing_writer_are_not_lost(penumbra, connect, both, keyspace) -> None:
     create_tables(
         both,

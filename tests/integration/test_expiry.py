@@ -64,6 +64,7 @@ def test_a_write_older_than_gc_grace_is_resynced(penumbra, connect, both, keyspa
     assert rows(both[1], "SELECT id FROM items") == [(2,)]
 
 
+@pytest.mark.slow
 def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) -> None:
     create_tables(both, SESSIONS)
     both[1].execute("ALTER TABLE sessions WITH gc_grace_seconds = 10")

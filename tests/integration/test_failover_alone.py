@@ -72,6 +72,7 @@ def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> N
 
 
 @either_cluster
+@pytest.mark.slow
 def test_strict_mode_does_not_require_the_lost_cluster_after_a_failover(start_site, lost) -> None:
     site = start_site("--on-shadow-failure", "strict")
     session = site.connect()

@@ -34,6 +34,7 @@ def phases(process) -> dict[str, str]:
     return {one["name"]: one["phase"] for one in process.cli("migration", "list", "-o", "json")["migrations"]}
 
 
+@pytest.mark.slow
 def test_tenants_from_a_file_go_in_waves(shop, tmp_path) -> None:
     file = tmp_path / "tenants.txt"
     file.write_text("".join(f"{tenant}\n" for tenant in TENANTS[:3]))
@@ -71,6 +72,7 @@ def test_a_rejected_write_stops_the_run(shop, connect, keyspace, target) -> None
     assert phases(shop)["second"] == "source_only"
 
 
+@pytest.mark.slow
 def test_what_takes_too_long_goes_back(shop, keyspace) -> None:
     shop.cli("migration", "create", "slow", "--tenant", str(TENANTS[0]), "--table", f"{keyspace}.*")
     with pytest.raises(CommandFailed) as late:
@@ -130,6 +132,7 @@ def test_a_tenant_without_rows_stops_only_a_rollout_that_has_no_other(shop, keys
     assert process.cli("migration", "show", "empty", "-o", "json")["phase"] == "target_primary"
 
 
+@pytest.mark.slow
 def test_a_command_over_many_migrations_prints_a_summary(shop) -> None:
     tenants = [str(uuid.UUID(int=0xACE0 + number)) for number in range(14)]
     assert "\n14 migrations to shadow_sync" in shop.cli("run", *tenants, "--create", "--purpose", "standby")

@@ -70,6 +70,7 @@ def test_answers_equal_those_of_one_cluster(penumbra, connect, both, keyspace) -
     assert not rows(both[1], "SELECT * FROM items WHERE tenant = 'unmoved'")
 
 
+@pytest.mark.slow
 def test_a_scan_continues_over_a_switch(penumbra, connect, both, keyspace) -> None:
     create_tables(both, f"CREATE TABLE items {COLUMNS}")
     fill(both[0], "items")
@@ -110,6 +111,7 @@ APPLY BATCH"""
 
 
 @pytest.mark.parametrize(("fault", "arrived"), [("deaf", 0), ("mute", 3)])
+@pytest.mark.slow
 def test_a_logged_batch_is_completed_after_a_crash(penumbra, connect, both, keyspace, target, fault, arrived) -> None:
     create_tables(both, "CREATE TABLE items (tenant text, id int, l list<int>, PRIMARY KEY (tenant, id))")
     with behind_relay(target) as (relayed, relay):

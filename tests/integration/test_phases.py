@@ -130,6 +130,7 @@ def test_there_and_back_and_there_for_good(penumbra, connect, both, made, tenant
             entry["command"] in ("switch", "reverse", "complete", "cancel")] == [one["to"] for one in changes]
 
 
+@pytest.mark.slow
 def test_two_tenants_in_different_phases(penumbra, connect, both, made, tenants, source, target) -> None:
     process = penumbra()
     ahead, behind, staying = tenants
@@ -174,6 +175,7 @@ def refused(process: Penumbra, *verb: str) -> set[str]:
     return {gate["gate"] for gate in error.value.json["gates"] if not gate["passed"]}
 
 
+@pytest.mark.slow
 def test_gates_refuse(penumbra, connect, both, made, tenants, target) -> None:
     process = penumbra("--shadow-timeout", "200ms")
     tenant = tenants[0]

@@ -43,6 +43,7 @@ def test_a_statement_that_the_next_primary_refuses_closes_the_gate(penumbra, con
     assert "`select dateof (id)" in remembered and "`select unixtimestampof (id)" in remembered
 
 
+@pytest.mark.slow
 def test_a_deferred_view_survives_a_crash(penumbra, connect, both, keyspace) -> None:
     source, target = both
     create_tables(
@@ -77,6 +78,7 @@ def test_a_deferred_view_survives_a_crash(penumbra, connect, both, keyspace) -> 
 
 
 @pytest.mark.cassandra_only("it edits a system table of the node")
+@pytest.mark.slow
 def test_an_unfinished_index_or_view_closes_the_gate(penumbra, both, keyspace) -> None:
     create_tables(
         both,

@@ -48,6 +48,7 @@ def rows(session, query: str) -> list[tuple]:
     return sorted(tuple(row) for row in session.execute(query))
 
 
+@pytest.mark.slow
 def test_counters_that_are_counted_while_they_are_copied_and_repaired(moved, both_sides) -> None:
     process, session, move = moved
     session.execute("CREATE TABLE views (tenant int, page int, n counter, PRIMARY KEY (tenant, page))", timeout=60)

@@ -20,6 +20,7 @@ def has_verify_checkpoint(process: Penumbra) -> bool:
     return any(re.search(rb"verify-\d+:", file.read_bytes()) for file in process.state.glob("state.db*"))
 
 
+@pytest.mark.slow
 def test_a_tenant_of_a_shared_table(penumbra, both, keyspace, tmp_path) -> None:
     source, target = both
     items = f"{keyspace}.items"
@@ -57,6 +58,7 @@ def test_a_tenant_of_a_shared_table(penumbra, both, keyspace, tmp_path) -> None:
 
 
 @pytest.mark.parametrize("crash", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["stopped", "killed"])
+@pytest.mark.slow
 def test_jobs_resume_inside_one_partition(penumbra, both, keyspace, crash) -> None:
     source, target = both
     for session in both:

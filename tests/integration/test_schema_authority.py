@@ -40,6 +40,7 @@ def test_a_cursor_passes_between_proxied_and_direct_clients(penumbra, connect, b
     assert [row.id for row in both[1].execute(listing, paging_state=cursor)] == [3, 4]
 
 
+@pytest.mark.slow
 def test_a_rename_cannot_give_rows_another_owner(penumbra, connect, both, keyspace) -> None:
     create_tables(both, ITEMS, "CREATE TABLE invoices (customer text PRIMARY KEY)")
     process = penumbra(*FLAGS)
@@ -93,6 +94,7 @@ def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, t
                     (keyspace,)) == [("by_v",)]
 
 
+@pytest.mark.slow
 def test_a_complete_keyspace_is_dropped_on_the_source(penumbra, connect, both, keyspace) -> None:
     create_tables(both, ITEMS)
     both[0].execute(FILL)
@@ -134,6 +136,7 @@ def test_a_complete_keyspace_uses_what_only_the_target_has(penumbra, connect, bo
     process.cli("schema", "report")
 
 
+@pytest.mark.slow
 def test_schema_copy_gives_the_shadow_a_table_of_the_target(penumbra, connect, both, keyspace) -> None:
     create_tables(both, ITEMS)
     process = penumbra(*FLAGS)

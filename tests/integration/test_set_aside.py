@@ -41,6 +41,7 @@ def without_table(penumbra, both, keyspace, connect) -> Penumbra:
     return process
 
 
+@pytest.mark.slow
 def test_retry_after_the_table_was_made(without_table: Penumbra, both, keyspace) -> None:
     process, (source, target) = without_table, both
     for one in set_aside(process):
@@ -68,6 +69,7 @@ def test_retry_after_the_table_was_made(without_table: Penumbra, both, keyspace)
     assert len(rows_of(target, keyspace)) == 3
 
 
+@pytest.mark.slow
 def test_survives_kill_9_resync_and_drop(without_table: Penumbra, both, keyspace) -> None:
     process, (source, target) = without_table, both
     before = [(one["entry"], one["reason"]) for one in set_aside(process)]

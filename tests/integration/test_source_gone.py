@@ -16,6 +16,7 @@ def alone(penumbra) -> Penumbra:
     return penumbra("--phase", "target_only", "--cluster-name", "as it was", "--connect-timeout", "1s", source=GONE)
 
 
+@pytest.mark.slow
 def test_schemas_change_and_are_told(alone, connect, target, keyspace) -> None:
     one, other, direct = connect(alone), connect(alone), connect(target)
     one.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {REPLICATION}", timeout=60)
@@ -31,6 +32,7 @@ def test_schemas_change_and_are_told(alone, connect, target, keyspace) -> None:
     assert report["total"] == 0, "nothing was to be made on the source"
 
 
+@pytest.mark.slow
 def test_only_the_target_counts(alone, connect, target) -> None:
     findings = {one["check"]: one["detail"] for one in alone.cli("check", "-o", "json")["checks"]}
     assert findings["source"] == "retired: it is not checked"

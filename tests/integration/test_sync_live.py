@@ -39,6 +39,7 @@ def compared(source, target, keyspace: str, tenants: list[uuid.UUID] | None, **o
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.slow
 def test_one_tenant_of_every_type_and_shape(source, target, both, keyspace) -> None:
     for session in both:
         schemas.create(session, keyspace)

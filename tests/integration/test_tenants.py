@@ -94,6 +94,7 @@ def test_tenants_in_any_column_and_the_rest(penumbra: Callable[..., Penumbra], c
         process.start()
 
 
+@pytest.mark.slow
 def test_a_cleaned_tenant_moves_again(penumbra: Callable[..., Penumbra], connect: Callable[..., Session],
                                       both: tuple[Session, Session], keyspace: str,
                                       request: pytest.FixtureRequest) -> None:
@@ -196,6 +197,7 @@ def test_a_table_whose_partitions_are_shared_is_cleaned_whole(penumbra: Callable
         [], [("acme", "shared", 7), ("globex", "shared", 7)]]
 
 
+@pytest.mark.slow
 def test_a_follower_goes_by_the_leaders_rules(etcd: str, tmp_path: Path, source: CassandraCluster,  # noqa: F811
                                               target: CassandraCluster, connect: Callable[..., Session],
                                               both: tuple[Session, Session], keyspace: str) -> None:

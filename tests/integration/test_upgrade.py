@@ -63,6 +63,7 @@ def fleet(tmp_path: Path, made, source, target) -> Iterator[list[Member]]:
     etcd.kill()
 
 
+@pytest.mark.slow
 def test_a_rolling_upgrade_closes_connections_and_no_more(made, fleet, both, connect, source, target) -> None:
     moving, staying = uuid.uuid4(), uuid.uuid4()
     leader = leader_of(fleet)
