@@ -93,6 +93,7 @@ Task<void> RightsWatch::run() {
             for (const auto side : routing::kSides) update(side);
             co_await save();
         }
+        // This pause is shorter than kInterval, so that the findings follow a change of phase soon.
         co_await sleep(Seconds(1), &stop_);
     }
 }

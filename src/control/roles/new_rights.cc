@@ -190,7 +190,7 @@ std::map<std::string, std::string> users_after(const RoleCatalog& current, const
     for (const auto& [user, role] : current.roles) {
         const auto mapped = change.names.find(user);
         const auto& there = mapped == change.names.end() ? user : mapped->second;
-        // A cluster without passwords is reached only by those whom the other one lets in.
+        // If the next primary checks no passwords, the current one checks the logins.
         if (next.checks_passwords ? !can_log_in(next, there) : !role.can_login) continue;
         if (mapped != change.names.end() && !role.can_login) continue;
         users[user] = there;

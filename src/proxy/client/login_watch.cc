@@ -41,6 +41,7 @@ Task<void> LoginWatch::stop() {
 
 Task<void> LoginWatch::run() {
     for (;;) {
+        // A cluster sends no event for a role change.
         co_await sleep(kInterval, &stop_);
         if (stop_.requested()) break;
         co_await poll();

@@ -6,7 +6,7 @@ namespace penumbra::sim::rounds {
 
 /// The application writes the rows below this id. Other writers use those from it on.
 inline constexpr int kRows = 6;
-/// No cluster may allow a write that has this comment, whoever sends it there.
+/// Marks a write that its user may not send. The checker `lent_right` fails if a cluster authorizes it.
 inline constexpr std::string_view kForbidden = " /* forbidden */";
 
 /// Creates or overwrites a row, with values that no other write has.
