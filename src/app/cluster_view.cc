@@ -63,9 +63,8 @@ Task<Result<control::WallMicros>> LiveClusterView::clock(Deadline by) {
     options.consistency = cql::Consistency::one;
     options.by = by;
     std::vector<cql::Cell> none;
-    auto read = co_await session_->execute("SELECT toUnixTimestamp(now()) AS now FROM system.local WHERE key='local'",
-                                           std::move(none), options);
-    CO_TRY(auto rows, std::move(read));
+    AWAIT_VALUE(auto rows, session_->execute("SELECT toUnixTimestamp(now()) AS now FROM system.local WHERE key='local'",
+                                             std::move(none), options));
     if (rows.empty()) co_return fail(Errc::malformed, "system.local is empty");
     auto millis = rows[0].bigint("now");
     CO_TRY(const auto now, std::move(millis));
@@ -73,8 +72,7 @@ Task<Result<control::WallMicros>> LiveClusterView::clock(Deadline by) {
 }
 
 Task<Status> LiveClusterView::see_schema(Deadline by) {
-    auto seen = co_await cluster_.schema_as_of(Shard::here().clock().now(), by);
-    CO_TRY(std::move(seen));
+    AWAIT_OK(cluster_.schema_as_of(Shard::here().clock().now(), by));
     co_return ok();
 }
 

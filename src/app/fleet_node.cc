@@ -132,8 +132,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
     if (!member::is_lease_order(call)) {
         auto receiving = member::is_closure_call(call) ? read_closures() : receive(from, std::move(call));
-        auto received = co_await std::move(receiving);
-        CO_TRY(std::move(received));
+        AWAIT_OK(std::move(receiving));
         co_return std::string();
     }
     if (!leases_) co_return fail(Errc::unavailable, "this proxy is starting");
@@ -196,8 +195,7 @@ control::Schemas FleetNode::schemas() const {
 
 Task<Status> FleetNode::read_migrations() {
     auto tables = control::user_tables(schemas());
-    auto read = co_await store_.refresh();
-    CO_TRY(std::move(read));
+    AWAIT_OK(store_.refresh());
     migrations_ = state().migrations;
     for (const auto& [name, record] : state().tables) tables.insert(name);
     earlier_tables_ = std::move(tables);
@@ -258,8 +256,7 @@ Task<Status> FleetNode::await_closures() {
 Task<Status> FleetNode::read_closures() {
     const auto hold = watching_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, "a proxy is stopping");
-    auto read = co_await store_.refresh();
-    CO_TRY(std::move(read));
+    AWAIT_OK(store_.refresh());
     if (!followed_ || workflow_routes_) co_return fail(Errc::unavailable, "a proxy does not follow the leader yet");
     co_await publish();
     co_return ok();
@@ -395,8 +392,7 @@ Task<Status> FleetNode::start_workflow() {
         if (routed_term_ == term) unreviewed_until_.reset();
     }
     auto opening = opener_.run([this] { return control::StateStore::open(place_); });
-    auto opened = co_await std::move(opening);
-    CO_TRY(auto store, std::move(opened));
+    AWAIT_VALUE(auto store, std::move(opening));
     if (member.record().term != term) co_return fail(Errc::cancelled, "another proxy leads the fleet");
     store_is_lost_ = std::make_shared<std::atomic<bool>>(false);
     store.when_lost([is_lost = store_is_lost_](const Error& why) {
@@ -534,7 +530,7 @@ Task<void> FleetNode::leave(Deadline by) {
     membership_->decline_lead();
     leases_->decline();
     stop_.request();
-    membership_->changed().notify_all();
+    membership_->changed().notify();
     co_await gate_.drained();
     co_await hand_over(by);
     co_await resume_paused();
@@ -549,7 +545,7 @@ Task<void> FleetNode::leave(Deadline by) {
     co_await leases_->await_return(by.or_sooner(Deadline::in(Shard::here().clock(), fleet::kLease)));
     co_await usage_sender_->stop();
     watching_.close();
-    membership_->changed().notify_all();
+    membership_->changed().notify();
     co_await watching_.drained();
 }
 

@@ -207,8 +207,7 @@ Result<bool> Server::can_start_with_either() {
 
 Task<Status> Server::start_clusters() {
     if (fleet_) {
-        auto read = co_await fleet_->read_state();
-        CO_TRY(std::move(read));
+        AWAIT_OK(fleet_->read_state());
     }
     CO_TRY(choose_default_phase());
     auto asked = can_start_with_either();
@@ -335,8 +334,7 @@ Task<Status> Server::start_workers() {
     auto listen = Endpoint::parse(settings_.listen(), 9042);
     if (!listen) co_return fail(listen.error().in("--listen"));
     context_->options.listen = listen.value();
-    auto ring = co_await look_up_ring(listen.value());
-    CO_TRY(context_->options.ring, std::move(ring));
+    AWAIT_VALUE(context_->options.ring, look_up_ring(listen.value()));
     choose_names(context_->options);
     context_->options.refuses_clients = settings_.worker();
     context_->options.request_timeout = settings_.request_timeout();
@@ -399,8 +397,7 @@ Task<Status> Server::start_workers() {
     collectors_.add([this](metrics::MetricWriter& out) { collect_process(out, build_); });
     make_roles();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
-    auto routed = co_await start_routing();
-    CO_TRY(std::move(routed));
+    AWAIT_OK(start_routing());
     control::ClockWatch::Options watching;
     watching.allowed_skew = settings_.allowed_skew();
     if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
@@ -466,8 +463,7 @@ Task<Status> Server::start_serving() {
     recent_answers_ = std::make_unique<proxy::RecentAnswers>(context_->answer_times);
     listening_ = endpoint;
     if (workflow_) {
-        auto continued = co_await workflow_->start_rollouts();
-        CO_TRY(std::move(continued));
+        AWAIT_OK(workflow_->start_rollouts());
     }
     auto admin = start_admin();
     CO_TRY(const auto admin_endpoint, std::move(admin));

@@ -132,8 +132,7 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
     const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
     while (!context_.cluster(to).is_connected() && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(250));
     schema::SchemaCopy copy(context_.schema_context(), routing::other(to), [this] { return with_.proxy.router(); });
-    auto copied = co_await copy.copy(schema::SchemaCopy::DryRun::no);
-    CO_TRY(auto report, std::move(copied));
+    AWAIT_VALUE(auto report, copy.copy(schema::SchemaCopy::DryRun::no));
     co_return std::move(report.left);
 }
 
@@ -221,8 +220,7 @@ Task<Status> Workflow::start() {
 
 Task<Status> Workflow::start_upkeep() {
     usage_keeper_ = std::make_unique<control::UsageKeeper>(*context_.usage, coordinator_->book());
-    auto remembered = co_await usage_keeper_->start();
-    CO_TRY(std::move(remembered));
+    AWAIT_OK(usage_keeper_->start());
     rights_watch_->start();
     const auto record = context_.usage->changes_after(0);
     for (const auto& incident : record.incidents) {
@@ -234,8 +232,7 @@ Task<Status> Workflow::start_upkeep() {
     keeping.continues = fleet_ == nullptr;
     keeping.router = [this] { return with_.proxy.router(); };
     schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(keeping));
-    auto kept = co_await schema_keeper_->start();
-    CO_TRY(std::move(kept));
+    AWAIT_OK(schema_keeper_->start());
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await on_schema();
 

@@ -84,7 +84,7 @@ class Workflow {
     struct Background {
         sync::RangeLock range_lock;
         std::shared_ptr<sync::Scanner> scanner;
-        std::shared_ptr<sync::Notifier> replayed = std::make_shared<sync::Notifier>();
+        std::shared_ptr<Notifier> replayed = std::make_shared<Notifier>();
         std::unique_ptr<sync::Replayer> to_source, to_target;
         std::unique_ptr<sync::RowWatch> watch;
         std::unique_ptr<sync::WriteAudit> audit;

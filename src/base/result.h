@@ -36,3 +36,14 @@ inline auto fail(Error error) {
 #define TRY(...) BOOST_OUTCOME_TRY(__VA_ARGS__)
 /// The same inside a coroutine. Give it a named Result, not a co_await: GCC 12 miscompiles some temporaries there.
 #define CO_TRY(...) BOOST_OUTCOME_CO_TRY(__VA_ARGS__)
+
+/// Awaits a Task of a Result, and returns its failure from the calling coroutine.
+#define AWAIT_OK(...)                               \
+    do {                                            \
+        auto awaited_result = co_await __VA_ARGS__; \
+        CO_TRY(std::move(awaited_result));          \
+    } while (false)
+/// The same, and declares its value: AWAIT_VALUE(const auto rows, session.select(text)).
+#define AWAIT_VALUE(declaration, ...)                           \
+    auto BOOST_JOIN(awaited_, __LINE__) = co_await __VA_ARGS__; \
+    CO_TRY(declaration, std::move(BOOST_JOIN(awaited_, __LINE__)))

@@ -22,8 +22,7 @@ Task<Result<cql::Rows>> read_on_node(Session* session, Endpoint node, std::strin
     cql::encode_query(request, {}, select, {.consistency = cql::Consistency::one});
     std::optional<Endpoint> asked = node;
     auto asking = session->send_to(&asked, std::move(request), {}, by);
-    auto sent = co_await std::move(asking);
-    CO_TRY(const auto reply, std::move(sent));
+    AWAIT_VALUE(const auto reply, std::move(asking));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     co_return cql::Rows::from(frame);

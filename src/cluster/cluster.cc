@@ -330,8 +330,7 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Endpoint to) {
 Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_any() {
     // So many at once that one of them answers soon, and so few that a large cluster does not get a storm.
     constexpr std::size_t kAtOnce = 8;
-    auto where = co_await candidates();
-    CO_TRY(const auto endpoints, std::move(where));
+    AWAIT_VALUE(const auto endpoints, candidates());
     if (endpoints.empty()) co_return fail(Errc::invalid_argument, "no contact point configured");
     std::string failures;
     std::optional<Error> lasting;
@@ -358,9 +357,8 @@ Task<Status> Cluster::load_all() {
     head.version = connection_->options().version;
     const std::string_view events[] = {"TOPOLOGY_CHANGE", "STATUS_CHANGE", "SCHEMA_CHANGE"};
     cql::encode_register(request, head, events);
-    auto registered =
-        co_await connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout));
-    CO_TRY(const auto reply, std::move(registered));
+    AWAIT_VALUE(const auto reply,
+                connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout)));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     if (frame.header.opcode == cql::Opcode::error) {
@@ -425,9 +423,8 @@ Task<Result<cql::Rows>> Cluster::read(std::string text) {
     cql::Parameters parameters;
     parameters.consistency = cql::Consistency::one;
     cql::encode_query(request, head, text, parameters);
-    auto replied =
-        co_await connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout));
-    CO_TRY(auto reply, std::move(replied));
+    AWAIT_VALUE(auto reply,
+                connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout)));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(auto frame, std::move(viewed));
     auto rows = cql::Rows::from(frame);
@@ -487,8 +484,7 @@ Task<Status> Cluster::load_topology() {
     topology->tablets = supported.tablets_routing;
     topology->newest_version = supported.newest;
 
-    auto local_read = co_await read("SELECT * FROM system.local WHERE key='local'");
-    CO_TRY(auto local, std::move(local_read));
+    AWAIT_VALUE(auto local, read("SELECT * FROM system.local WHERE key='local'"));
     if (local.empty()) co_return fail(Errc::malformed, fmt::format("system.local of the {} cluster is empty", name()));
     const auto me = local[0];
     if (auto text = me.text("partitioner")) topology->partitioner = text.value();
@@ -644,8 +640,7 @@ Task<Result<cql::SchemaPtr>> Cluster::schema_as_of(SteadyTime when, Deadline by)
 
 Task<Result<cql::SchemaPtr>> Cluster::schema_anew() {
     UniqueFunction<Task<Status>()> load = [this] { return refresh_schema(); };
-    auto loaded = co_await run_on<Status>(control_, std::move(load));
-    CO_TRY(std::move(loaded));
+    AWAIT_OK(run_on<Status>(control_, std::move(load)));
     co_return schema();
 }
 
@@ -688,8 +683,7 @@ Task<Result<cql::SchemaPtr>> Cluster::look_at_schema(SteadyTime when, Deadline b
     for (;;) {
         if (auto seen = schema_if_seen(when)) co_return seen;
         const auto began = control_.clock().now();
-        auto read = co_await read_schema_versions();
-        CO_TRY(const auto versions, std::move(read));
+        AWAIT_VALUE(const auto versions, read_schema_versions());
         const auto now = control_.clock().now();
         const bool known = versions.agree() || versions.all == disagreement_;
         if (!known && !patience.passed(now)) {
@@ -705,8 +699,7 @@ Task<Result<cql::SchemaPtr>> Cluster::look_at_schema(SteadyTime when, Deadline b
             continue;
         }
         if (by.passed(now)) co_return fail(Errc::timeout, "the schema keeps changing");
-        auto refreshed = co_await refresh_schema();
-        CO_TRY(std::move(refreshed));
+        AWAIT_OK(refresh_schema());
     }
 }
 
@@ -748,11 +741,9 @@ Task<Result<MaskedColumns>> Cluster::load_masks() {
     if (!masks_read && says(masks_read.error(), cql::ErrorCode::invalid)) co_return MaskedColumns{};
     CO_TRY(const auto masks, std::move(masks_read));
     if (masks.empty()) co_return MaskedColumns{};
-    auto roles_read = co_await read("LIST ROLES OF " + cql::quote_identifier(user));
-    CO_TRY(const auto roles, std::move(roles_read));
+    AWAIT_VALUE(const auto roles, read("LIST ROLES OF " + cql::quote_identifier(user)));
     if (has_superuser(roles)) co_return MaskedColumns{};
-    auto rights_read = co_await read("LIST ALL PERMISSIONS OF " + cql::quote_identifier(user));
-    CO_TRY(const auto rights, std::move(rights_read));
+    AWAIT_VALUE(const auto rights, read("LIST ALL PERMISSIONS OF " + cql::quote_identifier(user)));
     co_return masked_columns(masks, rights);
 }
 
@@ -839,15 +830,13 @@ Task<Result<Cluster::LoadedSchema>> Cluster::load_schema() {
         }
         co_await publish_topology(std::move(changed));
     }
-    auto masks_read = co_await load_masks();
-    CO_TRY(further.masked, std::move(masks_read));
+    AWAIT_VALUE(further.masked, load_masks());
     further.reader = options_.pool.credentials.username;
     auto built = build_schema(keyspaces, answers[1].value(), answers[2].value(), answers[3].value(), answers[4].value(),
                               further);
     CO_TRY(auto schema, std::move(built));
     if (known && !scylla && !version_less(known->release_version(), "6.0")) {
-        auto described = co_await read("DESCRIBE SCHEMA");
-        CO_TRY(const auto statements, std::move(described));
+        AWAIT_VALUE(const auto statements, read("DESCRIBE SCHEMA"));
         CO_TRY(schema, with_described_options(*schema, statements));
     }
     co_return LoadedSchema{std::move(schema), version};

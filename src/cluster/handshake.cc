@@ -28,8 +28,7 @@ Error unanswered(const Error& why, const ConnectionOptions& options, const Endpo
 }  // namespace
 
 Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, ConnectionOptions options, Deadline by) {
-    auto connected = co_await penumbra::connect(to, by, options.source_port);
-    CO_TRY(const int fd, std::move(connected));
+    AWAIT_VALUE(const int fd, penumbra::connect(to, by, options.source_port));
     auto connection = std::make_unique<Connection>(std::make_unique<Stream>(fd, to, options.tls), options, nullptr);
     auto started = co_await connection->start_up(by);
     if (!started) {
@@ -41,8 +40,7 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
 
 Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, ConnectionOptions options, Owner* owner,
                                                            Deadline by) {
-    auto greeted = co_await greet(to, std::move(options), by);
-    CO_TRY(auto connection, std::move(greeted));
+    AWAIT_VALUE(auto connection, greet(to, std::move(options), by));
     auto ready = co_await connection->log_in(by);
     if (ready) ready = co_await connection->check_membership(by);
     if (ready) {
@@ -145,8 +143,7 @@ Task<Status> Connection::log_in(Deadline by) {
                                    to_string(peer()), *authenticator_));
     }
     for (const auto& token : options_.login->tokens) {
-        auto answered = co_await authenticate(token, by);
-        CO_TRY(const auto answer, std::move(answered));
+        AWAIT_VALUE(const auto answer, authenticate(token, by));
         auto viewed = cql::view_frame(answer, cql::Direction::response);
         CO_TRY(const auto frame, std::move(viewed));
         if (frame.header.opcode == cql::Opcode::auth_success) co_return ok();
@@ -178,8 +175,7 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
     const cql::Parameters parameters;
     const auto text = "USE " + cql::quote_identifier(keyspace);
     cql::encode_query(request, head, text, parameters);
-    auto answered = co_await call(std::move(request), by);
-    CO_TRY(const auto answer, std::move(answered));
+    AWAIT_VALUE(const auto answer, call(std::move(request), by));
     auto viewed = cql::view_frame(answer, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
@@ -190,8 +186,7 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
 Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
     Bytes request;
     cql::encode_query(request, {.version = options_.version}, "SELECT host_id FROM system.local WHERE key='local'", {});
-    auto answered = co_await call(std::move(request), by);
-    CO_TRY(const auto answer, std::move(answered));
+    AWAIT_VALUE(const auto answer, call(std::move(request), by));
     auto viewed = cql::view_frame(answer, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     auto decoded = cql::Rows::from(frame);
@@ -203,8 +198,7 @@ Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
 Task<Status> Connection::check_membership(Deadline by) {
     const auto cluster = std::exchange(options_.member_of, nullptr);
     if (!cluster) co_return ok();
-    auto read = co_await host_id(by);
-    CO_TRY(const auto id, std::move(read));
+    AWAIT_VALUE(const auto id, host_id(by));
     if (std::ranges::count(cluster->nodes, id, &Node::host_id) > 0) co_return ok();
     co_return fail(Errc::unavailable, fmt::format("{} has the host id {}, which is not a node of cluster '{}'",
                                                   to_string(peer()), to_string(id), cluster->cluster_name));

@@ -41,13 +41,11 @@ Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
     CO_TRY(connection_->check_takes_passwords());
     if (login_.user.empty()) login_.user = plain_user(token);
     login_.tokens.push_back(token);
-    auto answered = co_await connection_->authenticate(std::move(token), by);
-    CO_TRY(auto answer, std::move(answered));
+    AWAIT_VALUE(auto answer, connection_->authenticate(std::move(token), by));
     auto viewed = cql::view_frame(answer, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     if (frame.header.opcode == cql::Opcode::auth_success) {
-        auto is_member = co_await connection_->check_membership(by);
-        CO_TRY(std::move(is_member));
+        AWAIT_OK(connection_->check_membership(by));
         accepted_ = true;
     }
     co_return std::move(answer);

@@ -443,8 +443,7 @@ Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersi
 }
 
 Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by) {
-    auto begun = co_await begin_login(version, by);
-    CO_TRY(const auto attempt, std::move(begun));
+    AWAIT_VALUE(const auto attempt, begin_login(version, by));
     LoginVerdict verdict;
     if (!attempt->authenticator()) {
         verdict.accepted = true;
@@ -454,8 +453,7 @@ Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion ver
         co_return verdict;
     }
     for (const auto& token : login->tokens) {
-        auto answered = co_await attempt->answer(token, by);
-        CO_TRY(auto answer, std::move(answered));
+        AWAIT_VALUE(auto answer, attempt->answer(token, by));
         verdict.frame = std::move(answer);
         auto viewed = cql::view_frame(verdict.frame, cql::Direction::response);
         CO_TRY(const auto frame, std::move(viewed));

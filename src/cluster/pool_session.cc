@@ -128,15 +128,13 @@ class PoolSession final : public Session {
         std::vector<Prepared> prepared;
         Pool::Placement placement;
         if (!values.empty()) {
-            auto found = co_await statement(version, text, {}, by);
-            CO_TRY(auto statement, std::move(found));
+            AWAIT_VALUE(auto statement, statement(version, text, {}, by));
             placement.table = statement->table.get();
             placement.token = token_of(*statement, views);
             prepared.push_back({std::move(statement), text});
         }
         SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
-        auto answered = co_await ask(request, placement, version, options, prepared, by);
-        CO_TRY(const auto reply, std::move(answered));
+        AWAIT_VALUE(const auto reply, ask(request, placement, version, options, prepared, by));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
         auto rows = cql::Rows::from(frame);
@@ -157,8 +155,7 @@ class PoolSession final : public Session {
             const auto before = std::ranges::find_if(known, same);
             prepared.push_back(static_cast<std::size_t>(before - known.begin()));
             if (before != known.end()) continue;
-            auto found = co_await statement(version, std::string(one.text), {}, by);
-            CO_TRY(auto statement, std::move(found));
+            AWAIT_VALUE(auto statement, statement(version, std::string(one.text), {}, by));
             known.push_back({std::move(statement), one.text});
         }
         cql::Parameters parameters;
@@ -168,8 +165,7 @@ class PoolSession final : public Session {
         placement.table = known[0].statement->table.get();
         placement.token = token_of(*known[0].statement, statements[0].values);
         BatchRequest request(version, statements, known, prepared, parameters);
-        auto answered = co_await ask(request, placement, version, options, known, by);
-        CO_TRY(const auto reply, std::move(answered));
+        AWAIT_VALUE(const auto reply, ask(request, placement, version, options, known, by));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
         if (frame.header.opcode != cql::Opcode::error) co_return ok();
@@ -195,8 +191,7 @@ class PoolSession final : public Session {
     Task<Result<Bytes>> prepare(std::string text, std::string keyspace, std::optional<Endpoint> node,
                                 Deadline by) override {
         const auto version = cluster_.newest_version();
-        auto found = co_await statement(version, text, keyspace, bounded(by));
-        CO_TRY(const auto known, std::move(found));
+        AWAIT_VALUE(const auto known, statement(version, text, keyspace, bounded(by)));
         if (!node) co_return known->first.id;
         auto id = co_await prepare_on(known, version, std::move(text), std::move(keyspace), node, bounded(by));
         co_return id;
@@ -319,8 +314,7 @@ class PoolSession final : public Session {
             // done.
             node = request.node();
             for (const auto& one : statements) {
-                auto again = co_await prepare_on(one.statement, version, std::string(one.text), {}, node, by);
-                CO_TRY(const auto id, std::move(again));
+                AWAIT_VALUE(const auto id, prepare_on(one.statement, version, std::string(one.text), {}, node, by));
             }
         }
     }
@@ -361,8 +355,7 @@ class PoolSession final : public Session {
         const auto key = key_of(version, text, keyspace);
         if (auto known = statements_.find(key)) co_return known;
         auto fresh = std::make_shared<SessionStatement>();
-        auto prepared = co_await prepare_on(fresh, version, std::move(text), std::move(keyspace), std::nullopt, by);
-        CO_TRY(const auto id, std::move(prepared));
+        AWAIT_VALUE(const auto id, prepare_on(fresh, version, std::move(text), std::move(keyspace), std::nullopt, by));
         statements_.put(key, fresh);
         co_return fresh;
     }
@@ -375,8 +368,7 @@ class PoolSession final : public Session {
         Bytes request;
         cql::encode_prepare(request, head, text);
         Endpoint used;
-        auto replied = co_await exchange(std::move(request), std::move(keyspace), node, by, &used);
-        CO_TRY(auto reply, std::move(replied));
+        AWAIT_VALUE(auto reply, exchange(std::move(request), std::move(keyspace), node, by, &used));
         auto viewed = cql::view_frame(reply, cql::Direction::response);
         CO_TRY(auto frame, std::move(viewed));
         auto decoded = cql::decode_prepared(frame);

@@ -98,8 +98,7 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
     const auto read = [&](std::string text) { return session->execute(std::move(text), {}, options); };
 
     auto asking_roles = read("LIST ROLES OF " + name);
-    auto answered = co_await std::move(asking_roles);
-    CO_TRY(const auto roles, std::move(answered));
+    AWAIT_VALUE(const auto roles, std::move(asking_roles));
     own.unlimited = own.is_superuser = has_superuser(roles);
     if (own.unlimited) co_return own;
 
@@ -182,8 +181,7 @@ Task<Result<GrantsByRole>> read_stored_grants(Session* session, std::vector<std:
     GrantsByRole grants;
     for (std::size_t i = 0; i < keyspaces.size() && grants.empty(); ++i) {
         auto select = fmt::format("SELECT role, resource, permissions FROM {}.role_permissions{}", keyspaces[i], where);
-        auto read = co_await read_rights(session, std::move(select), by);
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows, read_rights(session, std::move(select), by));
         for (const auto row : rows) {
             auto listed = row.texts("permissions");
             CO_TRY(const auto rights, std::move(listed));

@@ -39,8 +39,7 @@ Task<Result<std::map<std::string, StoredRole>>> read_stored_roles(Session* sessi
         if (!roles.empty()) break;
         auto select =
             fmt::format("SELECT role, can_login, is_superuser, member_of, salted_hash FROM {}.roles", keyspace);
-        auto read = co_await read_role_table(session, std::move(select), by);
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows, read_role_table(session, std::move(select), by));
         for (const auto row : rows) {
             roles[std::string(text_of(row["role"].bytes()))] = {is_true(row, "can_login"), is_true(row, "is_superuser"),
                                                                 std::string(text_of(row["salted_hash"].bytes())),
@@ -63,9 +62,8 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
     const auto table = restriction_table(*schema, kind);
     if (table.empty()) co_return roles;
     const std::string_view column = kind == Restriction::cidr_groups ? "cidr_groups" : "dcs";
-    auto read =
-        co_await read_role_table(session, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by);
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows,
+                read_role_table(session, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by));
     for (const auto row : rows) {
         if (!names_in(row, column).empty()) roles.emplace(text_of(row["role"].bytes()));
     }

@@ -24,8 +24,7 @@ Task<Result<std::vector<AuditEntry>>> AuditLog::of(std::string migration, std::s
     const auto found = book_.lookup(migration);
     const auto name = found ? found.value().name : migration;
     auto read_task = book_.on_store([name, limit](StateStore& store) { return store.audit(name, limit); });
-    auto read = co_await std::move(read_task);
-    CO_TRY(auto entries, std::move(read));
+    AWAIT_VALUE(auto entries, std::move(read_task));
     if (entries.empty() && !found) co_return fail(found.error());
     co_return entries;
 }

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "control/model/refusals.h"
 #include "control/model/overlaps.h"
+#include "control/model/refusals.h"
 #include "control/state_metrics.h"
 
 namespace penumbra::control {
@@ -39,11 +39,9 @@ Task<Status> Coordinator::start() {
         if (const auto* migration = book_.find(scope)) state_watch_.see_proof(*migration);
     });
     auto continuing = failover_.start(options_.default_phase, {});
-    auto continued = co_await std::move(continuing);
-    CO_TRY(std::move(continued));
+    AWAIT_OK(std::move(continuing));
     auto running_task = book_.on_store([](StateStore& store) { return store.running_jobs(); });
-    auto running = co_await std::move(running_task);
-    CO_TRY(auto jobs, std::move(running));
+    AWAIT_VALUE(auto jobs, std::move(running_task));
     for (auto& job : jobs) {
         cleanups_.confine(job);
         auto resumed = co_await jobs_.resume(job);
@@ -74,10 +72,8 @@ Task<Status> Coordinator::load() {
         for (auto& migration : all) migrations.emplace(migration.id, std::move(migration));
         return std::pair(std::move(rest), std::move(migrations));
     });
-    auto before = co_await std::move(before_task);
-    CO_TRY(auto known, std::move(before));
-    auto recorded = co_await book_.load_records();
-    CO_TRY(std::move(recorded));
+    AWAIT_VALUE(auto known, std::move(before_task));
+    AWAIT_OK(book_.load_records());
     auto checked = co_await check_tenant_rules(known.first.tenant_column, &known.second);
     if (checked) checked = co_await source_check_.check_default_phase(known.first.phase, std::move(known.second));
     CO_TRY(std::move(checked));
@@ -87,18 +83,15 @@ Task<Status> Coordinator::load() {
         TRY(store.mark_interrupted(now));
         return rest;
     });
-    auto begun = co_await std::move(begun_task);
-    CO_TRY(const auto rest, std::move(begun));
+    AWAIT_VALUE(const auto rest, std::move(begun_task));
     book_.epoch = rest.epoch;
     routes_.set_default_since(rest.since);
     auto read_task = book_.on_store([](StateStore& store) { return store.migrations(); });
-    auto read = co_await std::move(read_task);
-    CO_TRY(auto all, std::move(read));
+    AWAIT_VALUE(auto all, std::move(read_task));
     book_.load(std::move(all));
 
     auto observed_task = book_.on_store([](StateStore& store) { return store.observations(); });
-    auto observed = co_await std::move(observed_task);
-    CO_TRY(const auto seen, std::move(observed));
+    AWAIT_VALUE(const auto seen, std::move(observed_task));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
     auto followed = co_await keep_shared_tables();
     if (followed) followed = co_await failover_.load();
@@ -115,8 +108,7 @@ Task<Status> Coordinator::keep_shared_tables() {
         auto rest = migration;
         rest.scope.is_rest = true;
         auto storing = book_.on_store([rest](StateStore& store) { return store.set_scope(rest); });
-        auto stored = co_await std::move(storing);
-        CO_TRY(book_.epoch, std::move(stored));
+        AWAIT_VALUE(book_.epoch, std::move(storing));
         rest.epoch = book_.epoch;
         book_.put(rest);
         // Its jobs took the tenants' rows for their own.
@@ -150,8 +142,7 @@ Task<Status> Coordinator::follow_fleet() {
                   {kv("migration", migration.name), kv("from", migration.phase), kv("to", *known)});
         const auto now = Shard::here().clock().wall_micros();
         const Event change = event::PhaseChanged{*known, false, cleanups_.last_of(migration, now)};
-        auto stored = co_await book_.apply(id, change);
-        CO_TRY(std::move(stored));
+        AWAIT_OK(book_.apply(id, change));
         book_.set_cleaned(id, cleanups_.cleaned_of(migration));
     }
     co_return ok();

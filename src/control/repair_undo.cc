@@ -43,8 +43,7 @@ Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::named(const Migration* mi
     std::vector<sync::UndoEntry> entries;
     const std::set<std::uint64_t> distinct(ids.begin(), ids.end());
     for (const auto id : distinct) {
-        auto read = co_await log_.list(migration->id, static_cast<std::int64_t>(id - 1), 1);
-        CO_TRY(auto one, std::move(read));
+        AWAIT_VALUE(auto one, log_.list(migration->id, static_cast<std::int64_t>(id - 1), 1));
         if (one.empty() || std::cmp_not_equal(one.front().id, id))
             co_return fail(Errc::not_found, fmt::format("{} has no undo entry {}", migration->name, id));
         entries.push_back(std::move(one.front()));
@@ -56,13 +55,11 @@ Task<Result<std::uint64_t>> RepairUndo::count(std::string migration, Selection s
     auto found = coordinator_.find(migration);
     CO_TRY(const auto known, std::move(found));
     if (!selection.ids.empty()) {
-        auto read = co_await named(&known, selection.ids);
-        CO_TRY(const auto entries, std::move(read));
+        AWAIT_VALUE(const auto entries, named(&known, selection.ids));
         co_return std::uint64_t{entries.size()};
     }
     for (std::uint64_t total = 0;;) {
-        auto read = co_await log_.list(known.id, selection.after, kPageSize);
-        CO_TRY(const auto page, std::move(read));
+        AWAIT_VALUE(const auto page, log_.list(known.id, selection.after, kPageSize));
         if (page.empty()) co_return total;
         total += page.size();
         selection.after = page.back().id;
@@ -72,13 +69,11 @@ Task<Result<std::uint64_t>> RepairUndo::count(std::string migration, Selection s
 Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection selection, Outcome* outcome) {
     const auto& ids = selection.ids;
     if (ids.empty() && action == Action::drop) {
-        auto removed = co_await log_.remove(migration.id, std::min(selection.after, INT64_MAX - 1) + 1, INT64_MAX);
-        CO_TRY(outcome->done, std::move(removed));
+        AWAIT_VALUE(outcome->done, log_.remove(migration.id, std::min(selection.after, INT64_MAX - 1) + 1, INT64_MAX));
         co_return ok();
     }
     auto reading = ids.empty() ? log_.list(migration.id, selection.after, kPageSize) : named(&migration, ids);
-    auto read = co_await std::move(reading);
-    CO_TRY(const auto entries, std::move(read));
+    AWAIT_VALUE(const auto entries, std::move(reading));
     for (const auto& entry : entries) {
         if (action == Action::restore) {
             auto restored = co_await restore(&migration, &entry, ids.empty() ? Chosen::with_all : Chosen::by_id);
@@ -88,13 +83,11 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
                 continue;
             }
         }
-        auto removed = co_await log_.remove(migration.id, entry.id, entry.id);
-        CO_TRY(std::move(removed));
+        AWAIT_OK(log_.remove(migration.id, entry.id, entry.id));
         ++outcome->done;
     }
     if (!ids.empty() || entries.empty()) co_return ok();
-    auto next = co_await log_.list(migration.id, entries.back().id, 1);
-    CO_TRY(const auto left, std::move(next));
+    AWAIT_VALUE(const auto left, log_.list(migration.id, entries.back().id, 1));
     if (!left.empty()) outcome->next = entries.back().id;
     co_return ok();
 }
@@ -123,8 +116,7 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
         const bool is_recreated =
             entry->cluster != side && !entry->table_id.empty() && entry->table_id != to_string(table->id);
         if (is_recreated && !INJECT("control.undo_into_new_table")) co_return false;
-        auto asked = co_await was_emptied(primary, entry);
-        CO_TRY(const bool is_deleted, std::move(asked));
+        AWAIT_VALUE(const bool is_deleted, was_emptied(primary, entry));
         if (is_deleted) co_return false;
     }
     const auto made = sync::UndoCheck::make(*entry, *table);
@@ -136,14 +128,12 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
         co_return false;
     if (check.kind() == Kind::list) {
         auto reading = primary.select(check.select(), {}, {});
-        auto read = co_await std::move(reading);
-        CO_TRY(const auto before, std::move(read));
+        AWAIT_VALUE(const auto before, std::move(reading));
         CO_TRY(const bool is_there, check.is_shown(before));
         if (is_there) co_return true;  // a second write would double its elements
         if (!entry->timestamp && !sync::UndoCheck::is_null(before)) co_return false;
     }
-    auto written = co_await write(migration, entry, std::move(statement));
-    CO_TRY(std::move(written));
+    AWAIT_OK(write(migration, entry, std::move(statement)));
     auto reading = primary.select(check.select(), {}, {});
     auto read = co_await std::move(reading);
     if (!read && check.kind() == Kind::counter) co_return true;  // a second restore would count it twice
@@ -162,8 +152,7 @@ Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const s
         return primary.select(std::move(text), std::move(values), options);
     };
     auto asking = sync::last_truncation(select, primary.is_scylla(), entry->keyspace, entry->table);
-    auto read = co_await std::move(asking);
-    CO_TRY(const auto millis, std::move(read));
+    AWAIT_VALUE(const auto millis, std::move(asking));
     co_return millis&&* millis >= written_at / 1000;
 }
 
@@ -177,8 +166,7 @@ Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry
         const OneShot<Result<journal::EntryId>> durable;
         journal_.append(stream_of(routing::other(primary)), migration->id.value(), record,
                         [durable](Result<journal::EntryId> id) { durable.set(std::move(id)); });
-        auto appended = co_await durable;
-        CO_TRY(resync, std::move(appended));
+        AWAIT_VALUE(resync, durable);
     }
     auto permitted = guard_.permit(sync::WritePurpose::restore(migration->id, primary),
                                    sync::WrittenRow{entry->keyspace, entry->table, entry->partition});

@@ -45,8 +45,7 @@ void SchemaAdjuster::configure(bool defer_indexes, schema::AcceptedLosses accept
 
 Task<Status> SchemaAdjuster::load() {
     auto reading = book_.on_store([](StateStore& store) { return store.adjustments(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(recorded_, std::move(read));
+    AWAIT_VALUE(recorded_, std::move(reading));
     co_return ok();
 }
 
@@ -124,8 +123,7 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
     // A stale schema could show a suspended part as present, and its record would then be dropped.
     for (const auto side : sides) {
         const auto by = Deadline::in(Shard::here().clock(), kSchemaPatience);
-        auto seen = co_await surroundings_.cluster(side).see_schema(by);
-        CO_TRY(std::move(seen));
+        AWAIT_OK(surroundings_.cluster(side).see_schema(by));
     }
     if (!sides.empty()) planned = plan(only, intent);
     if (!planned.conflicts.empty()) co_return fail(Errc::conflict, planned.conflicts.front());
@@ -150,8 +148,7 @@ Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
     const auto what = to_string(adjustment);
     if (step.suspends) {
         auto storing = book_.on_store([adjustment](StateStore& store) { return store.put_adjustment(adjustment); });
-        auto stored = co_await std::move(storing);
-        CO_TRY(std::move(stored));
+        AWAIT_OK(std::move(storing));
         recorded_.insert_or_assign(adjustment.key(), adjustment);
     }
     if (!step.statement.empty()) {
@@ -162,8 +159,7 @@ Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
     }
     if (step.suspends) co_return ok();
     auto removing = book_.on_store([adjustment](StateStore& store) { return store.remove_adjustment(adjustment); });
-    auto removed = co_await std::move(removing);
-    CO_TRY(std::move(removed));
+    AWAIT_OK(std::move(removing));
     recorded_.erase(adjustment.key());
     co_return ok();
 }

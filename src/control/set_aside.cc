@@ -109,8 +109,7 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
         const auto* migration = book.find(scope);
         const bool of_primary = migration && stream_of(routing::primary_of(migration->phase)) == entry.entry.stream;
         book.note(scope, event::WritesLost{"a rejected write was dropped", of_primary});
-        auto stored = co_await book.flush();
-        CO_TRY(std::move(stored));
+        AWAIT_OK(book.flush());
     }
     const bool there = action == Action::retry ? journal_.retry_set_aside(id) : journal_.drop_set_aside(id);
     if (!there) co_return fail(Errc::not_found, "it is no longer among the rejected writes");
@@ -152,8 +151,7 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
     std::string ids;
     for (const auto& entry : entries) ids += fmt::format("{}{}", ids.empty() ? "" : ", ", entry.entry.id.value());
     audit.gates.push_back({MoveGate::nothing_set_aside, false, fmt::format("entries {}", ids.empty() ? "none" : ids)});
-    auto noted = co_await coordinator_.note_in_audit(std::move(audit));
-    CO_TRY(std::move(noted));
+    AWAIT_OK(coordinator_.note_in_audit(std::move(audit)));
     for (auto& entry : entries) {
         const auto id = entry.entry.id.value();
         auto done = co_await act(action, std::move(entry));

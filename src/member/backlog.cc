@@ -150,8 +150,7 @@ Task<Result<BacklogItems>> Backlog::load(BacklogItems items) {
 }
 
 Task<Result<BacklogItems>> Backlog::without_overtaken(Task<Result<BacklogItems>> loading) const {
-    auto loaded = co_await std::move(loading);
-    CO_TRY(auto items, std::move(loaded));
+    AWAIT_VALUE(auto items, std::move(loading));
     BacklogItems result;
     for (auto& item : items) {
         const auto write = sync::decode_owed(item.payload);
@@ -239,8 +238,7 @@ Task<Status> Backlog::append(const BacklogItem* item) {
         [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); },
         item->kind == Kind::pending && is_for_whole_table(item->payload) ? behind_older : until_settled,
         item->entry.appended_at);
-    auto appended = co_await durable;
-    CO_TRY(const auto id, std::move(appended));
+    AWAIT_VALUE(const auto id, durable);
     if (item->kind == Kind::rejected) {
         journal.set_aside(id, item->reason);
     } else {
@@ -261,8 +259,7 @@ Task<Status> Backlog::add(const BacklogItems* items, const Context* context) {
         CO_TRY(auto change, std::move(decoded));
         // In this state a change is made only if the other cluster's schema still shows it.
         if (!context->is_awaited) change.state = schema::OwedSchemaChange::State::asked;
-        auto adopted = co_await stores_.schema_changes.adopt(std::move(change));
-        CO_TRY(std::move(adopted));
+        AWAIT_OK(stores_.schema_changes.adopt(std::move(change)));
     }
     const auto results = co_await when_all(std::move(appends));
     for (const auto& result : results) {
@@ -339,8 +336,7 @@ Task<Status> Backlog::replace_by_resync(const BacklogItem* item, const Context* 
                 std::back_inserter(rows));
         sync::AtRiskLog at_risk(stores_.records);
         for (const auto& row : rows) {
-            auto listed = co_await at_risk.add(row);
-            CO_TRY(std::move(listed));
+            AWAIT_OK(at_risk.add(row));
         }
     } else {
         // A reversed request saves what it removes.
@@ -361,10 +357,8 @@ Task<Status> Backlog::move_to_end(std::vector<journal::EntryInfo> entries, const
         BacklogItems wanted;
         for (const auto& entry : left.first(std::min(left.size(), kBatchItems)))
             wanted.push_back({Kind::pending, entry});
-        auto loaded = co_await load(std::move(wanted));
-        CO_TRY(const auto items, std::move(loaded));
-        auto added = co_await add(&items, context);
-        CO_TRY(std::move(added));
+        AWAIT_VALUE(const auto items, load(std::move(wanted)));
+        AWAIT_OK(add(&items, context));
         co_await remove(&items);
         left = left.subspan(items.size());
     }
@@ -403,8 +397,7 @@ Task<Status> Backlog::restore_order(ScopeId scope) {
             std::ranges::stable_sort(entries, {}, &journal::EntryInfo::appended_at);
             entries.erase(entries.begin(), std::ranges::is_sorted_until(entries, {}, &journal::EntryInfo::id));
             if (entries.empty()) break;
-            auto moved = co_await move_to_end(std::move(entries), nullptr);
-            CO_TRY(std::move(moved));
+            AWAIT_OK(move_to_end(std::move(entries), nullptr));
         }
     }
     co_return ok();

@@ -32,8 +32,7 @@ Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by
 Task<Status> await_closures(Membership* membership, StoreLink* store, std::vector<routing::ClosedTable> tables) {
     if (tables.empty() || INJECT("member.forget_followers")) co_return ok();
     const auto by = Deadline::in(Shard::here().clock(), kClosureTimeout);
-    auto read = co_await store->refresh();
-    CO_TRY(std::move(read));
+    AWAIT_OK(store->refresh());
     const auto& view = store->view();
     for (const auto& table : tables) {
         if (std::ranges::count(view.state->service.unready, table) == 0)

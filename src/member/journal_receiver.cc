@@ -129,8 +129,7 @@ Task<Status> JournalReceiver::conclude(MemberId from, fleet::Scopes scopes) {
 Task<Status> JournalReceiver::close(MemberId from) {
     if (closed_.contains(from)) co_return ok();
     const auto scopes = ended_.contains(from) ? fleet::Scopes() : awaited_from(from);
-    auto done = co_await conclude(from, scopes);
-    CO_TRY(done);
+    AWAIT_OK(conclude(from, scopes));
     if (membership_.member().record().term != term_) co_return fail(Errc::conflict, "the leader has changed");
     ended_.insert(from);
     closed_.insert(from);

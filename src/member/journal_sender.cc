@@ -15,8 +15,7 @@ Task<Status> JournalSender::send() {
     if (!membership_.leader() || !membership_.is_settled()) co_return fail(Errc::unavailable, "no leader is ready");
     const auto record = membership_.member().stored().record;
     if (std::exchange(term_, record->term) != record->term) backlog_.rewind();
-    auto read = co_await backlog_.read();
-    CO_TRY(const auto items, std::move(read));
+    AWAIT_VALUE(const auto items, backlog_.read());
     if (items.empty() && !backlog_.is_empty())
         co_return fail(Errc::unavailable, "a request is still writing to the journal");
     const auto batch = encode(items);
@@ -27,8 +26,7 @@ Task<Status> JournalSender::send() {
         out.u32(static_cast<std::uint32_t>(batch.size()));
         out.u32(static_cast<std::uint32_t>(at));
         out.raw(BytesView(batch).subspan(at, std::min(kPartBytes, batch.size() - at)));
-        auto sent = co_await membership_.links().call(record->leader, std::move(part));
-        CO_TRY(std::move(sent));
+        AWAIT_OK(membership_.links().call(record->leader, std::move(part)));
     }
     // If the receiver is lost already, a second copy is the better one to have.
     if (membership_.member().record().term == record->term) co_await backlog_.remove(&items);

@@ -44,8 +44,7 @@ Task<Result<sync::LeaseReport>> LeaseLinks::call(fleet::MemberId to, Bytes order
     UniqueFunction<Task<Result<std::string>>()> calling = [this, to, order = std::move(order)]() mutable {
         return call_here(to, std::move(order));
     };
-    auto result = co_await run_on<Result<std::string>>(control_, std::move(calling));
-    CO_TRY(const auto text, std::move(result));
+    AWAIT_VALUE(const auto text, run_on<Result<std::string>>(control_, std::move(calling)));
     co_return decode_lease_report(text);
 }
 

@@ -153,9 +153,8 @@ Task<Status> Links::connect(std::unique_ptr<cluster::Connection>* connection, En
     cluster::ConnectionOptions options;
     options.tls = tls_;
     options.version = kVersion;
-    auto greeted =
-        co_await cluster::Connection::greet(address, std::move(options), Deadline::in(Shard::here().clock(), kTimeout));
-    CO_TRY(*connection, std::move(greeted));
+    AWAIT_VALUE(*connection,
+                cluster::Connection::greet(address, std::move(options), Deadline::in(Shard::here().clock(), kTimeout)));
     co_return ok();
 }
 
@@ -186,8 +185,7 @@ void Links::Channel::close() {
 Task<Result<std::string>> Links::call_over(Channel* channel, fleet::MemberId to, Bytes payload) {
     constexpr Nanos kCallTimeout = 4s;
     auto& connection = channel->connection_;
-    auto connected = co_await connect(&connection, links_.at(to).address);
-    CO_TRY(std::move(connected));
+    AWAIT_OK(connect(&connection, links_.at(to).address));
     if (channel->is_closed_) co_return fail(Errc::shutting_down, "closed by this proxy");
     auto body = envelope();
     body.insert(body.end(), payload.begin(), payload.end());

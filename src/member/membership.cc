@@ -212,7 +212,7 @@ void Membership::input_done() {
     see_changes();
     tell_shards();
     announcer_.allow_confirmed();
-    changed_.notify_all();
+    changed_.notify();
 }
 
 void Membership::carry_out(const fleet::Send& send) {
@@ -345,7 +345,7 @@ Task<Status> Membership::settle_all() {
     CO_TRY(done);
     routed_ = known->term;
     tell_shards();
-    changed_.notify_all();
+    changed_.notify();
     done = co_await drain(Deadline::in(control_.clock(), kSettle));
     co_return done;
 }

@@ -74,7 +74,7 @@ class Membership final : public control::Others {
     void input(const std::function<void(fleet::Member&, SteadyTime now)>& give);
     const fleet::Member& member() const { return member_; }
     /// Notified after each input.
-    Condition& changed() { return changed_; }
+    Notifier& changed() { return changed_; }
     /// From start() on.
     Links& links() { return *links_; }
     const Addresses& addresses() const { return store_.view().addresses; }
@@ -160,7 +160,7 @@ class Membership final : public control::Others {
     bool is_leaving_ = false;
     int hang_ups_ = 0;  ///< in progress
     std::map<routing::ScopeId, Change> changes_;
-    Condition changed_;
+    Notifier changed_;
     Gate gate_;
     StopSignal stop_;
 };

@@ -11,8 +11,7 @@ Task<Status> StoreLink::refresh() {
     auto reading = reader_.run([this, known = address_ ? listener_.known() : fleet::Stored(), address = address_] {
         return replica_.refresh(known, address);
     });
-    auto read = co_await std::move(reading);
-    CO_TRY(auto view, std::move(read));
+    AWAIT_VALUE(auto view, std::move(reading));
     // An emptied etcd has lost the addresses.
     if (view.is_older) view.addresses.merge(view_.addresses);
     view_ = std::move(view);
@@ -42,7 +41,7 @@ void StoreLink::start(Address address, Listener listener) {
 
 Task<void> StoreLink::stop() {
     gate_.close();
-    answered_.notify_all();
+    answered_.notify();
     co_await gate_.drained();
 }
 
@@ -83,7 +82,7 @@ Task<void> StoreLink::send_asks() {
                 answer.stored.revision < known.revision || !answer.stored.record->descends_from(*known.record);
             if (!answer_is_older_) listener_.answered(ask.asked, answer);
         }
-        answered_.notify_all();
+        answered_.notify();
         report();
     }
     is_asking_ = false;

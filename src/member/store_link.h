@@ -4,7 +4,7 @@
 
 #include "control/model/fleet_status.h"
 #include "member/state_replica.h"
-#include "runtime/condition.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::member {
 
@@ -52,7 +52,7 @@ class StoreLink {
     std::optional<std::uint64_t> bytes_;
     bool answer_is_older_ = false;
     control::FleetStatus::Etcd::State reported_ = control::FleetStatus::Etcd::State::ok;
-    Condition answered_;
+    Notifier answered_;
     Log log_{"fleet"};
     Gate gate_;
     // Last, so that their threads end first.

@@ -48,8 +48,7 @@ Task<Status> UsageSender::send() {
         Writer out(call);
         out.raw(kUsageCall);
         out.raw(message);
-        auto sent = co_await membership_.links().call(current->leader, std::move(call));
-        CO_TRY(std::move(sent));
+        AWAIT_OK(membership_.links().call(current->leader, std::move(call)));
     }
     sent_version_ = record.version;
     co_return ok();

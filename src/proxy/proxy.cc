@@ -68,8 +68,7 @@ Task<Status> settle_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routin
     for (const auto scope : scopes) {
         auto& gate = (*proxy)->services().gate(scope);
         if (gate.in_flight() == 0) continue;
-        auto settled = co_await gate.settle(by);
-        CO_TRY(std::move(settled));
+        AWAIT_OK(gate.settle(by));
     }
     co_return ok();
 }

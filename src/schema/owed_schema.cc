@@ -85,10 +85,8 @@ void OwedSchema::tell(const Status& how) const {
 
 Task<Status> OwedSchema::load() {
     if (ledger_ == nullptr || std::exchange(is_loaded_, true)) co_return ok();
-    auto loaded = co_await ledger_->changes();
-    CO_TRY(auto changes, std::move(loaded));
-    auto stored = co_await ledger_->removals();
-    CO_TRY(const auto removals, std::move(stored));
+    AWAIT_VALUE(auto changes, ledger_->changes());
+    AWAIT_VALUE(const auto removals, ledger_->removals());
     const std::lock_guard lock(mutex_);
     for (const auto& [object, at] : removals) emptied_.note(object.keyspace, object.name, at);
     changes_ = std::move(changes);

@@ -119,8 +119,7 @@ Task<Result<SchemaCopy::Schemas>> SchemaCopy::look() {
 }
 
 Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
-    auto looked = co_await look();
-    CO_TRY(const auto schemas, std::move(looked));
+    AWAIT_VALUE(const auto schemas, look());
     Difference found;
     found.from = from_;
     found.problems = problems(schemas);
@@ -140,8 +139,8 @@ Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
         cluster::QueryOptions options;
         options.consistency = cql::Consistency::one;
         std::vector<cql::Cell> none;
-        auto read = co_await from_session_->execute("SELECT * FROM system_schema." + what, std::move(none), options);
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows,
+                    from_session_->execute("SELECT * FROM system_schema." + what, std::move(none), options));
         for (const auto& row : rows) {
             auto keyspace = row.text("keyspace_name");
             CO_TRY(const auto in, std::move(keyspace));
@@ -164,10 +163,8 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     const auto turn_by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     const auto turn = co_await context_.schema_turns->take(turn_by);
     if (!turn) co_return fail(Errc::overloaded, "a schema change by an application is in progress; try again");
-    auto looked = co_await look();
-    CO_TRY(const auto schemas, std::move(looked));
-    auto read = co_await read_details();
-    CO_TRY(const auto details, std::move(read));
+    AWAIT_VALUE(const auto schemas, look());
+    AWAIT_VALUE(const auto details, read_details());
     Report report;
     report.from = from_;
     auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
@@ -180,8 +177,7 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     }
     co_await make_all(to_, std::move(statements), schemas.from, &report);
     co_await make_all(from_, std::move(back), schemas.to, &report);
-    auto again = co_await look();
-    CO_TRY(const auto now, std::move(again));
+    AWAIT_VALUE(const auto now, look());
     report.left = problems(now);
     report.not_carried = not_carried(now);
     co_return report;

@@ -42,11 +42,9 @@ SchemaKeeper::~SchemaKeeper() = default;
 
 Task<Status> SchemaKeeper::start() {
     auto& owed = *context_.owed_schema;
-    auto loaded = co_await owed.load();
-    CO_TRY(std::move(loaded));
+    AWAIT_OK(owed.load());
     if (auto* ledger = owed.ledger(); ledger && options_.continues) {
-        auto tables = co_await ledger->tables();
-        CO_TRY(const auto seen, std::move(tables));
+        AWAIT_VALUE(const auto seen, ledger->tables());
         for (const auto& one : seen) seen_[static_cast<std::size_t>(one.side)][{one.keyspace, one.name}] = one.identity;
     }
     // Before applications are served: what changes from now on is told from what was so before.

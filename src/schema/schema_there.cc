@@ -88,8 +88,7 @@ Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     options.by = by;
     auto reading =
         session->execute("SELECT value FROM system.config WHERE name = 'tablets_mode_for_new_keyspaces'", {}, options);
-    auto read = co_await std::move(reading);
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows, std::move(reading));
     // The value is JSON. The mode has a name and a number.
     const auto mode = rows.empty() ? std::string_view() : text_of(rows[0][0].bytes());
     const bool is_enforced = mode == "\"enforced\"" || mode == "\"2\"";

@@ -148,8 +148,7 @@ Result<http::Response> Api::show_migration(const std::string& name) const {
 }
 
 Task<Result<http::Response>> Api::remove(std::string name, std::string by) {
-    auto removed = co_await coordinator_.remove(std::move(name), std::move(by));
-    CO_TRY(const auto migration, std::move(removed));
+    AWAIT_VALUE(const auto migration, coordinator_.remove(std::move(name), std::move(by)));
     co_return http::json_response(json_of(migration, Shard::here().clock().wall_micros()));
 }
 
@@ -210,8 +209,7 @@ json::array Api::migrations_json(std::int64_t now) const {
 }
 
 Task<Result<json::array>> Api::jobs_json() {
-    auto read = co_await coordinator_.jobs(kJobsShown);
-    CO_TRY(const auto jobs, std::move(read));
+    AWAIT_VALUE(const auto jobs, coordinator_.jobs(kJobsShown));
     json::array all;
     for (const auto& job : jobs) {
         auto one = to_json(job);
@@ -226,8 +224,7 @@ Task<Result<http::Response>> Api::events(Role role) {
     json::object out;
     out["status"] = co_await status_json();
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
-    auto jobs = co_await jobs_json();
-    CO_TRY(out["jobs"], std::move(jobs));
+    AWAIT_VALUE(out["jobs"], jobs_json());
     if (options_.rollouts) out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
     out["role"] = as_json(to_string(role));
     auto response = http::json_response(out);

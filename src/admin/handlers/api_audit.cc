@@ -13,8 +13,7 @@ Task<Result<http::Response>> Api::audit(std::optional<std::string> migration, ht
     auto asked = Listing::parse(query, {"migration", "command", "outcome", "by"}, "", unknown);
     CO_TRY(const auto listing, std::move(asked));
     auto reading = migration ? coordinator_.audit(*migration, kLatest) : coordinator_.audit(kLatest);
-    auto read = co_await std::move(reading);
-    CO_TRY(const auto entries, std::move(read));
+    AWAIT_VALUE(const auto entries, std::move(reading));
     boost::json::array all;
     for (const auto& entry : entries) all.push_back(to_json(entry));
     co_return http::json_response(listing.page("audit", std::move(all)));

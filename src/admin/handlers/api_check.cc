@@ -11,8 +11,7 @@ namespace penumbra::admin {
 namespace json = boost::json;
 
 Task<Result<http::Response>> Api::check() {
-    auto looked = co_await coordinator_.preflight();
-    CO_TRY(const auto findings, std::move(looked));
+    AWAIT_VALUE(const auto findings, coordinator_.preflight());
     json::array checks;
     for (const auto& finding : findings) {
         checks.push_back(json::object{{"check", as_json(finding.about)},

@@ -107,8 +107,8 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
     auto finished = members.finish();
     CO_TRY(std::move(finished));
     if (dry_run) co_return preview_job(coordinator_, name, kind, repair);
-    auto started = co_await coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer, extent);
-    CO_TRY(const auto view, std::move(started));
+    AWAIT_VALUE(const auto view,
+                coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer, extent));
     co_return http::json_response(to_json(view), 202);
 }
 
@@ -129,34 +129,29 @@ Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, st
     CO_TRY(order.pace, pace_of(members));
     CO_TRY(members.finish());
     if (dry_run) {
-        auto planned = co_await coordinator_.cleanup().dry_run(std::move(order));
-        CO_TRY(const auto plan, std::move(planned));
+        AWAIT_VALUE(const auto plan, coordinator_.cleanup().dry_run(std::move(order)));
         co_return http::json_response(cleanup_json(plan));
     }
-    auto started = co_await coordinator_.cleanup().start(std::move(order));
-    CO_TRY(const auto view, std::move(started));
+    AWAIT_VALUE(const auto view, coordinator_.cleanup().start(std::move(order)));
     co_return http::json_response(to_json(view), 202);
 }
 
 Task<Result<http::Response>> Api::list_jobs(http::Query query) {
     auto asked = Listing::parse(query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused);
     CO_TRY(const auto listing, std::move(asked));
-    auto read = co_await jobs_json();
-    CO_TRY(auto jobs, std::move(read));
+    AWAIT_VALUE(auto jobs, jobs_json());
     co_return http::json_response(listing.page("jobs", std::move(jobs)));
 }
 
 Task<Result<http::Response>> Api::show_job(http::Request request) {
     CO_TRY(const auto id, parse_job_id(request.path[2]));
-    auto job = co_await coordinator_.job(id);
-    CO_TRY(const auto view, std::move(job));
+    AWAIT_VALUE(const auto view, coordinator_.job(id));
     co_return http::json_response(to_json(view));
 }
 
 Task<Result<http::Response>> Api::stop_job(http::Request request) {
     CO_TRY(const auto id, parse_job_id(request.path[2]));
-    auto stopped = co_await coordinator_.stop_job(id, std::move(request.by));
-    CO_TRY(const auto view, std::move(stopped));
+    AWAIT_VALUE(const auto view, coordinator_.stop_job(id, std::move(request.by)));
     co_return http::json_response(to_json(view));
 }
 
@@ -167,8 +162,7 @@ Task<Result<http::Response>> Api::pace_job(http::Request request, std::optional<
     if (!paused) {
         CO_TRY(change, parse_pace(request.body));
     }
-    auto changed = co_await coordinator_.change_pace(id, change, std::move(request.by));
-    CO_TRY(const auto view, std::move(changed));
+    AWAIT_VALUE(const auto view, coordinator_.change_pace(id, change, std::move(request.by)));
     co_return http::json_response(to_json(view));
 }
 

@@ -170,8 +170,7 @@ Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
     const auto migration = migration_in(request);
     auto asked = Listing::parse(request.query, {}, "", UnknownParameter::ignored);
     CO_TRY(const auto listing, std::move(asked));
-    auto listed = co_await options_.set_aside->list(migration, kListed);
-    CO_TRY(const auto views, std::move(listed));
+    AWAIT_VALUE(const auto views, options_.set_aside->list(migration, kListed));
     json::array all;
     for (const auto& view : views) all.push_back(to_json(view));
     auto out = listing.page("set_aside", std::move(all));
@@ -194,8 +193,7 @@ Task<Result<http::Response>> Api::order_set_aside(http::Request request, SetAsid
         CO_TRY(check_drop(parsed));
     }
     auto acting = (options_.set_aside->*action)(parsed.order);
-    auto done = co_await std::move(acting);
-    CO_TRY(const auto report, std::move(done));
+    AWAIT_VALUE(const auto report, std::move(acting));
     if (!parsed.order.dry_run) co_return http::json_response(to_json(report));
     auto summary = fmt::format("{} would be {}", plural(report.done.size(), "rejected write"), participle);
     if (!report.failed.empty()) summary = fmt::format("there is no entry {}", report.failed.front().entry);

@@ -55,8 +55,7 @@ http::Response Api::schema_changes() const {
 }
 
 Task<Result<http::Response>> Api::schema_diff() {
-    auto compared = co_await options_.schema_copy->diff();
-    CO_TRY(const auto found, std::move(compared));
+    AWAIT_VALUE(const auto found, options_.schema_copy->diff());
     json::object out;
     out["from"] = as_json(routing::to_string(found.from));
     out["to"] = as_json(routing::to_string(routing::other(found.from)));

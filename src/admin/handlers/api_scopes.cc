@@ -96,16 +96,13 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     order.scope.tenants = std::move(said.scope.tenants).value_or(std::vector<std::string>());
     order.scope.allow = std::move(said.scope.allow).value_or(std::vector<routing::TablePattern>());
     order.scope.deny = std::move(said.scope.deny).value_or(std::vector<routing::TablePattern>());
-    auto searched = co_await coordinator_.tenant_finder().unmatched(order.scope);
-    CO_TRY(const auto unmatched, std::move(searched));
+    AWAIT_VALUE(const auto unmatched, coordinator_.tenant_finder().unmatched(order.scope));
     const auto now = Shard::here().clock().wall_micros();
     if (said.dry_run) {
-        auto drafted = co_await coordinator_.draft(std::move(order));
-        CO_TRY(const auto draft, std::move(drafted));
+        AWAIT_VALUE(const auto draft, coordinator_.draft(std::move(order)));
         co_return http::json_response(to_json(coordinator_.health(), draft, true, unmatched, now));
     }
-    auto created = co_await coordinator_.create(std::move(order));
-    CO_TRY(const auto migration, std::move(created));
+    AWAIT_VALUE(const auto migration, coordinator_.create(std::move(order)));
     const auto draft = coordinator_.drafted(migration);
     auto out = to_json(coordinator_.health(), draft, false, unmatched, now);
     auto& shared = out["shared_tables"].emplace_array();
@@ -129,19 +126,17 @@ Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::
         const auto& edit = said.scope;
         if (edit.tenants || edit.allow || edit.deny || !edit.add_tenants.empty() || !edit.remove_tenants.empty())
             co_return fail(Errc::invalid_argument, "change the purpose and the scope in separate commands");
-        auto set = co_await coordinator_.set_purpose(std::move(name), *said.purpose, said.dry_run, std::move(by));
-        CO_TRY(const auto migration, std::move(set));
+        AWAIT_VALUE(const auto migration,
+                    coordinator_.set_purpose(std::move(name), *said.purpose, said.dry_run, std::move(by)));
         auto out = json_of(migration, Shard::here().clock().wall_micros());
         out["dry_run"] = said.dry_run;
         co_return http::json_response(out);
     }
     const std::string nobody;
-    auto tried = co_await coordinator_.edit(name, said.scope, true, nobody);
-    CO_TRY(const auto planned, std::move(tried));
-    auto searched = co_await coordinator_.tenant_finder().unmatched(planned.migration.scope);
-    CO_TRY(const auto unmatched, std::move(searched));
-    auto edited = co_await coordinator_.edit(std::move(name), std::move(said.scope), said.dry_run, std::move(by));
-    CO_TRY(const auto draft, std::move(edited));
+    AWAIT_VALUE(const auto planned, coordinator_.edit(name, said.scope, true, nobody));
+    AWAIT_VALUE(const auto unmatched, coordinator_.tenant_finder().unmatched(planned.migration.scope));
+    AWAIT_VALUE(const auto draft,
+                coordinator_.edit(std::move(name), std::move(said.scope), said.dry_run, std::move(by)));
     co_return http::json_response(
         to_json(coordinator_.health(), draft, said.dry_run, unmatched, Shard::here().clock().wall_micros()));
 }

@@ -140,8 +140,7 @@ Task<Result<std::vector<sync::AtRiskWrite>>> read_at_risk(control::Coordinator* 
 Task<Result<http::Response>> preview_at_risk_drop(control::Coordinator* coordinator, AtRiskSelection selection) {
     std::uint64_t total = 0;
     for (selection.after = 0;;) {
-        auto listed = co_await read_at_risk(coordinator, selection);
-        CO_TRY(const auto writes, std::move(listed));
+        AWAIT_VALUE(const auto writes, read_at_risk(coordinator, selection));
         if (writes.empty()) break;
         total += writes.size();
         selection.after = writes.back().id;
@@ -170,16 +169,14 @@ Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, 
 Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, http::Request request) {
     auto parsed = parse_failover(request);
     CO_TRY(const auto order, std::move(parsed));
-    auto ran = co_await coordinator->failover().run(order);
-    CO_TRY(const auto report, std::move(ran));
+    AWAIT_VALUE(const auto report, coordinator->failover().run(order));
     co_return http::json_response(failover_json(*coordinator, order, report));
 }
 
 Task<Result<http::Response>> list_at_risk(control::Coordinator* coordinator, http::Request request) {
     auto parsed = parse_at_risk(*coordinator, request);
     CO_TRY(const auto selection, std::move(parsed));
-    auto listed = co_await read_at_risk(coordinator, selection);
-    CO_TRY(const auto writes, std::move(listed));
+    AWAIT_VALUE(const auto writes, read_at_risk(coordinator, selection));
     json::object out;
     out["at_risk"] = at_risk_json(*coordinator, writes);
     co_return http::json_response(out);
@@ -198,8 +195,7 @@ Task<Result<http::Response>> drop_at_risk(control::Coordinator* coordinator, htt
     entry.command = "at-risk drop";
     entry.by = request.by;
     entry.outcome = "done";
-    auto noted = co_await coordinator->note_in_audit(std::move(entry));
-    CO_TRY(std::move(noted));
+    AWAIT_OK(coordinator->note_in_audit(std::move(entry)));
     json::object out;
     out["done"] = coordinator->surroundings().evidence.at_risk->drop(selection.scope);
     co_return http::json_response(out);
@@ -210,8 +206,7 @@ Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, C
     auto parsed = parse_cluster_order(request, action);
     CO_TRY(const auto order, std::move(parsed));
     auto running = (coordinator->lifecycle().*action)(order);
-    auto ran = co_await std::move(running);
-    CO_TRY(const auto report, std::move(ran));
+    AWAIT_VALUE(const auto report, std::move(running));
     json::object out;
     out["cluster"] = request.path[2];
     out["dry_run"] = order.dry_run;

@@ -66,8 +66,7 @@ Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, con
             entry.error = "some statements were refused";
         }
         entry.outcome = entry.error.empty() ? "done" : "failed";
-        auto noted = co_await coordinator->note_in_audit(std::move(entry));
-        CO_TRY(std::move(noted));
+        AWAIT_OK(coordinator->note_in_audit(std::move(entry)));
     }
     CO_TRY(const auto report, std::move(done));
     co_return http::json_response(roles_json(asked, report));

@@ -190,8 +190,7 @@ Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::R
     auto parsed = parse_rollout(request);
     CO_TRY(auto asked, std::move(parsed));
     const bool dry_run = asked.dry_run;
-    auto made = co_await rollouts->create(std::move(asked));
-    CO_TRY(const auto created, std::move(made));
+    AWAIT_VALUE(const auto created, rollouts->create(std::move(asked)));
     auto out = with_plan(*created.rollout);
     out["joined"] = created.is_joined;
     out["dry_run"] = dry_run;
@@ -201,8 +200,7 @@ Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::R
 Task<Result<http::Response>> order_rollout(control::Rollouts* rollouts, control::Rollouts::Order order,
                                            http::Request request) {
     CO_TRY(const auto id, rollout_id(request));
-    auto ordered = co_await rollouts->order(id, order, request.by);
-    CO_TRY(const auto rollout, std::move(ordered));
+    AWAIT_VALUE(const auto rollout, rollouts->order(id, order, request.by));
     co_return http::json_response(rollout_json(*rollout));
 }
 

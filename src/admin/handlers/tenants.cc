@@ -55,8 +55,7 @@ Task<Result<http::Response>> handle_discovery(control::Coordinator* coordinator,
         if (name == "resume") order.restarts = value == "false";
         if (name == "all_keys") order.lists_all_keys = value == "true";
     }
-    auto discovered = co_await coordinator->discovery().discover(order);
-    CO_TRY(const auto report, std::move(discovered));
+    AWAIT_VALUE(const auto report, coordinator->discovery().discover(order));
     boost::json::object out;
     out["done"] = report.tables_done == report.tables;
     out["tables"] = report.tables;
@@ -70,8 +69,7 @@ Task<Result<http::Response>> handle_discovery(control::Coordinator* coordinator,
 Task<Result<http::Response>> handle_unmatched(control::Coordinator* coordinator, std::string name) {
     const auto found = coordinator->find(name);
     CO_TRY(found);
-    auto searched = co_await coordinator->tenant_finder().unmatched(found.value().scope);
-    CO_TRY(const auto unmatched, std::move(searched));
+    AWAIT_VALUE(const auto unmatched, coordinator->tenant_finder().unmatched(found.value().scope));
     boost::json::object out;
     out["unmatched_tenants"] = unmatched_json(unmatched);
     co_return http::json_response(out);

@@ -51,8 +51,7 @@ boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_sec
 Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request request) {
     auto parsed = parse_undo_cursor(request.query);
     CO_TRY(const auto after, std::move(parsed));
-    auto listed = co_await undo->list(request.path[2], after);
-    CO_TRY(const auto entries, std::move(listed));
+    AWAIT_VALUE(const auto entries, undo->list(request.path[2], after));
     boost::json::object out;
     auto& values = out["entries"].emplace_array();
     for (const auto& entry : entries)
@@ -68,8 +67,7 @@ Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::Rep
     CO_TRY(auto selection, parse_undo_selection(body));
     boost::json::object out;
     if (dry_run) {
-        auto counted = co_await undo->count(migration, std::move(selection));
-        CO_TRY(const auto total, std::move(counted));
+        AWAIT_VALUE(const auto total, undo->count(migration, std::move(selection)));
         out["done"] = total;
         out["kept"] = 0;
         out["has_more"] = false;
@@ -78,8 +76,7 @@ Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::Rep
         const auto summary = fmt::format("{} would be {}", plural(total, "saved value"), effect);
         co_return http::json_response(preview_json(std::move(out), true, summary));
     }
-    auto applied = co_await undo->apply(action, migration, std::move(selection), request.by);
-    CO_TRY(const auto outcome, std::move(applied));
+    AWAIT_VALUE(const auto outcome, undo->apply(action, migration, std::move(selection), request.by));
     out["done"] = outcome.done;
     out["kept"] = outcome.kept;
     // A client that repeats the same request must stop once it gets only kept entries.

@@ -234,8 +234,7 @@ class CqlTenant final : public cli::RehearsedTenant {
                 options.by = Deadline::in(shard_.clock(), kAnswerTimeout);
                 std::vector<cql::Cell> key{tenant_, cql::encode_int(writer.id)};
                 auto reading = session_->execute(all_, std::move(key), options);
-                auto read = co_await std::move(reading);
-                CO_TRY(const auto rows, std::move(read));
+                AWAIT_VALUE(const auto rows, std::move(reading));
                 for (const auto& row : rows) {
                     auto number = row.bigint("number");
                     CO_TRY(const auto at, std::move(number));

@@ -44,8 +44,7 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
                                       known->cql_name());
         for (const auto& one : tenants) {
             std::vector<cql::Cell> values{one};
-            auto read = co_await session->execute(text, std::move(values), options);
-            CO_TRY(const auto rows, std::move(read));
+            AWAIT_VALUE(const auto rows, session->execute(text, std::move(values), options));
             if (!rows.empty()) co_return Answer(cql::to_text(*tenant->type, one));
         }
         co_return Answer();
@@ -53,8 +52,7 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
     options.page_size = kPage;
     for (std::size_t keys = kPage;; keys += kPage) {
         std::vector<cql::Cell> none;
-        auto read = co_await session->execute(select_of(*known, tenant), std::move(none), options);
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows, session->execute(select_of(*known, tenant), std::move(none), options));
         for (const auto row : rows) {
             if (tenant == nullptr) co_return Answer("");
             const auto cell = row[tenant->name];

@@ -28,8 +28,7 @@ Task<Result<CleanupPlan>> CleanupCommand::make_plan(const Migration* migration, 
                            fmt::format("the {} was rebuilt, so the {} may have the only copy of these rows",
                                        routing::to_string(side), routing::to_string(left.value())));
         }
-        const auto seen = co_await cluster.see_schema(Deadline::in(Shard::here().clock(), Seconds(10)));
-        CO_TRY(seen);
+        AWAIT_OK(cluster.see_schema(Deadline::in(Shard::here().clock(), Seconds(10))));
     }
     CleanupPlan planned{migration->name, left.value()};
     planned.tables = plan_cleanup(*migration, *routes_.router(), *surroundings_.cluster(left.value()).schema(),
@@ -43,8 +42,7 @@ Task<Result<CleanupPlan>> CleanupCommand::dry_run(CleanupOrder order) {
     if (!hold) co_return stopping();
     auto found = book_.lookup(order.migration);
     CO_TRY(const auto migration, std::move(found));
-    auto made = co_await make_plan(&migration, order.counters);
-    CO_TRY(auto planned, std::move(made));
+    AWAIT_VALUE(auto planned, make_plan(&migration, order.counters));
 
     TenantCensus::Input input;
     input.cluster = &surroundings_.cluster(planned.cluster);
@@ -81,8 +79,7 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     if (!turn) co_return too_many();
     auto found = book_.lookup(order.migration);
     CO_TRY(const auto migration, std::move(found));
-    auto made = co_await make_plan(&migration, order.counters);
-    CO_TRY(const auto planned, std::move(made));
+    AWAIT_VALUE(const auto planned, make_plan(&migration, order.counters));
     if (order.confirm != migration.name) {
         co_return fail(
             Errc::invalid_argument,
@@ -122,11 +119,9 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     entry.from = migration.phase;
     entry.outcome = "done";
     if (planned.cluster == routing::Side::target) {
-        auto logged = co_await log_.add(std::move(cleaned), entry.at);
-        CO_TRY(std::move(logged));
+        AWAIT_OK(log_.add(std::move(cleaned), entry.at));
     }
-    auto started = co_await jobs_.start_cleanup(migration, entry.at, std::move(kept), order.pace);
-    CO_TRY(auto view, std::move(started));
+    AWAIT_VALUE(auto view, jobs_.start_cleanup(migration, entry.at, std::move(kept), order.pace));
     entry.reason = fmt::format("job {}, on the {}{}", view.record.id.value(), routing::to_string(planned.cluster),
                                order.counters == Counters::everywhere ? ", with counters" : "");
     entry.forced = order.force;

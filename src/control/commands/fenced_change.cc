@@ -89,8 +89,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     if (move.ends_shadowing() || (force && move.changes_primary())) {
         // A job reads one side and writes the other; neither may change under it.
         const auto by = Deadline::in(clock, options_.job_stop_timeout);
-        auto stopped = co_await jobs_.stop(scope, by);
-        CO_TRY(std::move(stopped));
+        AWAIT_OK(jobs_.stop(scope, by));
     }
     event::PhaseChanged change{move.to};
     if (move.begins_shadowing()) {
@@ -105,8 +104,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
             co_return fail(std::move(settled).error().in("requests in flight did not finish in time; nothing changed"));
     }
     if (auto* others = surroundings_.others) {
-        auto left = co_await others->leave(scope, move.to, Deadline::in(clock, 2 * options_.settle_timeout));
-        CO_TRY(std::move(left));
+        AWAIT_OK(others->leave(scope, move.to, Deadline::in(clock, 2 * options_.settle_timeout)));
     }
     // A client may rename a tenant column only before shadowing begins, so the two must not overlap.
     std::optional<schema::SchemaTurns::Turn> schema_turn;
@@ -129,8 +127,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     options_.step("released");
     const auto hold_report = co_await surroundings_.data_plane.last_hold(scope);
     if (is_stored_later(move)) {
-        auto moved = co_await move_on(scope, move, std::nullopt);
-        CO_TRY(std::move(moved));
+        AWAIT_OK(move_on(scope, move, std::nullopt));
         report->epoch = book_.epoch;
     }
     report->wait = hold_report.waited;
@@ -164,8 +161,7 @@ Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, bool force, ev
         options_.step("drained");
     }
     if (surroundings_.others) {
-        auto decided = co_await surroundings_.others->decide(scope);
-        CO_TRY(std::move(decided));
+        AWAIT_OK(surroundings_.others->decide(scope));
         options_.step("decided");
     }
     if (is_stored_later(move)) {
@@ -174,8 +170,7 @@ Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, bool force, ev
         options_.step("served");
         co_return ok();
     }
-    auto moved = co_await move_on(scope, move, change);
-    CO_TRY(std::move(moved));
+    AWAIT_OK(move_on(scope, move, change));
     report->epoch = book_.epoch;
     if (move.ends_shadowing()) {
         surroundings_.owed.forget(scope);

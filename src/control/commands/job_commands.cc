@@ -51,8 +51,7 @@ Task<void> JobCommands::record(const JobView& job, std::string_view command, std
 Task<Result<JobView>> JobCommands::change_pace(JobId id, PaceChange change, std::string by) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
-    auto changed = co_await jobs_.change_pace(id, change);
-    CO_TRY(auto view, std::move(changed));
+    AWAIT_VALUE(auto view, jobs_.change_pace(id, change));
     const std::string_view command = change.paused ? (*change.paused ? "pause" : "resume") : "pace";
     auto recording = record(view, command, ", " + to_text(view.pace), std::move(by));
     co_await std::move(recording);
@@ -69,9 +68,7 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     CO_TRY(const auto migration, std::move(found));
     CO_TRY(check_start(migration, kind, repair));
     if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
-        auto stopped =
-            co_await jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout));
-        CO_TRY(std::move(stopped));
+        AWAIT_OK(jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout)));
     }
     const SchemaAdjuster::Intent intent(adjuster_, migration, kind);
     auto prepared = co_await adjuster_.prepare(&intent);
@@ -79,8 +76,7 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     // A failover does not wait for its turn.
     CO_TRY(check_no_failover(*book_.find(migration.id), migration.phase));
     if (const auto running = jobs_.running(migration.id)) co_return one_job_only(migration, *running);
-    auto started = co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, newer, extent);
-    CO_TRY(auto view, std::move(started));
+    AWAIT_VALUE(auto view, jobs_.start(*book_.find(migration.id), kind, repair, pace, newer, extent));
     AuditEntry entry;
     entry.at = view.record.started_at;
     entry.migration = migration.name;
@@ -98,12 +94,10 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
 Task<Result<JobView>> JobCommands::stop(JobId id, std::string by) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
-    auto before = co_await jobs_.view(id);
-    CO_TRY(const auto view, std::move(before));
+    AWAIT_VALUE(const auto view, jobs_.view(id));
     if (view.record.state == JobState::running) {
         const auto deadline = Deadline::in(Shard::here().clock(), options_.job_stop_timeout);
-        auto stopped = co_await jobs_.stop(view.record.scope, deadline);
-        CO_TRY(std::move(stopped));
+        AWAIT_OK(jobs_.stop(view.record.scope, deadline));
         auto recording = record(view, "stop", "", std::move(by));
         co_await std::move(recording);
     }

@@ -120,8 +120,7 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     auto known = check_scope(surroundings_.source.schema(), order.scope, edited, others);
     if (!known) {
         // It may be of a table that was made a moment ago, past this proxy.
-        auto refreshed = co_await surroundings_.source.refresh_schema();
-        CO_TRY(std::move(refreshed));
+        AWAIT_OK(surroundings_.source.refresh_schema());
         known = check_scope(surroundings_.source.schema(), order.scope, edited, others);
         // Tables that have moved since a backup may have been dropped on the source.
         if (!known && known.error().code != Errc::conflict && may_have_moved(order.scope, book_.service) &&
@@ -152,11 +151,9 @@ Task<Result<Migration>> ScopeService::create(NewMigration order) {
     auto by = order.by;
     const bool follows_cleanup = order.follows_cleanup;
     const auto rivals = book_.rivals_of(order.name, order.scope);
-    auto prepared = co_await prepare(std::move(order), &rivals);
-    CO_TRY(const auto fresh, std::move(prepared));
+    AWAIT_VALUE(const auto fresh, prepare(std::move(order), &rivals));
     auto created_task = book_.on_store([fresh](StateStore& store) { return store.create(fresh); });
-    auto created = co_await std::move(created_task);
-    CO_TRY(auto migration, std::move(created));
+    AWAIT_VALUE(auto migration, std::move(created_task));
     options_.step("created");
     book_.epoch = migration.epoch;
     const bool affects_others = book_.put(migration);
@@ -185,8 +182,7 @@ Task<Result<Draft>> ScopeService::draft(NewMigration order) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
     const auto rivals = book_.rivals_of(order.name, order.scope);
-    auto prepared = co_await prepare(std::move(order), &rivals);
-    CO_TRY(auto migration, std::move(prepared));
+    AWAIT_VALUE(auto migration, prepare(std::move(order), &rivals));
     co_return drafted(std::move(migration));
 }
 
@@ -225,8 +221,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     auto others = book_.rivals_of(migration.name, scope.value());
     others.erase(migration.id);
     NewMigration order{migration.name, std::move(scope).value()};
-    auto prepared = co_await prepare(std::move(order), &others, migration.id);
-    CO_TRY(const auto changed, std::move(prepared));
+    AWAIT_VALUE(const auto changed, prepare(std::move(order), &others, migration.id));
     if (changed.sync.is_unconfirmed)
         co_return fail(Errc::conflict,
                        "the state was restored, and the rows outside migrations are not confirmed yet; "
@@ -235,9 +230,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     migration.follows = changed.follows;
     if (dry_run) co_return drafted(std::move(migration));
     // As in remove(): a row that it gives up may be another migration's next.
-    auto held = co_await surroundings_.data_plane.hold(migration.id,
-                                                       Deadline::in(Shard::here().clock(), options_.hold_timeout));
-    CO_TRY(std::move(held));
+    AWAIT_OK(surroundings_.data_plane.hold(migration.id, Deadline::in(Shard::here().clock(), options_.hold_timeout)));
     auto stored_task = book_.on_store([migration](StateStore& store) { return store.set_scope(migration); });
     auto stored = co_await std::move(stored_task);
     if (stored) {
@@ -279,8 +272,7 @@ Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purp
         TRY(store.put({changed}));
         return changed.epoch;
     };
-    auto stored = co_await book_.apply(migration.id, change, keep_epoch);
-    CO_TRY(std::move(stored));
+    AWAIT_OK(book_.apply(migration.id, change, keep_epoch));
     AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
     entry.migration = migration.name;
@@ -356,19 +348,15 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
         for (const auto id : owners) book_.note(id, restored);
     };
     if (migration.sync.is_unconfirmed) {
-        auto checked = co_await check_next_owners(migration);
-        CO_TRY(owners, std::move(checked));
+        AWAIT_VALUE(owners, check_next_owners(migration));
         for (const auto& [keyspace, table] : user_tables(surroundings_.schemas())) {
             if (migration.scope.covers_table(keyspace, table)) unconfirmed.insert(keyspace);
         }
         close_rows();
-        auto stored = co_await book_.flush();
-        CO_TRY(std::move(stored));
+        AWAIT_OK(book_.flush());
     }
     // Requests that run under its id end first, so that a later migration of the same rows need not know of it.
-    auto held = co_await surroundings_.data_plane.hold(migration.id,
-                                                       Deadline::in(Shard::here().clock(), options_.hold_timeout));
-    CO_TRY(std::move(held));
+    AWAIT_OK(surroundings_.data_plane.hold(migration.id, Deadline::in(Shard::here().clock(), options_.hold_timeout)));
     auto removed_task = book_.on_store([id = migration.id](StateStore& store) { return store.remove(id); });
     auto removed = co_await std::move(removed_task);
     if (removed) {

@@ -41,8 +41,7 @@ std::string_view to_string(FailoverReport::Verdict verdict) {
 
 Task<Status> Failover::load() {
     auto reading = book_.on_store([](StateStore& store) { return store.failover(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(auto record, std::move(read));
+    AWAIT_VALUE(auto record, std::move(reading));
     // In a fleet the decision is the fleet's record, which is written second.
     if (with_.others)
         std::erase_if(record.scopes,
@@ -67,8 +66,7 @@ Task<Status> Failover::start(routing::Phase default_phase, std::set<ScopeId> arr
     }
     for (const auto& [id, primary] : unfinished) {
         replay_.set_failing_over(id, true);
-        auto paused = co_await with_.data_plane.pause(Scopes(1, id), routing::other(primary), kDrainGrace);
-        CO_TRY(std::move(paused));
+        AWAIT_OK(with_.data_plane.pause(Scopes(1, id), routing::other(primary), kDrainGrace));
         gate_.spawn(promote(id, primary));
     }
     co_return ok();
@@ -167,10 +165,8 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
             *std::ranges::lower_bound(report.items, migration.id, {}, id_of) = std::move(now);
         return can_move;
     };
-    auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by), may_move);
-    CO_TRY(std::move(moved));
-    auto confirmed = co_await confirm(moving, order.to, failover_audit(order.reason, order.by));
-    CO_TRY(std::move(confirmed));
+    AWAIT_OK(move(moving, order.to, failover_audit(order.reason, order.by), may_move));
+    AWAIT_OK(confirm(moving, order.to, failover_audit(order.reason, order.by)));
     ++by_operator_;
     co_await wait_until_served(moving);
     for (auto& item : report.items) {
@@ -198,10 +194,8 @@ Task<Status> Failover::confirm(Scopes scopes, Side primary, AuditEntry audit) {
         audit.migration = migration->name;
         audit.from = audit.to = migration->phase;
         auto auditing = book_.on_store([audit](StateStore& store) { return store.begin_audit(audit); });
-        auto audited = co_await std::move(auditing);
-        CO_TRY(std::move(audited));
-        auto stored = co_await book_.apply(id, confirmed);
-        CO_TRY(std::move(stored));
+        AWAIT_OK(std::move(auditing));
+        AWAIT_OK(book_.apply(id, confirmed));
         co_await routes_.publish();
     }
     co_return ok();
@@ -217,8 +211,7 @@ Task<void> Failover::close_unbuilt(ScopeId scope, Side to) {
 Task<Status> Failover::force(ScopeId scope, Side to) {
     const Scopes one{scope};
     const MayMove always = [](const Migration& /*migration*/) { return true; };
-    auto moved = co_await move(one, to, std::nullopt, always);
-    CO_TRY(std::move(moved));
+    AWAIT_OK(move(one, to, std::nullopt, always));
     co_await wait_until_served(one);
     co_return ok();
 }
@@ -294,8 +287,7 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
             co_await sleep(Millis(10));
             continue;
         }
-        auto decided = co_await decide(&record, may_move);
-        CO_TRY(const bool is_decided, std::move(decided));
+        AWAIT_VALUE(const bool is_decided, decide(&record, may_move));
         if (!is_decided) {
             scopes.insert(scopes.end(), record.scopes.begin(), record.scopes.end());
             continue;

@@ -196,8 +196,7 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
     const auto is_it = [id](const auto& one) { return one.second->record.id == id; };
     const auto found = std::ranges::find_if(running_, is_it);
     if (found == running_.end()) {
-        auto viewed = co_await view(id);
-        CO_TRY(const auto ended, std::move(viewed));
+        AWAIT_VALUE(const auto ended, view(id));
         co_return fail(Errc::conflict,
                        fmt::format("job {} is no longer running: {}", id.value(), to_string(ended.record.state)));
     }
@@ -243,8 +242,7 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
         if (is_fresh || (!is_copy && !is_full_verify)) return std::vector<CheckpointRow>();
         return store.portions(scope);
     });
-    auto read = co_await std::move(reading);
-    CO_TRY(const auto portions, std::move(read));
+    AWAIT_VALUE(const auto portions, std::move(reading));
     const auto verify_began = goes_on || is_copy ? migration.verify.started_at : record.started_at;
     job->stored = CheckpointRows(kind, verify_began, portions);
     const auto tables = job->stored.decode();
@@ -272,8 +270,7 @@ Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
         return migration.epoch;
     };
     auto storing = event ? book_.apply(scope, *event, write) : book_.store(scope, write);
-    auto stored = co_await std::move(storing);
-    CO_TRY(std::move(stored));
+    AWAIT_OK(std::move(storing));
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
     job->record.id = *id;
     const JobView view{job->record, {}, job->pace->now()};
@@ -298,8 +295,7 @@ Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timest
 
 Task<Status> Jobs::resume(JobRecord record) {
     auto pace_task = book_.on_store([id = record.id](StateStore& store) { return store.job_pace(id); });
-    auto pace = co_await std::move(pace_task);
-    CO_TRY(const auto order, std::move(pace));
+    AWAIT_VALUE(const auto order, std::move(pace_task));
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
     const auto* migration = book_.find(record.scope);
     if (!migration)
@@ -414,8 +410,7 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         co_return ok();
     }
     auto reading = book_.on_store([scope](StateStore& store) { return store.portions(scope); });
-    auto portions = co_await std::move(reading);
-    CO_TRY(const auto stored, std::move(portions));
+    AWAIT_VALUE(const auto stored, std::move(reading));
     job->stored = CheckpointRows(JobKind::copy, std::nullopt, stored);
     auto tables = job->stored.decode();
     job->rows_before = rows_in(tables, job->rows_before);
@@ -581,8 +576,7 @@ Task<Result<JobView>> Jobs::view(JobId id) {
         if (job->record.id == id) co_return JobView{job->record, progress(*job), job->pace->now()};
     }
     auto read_task = book_.on_store([id](StateStore& store) { return store.job(id); });
-    auto read = co_await std::move(read_task);
-    CO_TRY(auto record, std::move(read));
+    AWAIT_VALUE(auto record, std::move(read_task));
     if (!record) co_return fail(Errc::not_found, fmt::format("there is no job {}", id.value()));
     auto view = view_of(std::move(*record));
     for (const auto& [ended, tables] : ended_tables_) {
@@ -593,8 +587,7 @@ Task<Result<JobView>> Jobs::view(JobId id) {
 
 Task<Result<std::vector<JobView>>> Jobs::latest(std::size_t limit) {
     auto read_task = book_.on_store([limit](StateStore& store) { return store.latest_jobs(limit); });
-    auto read = co_await std::move(read_task);
-    CO_TRY(auto records, std::move(read));
+    AWAIT_VALUE(auto records, std::move(read_task));
     std::vector<JobView> views;
     for (auto& record : records) {
         const auto running = running_.find(record.scope);

@@ -40,8 +40,7 @@ class LiveProbe final : public ClusterProbe {
     std::string own_user() const override { return cluster_.options().pool.credentials.username; }
 
     Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override {
-        auto answered = co_await cluster_.pool().log_in(login, cluster_.newest_version(), by);
-        CO_TRY(const auto verdict, std::move(answered));
+        AWAIT_VALUE(const auto verdict, cluster_.pool().log_in(login, cluster_.newest_version(), by));
         LoginProbe probe;
         probe.is_accepted = verdict.accepted;
         if (!verdict.accepted) {
@@ -87,11 +86,9 @@ class LiveProbe final : public ClusterProbe {
             open.checks_passwords = open.checks_permissions = false;
             co_return open;
         }
-        auto read = co_await read_access(session_.get(), own_user(), by);
-        CO_TRY(auto catalog, std::move(read));
+        AWAIT_VALUE(auto catalog, read_access(session_.get(), own_user(), by));
         if (catalog.is_complete) co_return catalog;
-        auto added = co_await own_roles_.add_to(&catalog, std::move(users), by);
-        CO_TRY(std::move(added));
+        AWAIT_OK(own_roles_.add_to(&catalog, std::move(users), by));
         co_return catalog;
     }
 
@@ -99,8 +96,7 @@ class LiveProbe final : public ClusterProbe {
         Bytes request;
         cql::encode_prepare(request, {}, text);
         const std::string no_keyspace;
-        auto sent = co_await session_->send(std::move(request), no_keyspace, by);
-        CO_TRY(const auto reply, std::move(sent));
+        AWAIT_VALUE(const auto reply, session_->send(std::move(request), no_keyspace, by));
         const auto prepared = status_of_frame(reply);
         // A server checks permissions only after it has accepted the text.
         if (prepared || has_code(prepared.error(), cql::ErrorCode::unauthorized)) co_return std::string();

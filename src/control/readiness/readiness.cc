@@ -57,10 +57,8 @@ Task<Result<std::vector<std::string>>> Readiness::compare_limits(routing::Side n
                                                                  std::set<proxy::UsedTable> tables, Deadline by) {
     const auto used = usage_.of(tables, Shard::here().clock().now() - window_);
     if (used.statements.empty()) co_return std::vector<std::string>();
-    auto read_current = co_await probe(routing::other(next_primary)).settings(by);
-    CO_TRY(const auto current, std::move(read_current));
-    auto read_next = co_await probe(next_primary).settings(by);
-    CO_TRY(const auto next, std::move(read_next));
+    AWAIT_VALUE(const auto current, probe(routing::other(next_primary)).settings(by));
+    AWAIT_VALUE(const auto next, probe(next_primary).settings(by));
     co_return stricter_limits(current, next, used);
 }
 

@@ -64,8 +64,7 @@ Task<Status> RightsCheck::read_both(Deadline by) {
 }
 
 Task<Status> RightsCheck::try_password(Side side, const proxy::UsageRecord::Login* login, Deadline by) {
-    auto answered = co_await probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by);
-    CO_TRY(const auto answer, std::move(answered));
+    AWAIT_VALUE(const auto answer, probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by));
     const auto hash = hash_of(side, login->user);
     const auto& others = known(routing::other(side)).attempts;
     const bool differs = others.contains(login->id) && others.at(login->id).is_accepted != answer.is_accepted;

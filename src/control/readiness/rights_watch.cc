@@ -56,8 +56,7 @@ bool has_shadow_on(Side side, const Migration& migration) {
 
 Task<Status> RightsWatch::load() {
     auto reading = book_.on_store([](StateStore& store) { return store.new_rights(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(stored_, std::move(read));
+    AWAIT_VALUE(stored_, std::move(reading));
     CO_TRY(gained_, decode_rights(stored_));
     co_return ok();
 }

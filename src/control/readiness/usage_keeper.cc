@@ -9,8 +9,7 @@ namespace penumbra::control {
 
 Task<Status> UsageKeeper::start() {
     auto reading = book_.on_store([](StateStore& store) { return store.usage_notes(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(stored_, std::move(read));
+    AWAIT_VALUE(stored_, std::move(reading));
     for (const auto& [name, text] : stored_) {
         auto decoded = decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock());
         CO_TRY(const auto record, std::move(decoded));

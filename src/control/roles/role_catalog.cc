@@ -63,8 +63,7 @@ Task<Status> add_private_columns(cluster::Session* session, RoleCatalog* catalog
         }
     }
     if (catalog->is_scylla || !schema->table("system_auth", "cidr_permissions")) co_return ok();
-    auto read = co_await read_auth(session, "SELECT role, cidr_groups FROM system_auth.cidr_permissions");
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows, read_auth(session, "SELECT role, cidr_groups FROM system_auth.cidr_permissions"));
     for (const auto row : rows) {
         const auto groups = row.texts("cidr_groups");
         const auto role = catalog->roles.find(text_or_empty(row, "role"));
@@ -133,13 +132,11 @@ Task<Result<std::optional<cluster::GrantsByRole>>> read_all_grants(cluster::Sess
     if (has_no_authorizer(listed.error())) co_return grants;
     if (!is_refused_as(listed, cql::ErrorCode::unauthorized)) co_return fail(listed.error());
     if (session->is_scylla()) {
-        auto asked = co_await cluster::read_own_rights(session, own_user, by);
-        CO_TRY(const auto own, std::move(asked));
+        AWAIT_VALUE(const auto own, cluster::read_own_rights(session, own_user, by));
         if (own.unlimited) co_return grants;
         if (own.given.has("DESCRIBE", "<all roles>")) {
             const std::vector<std::string> all_roles;
-            auto read = co_await cluster::read_stored_grants(session, all_roles, by);
-            CO_TRY(grants, std::move(read));
+            AWAIT_VALUE(grants, cluster::read_stored_grants(session, all_roles, by));
             co_return grants;
         }
     }
@@ -165,8 +162,7 @@ Task<Status> add_restrictions(cluster::Session* session, const cluster::OwnRight
     const auto schema = session->schema();
     for (const auto kind : {cluster::Restriction::datacenters, cluster::Restriction::cidr_groups}) {
         if (!may_read(*own, *schema, cluster::restriction_table(*schema, kind))) continue;
-        auto read = co_await cluster::read_restricted_roles(session, kind, by);
-        CO_TRY(const auto names, std::move(read));
+        AWAIT_VALUE(const auto names, cluster::read_restricted_roles(session, kind, by));
         for (const auto& name : names)
             catalog->roles[name].restriction =
                 kind == cluster::Restriction::cidr_groups ? "CIDR groups" : "data centres";
@@ -180,15 +176,13 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
     auto catalog = empty_catalog(*session);
     const auto schema = session->schema();
     if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
-    auto asked = co_await cluster::read_own_rights(session, own_user, by);
-    CO_TRY(const auto own, std::move(asked));
+    AWAIT_VALUE(const auto own, cluster::read_own_rights(session, own_user, by));
     catalog.is_complete = (own.unlimited || own.given.has("DESCRIBE", "<all roles>")) &&
                           may_read(own, *schema, "roles") &&
                           (!catalog.is_scylla || may_read(own, *schema, "role_permissions"));
     if (!catalog.is_complete) co_return catalog;
 
-    auto read_grants = co_await read_all_grants(session, std::move(own_user), &catalog, by);
-    CO_TRY(auto grants, std::move(read_grants));
+    AWAIT_VALUE(auto grants, read_all_grants(session, std::move(own_user), &catalog, by));
     catalog.checks_permissions = grants.has_value();
     auto stored = co_await cluster::read_stored_roles(session, by);
     catalog.is_complete = stored.has_value();
@@ -202,15 +196,13 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
         role.member_of = std::move(one.member_of);
         if (grants) role.grants = std::move((*grants)[name]);
     }
-    auto restricted = co_await add_restrictions(session, &own, &catalog, by);
-    CO_TRY(std::move(restricted));
+    AWAIT_OK(add_restrictions(session, &own, &catalog, by));
     co_return catalog;
 }
 
 Task<Status> add_own_roles(cluster::Session* session, std::string user, RoleCatalog* catalog, Deadline by) {
     const auto name = cql::quote_identifier(user);
-    auto listed = co_await read_auth(session, "LIST ROLES OF " + name, by);
-    CO_TRY(const auto roles, std::move(listed));
+    AWAIT_VALUE(const auto roles, read_auth(session, "LIST ROLES OF " + name, by));
     const auto granted = co_await read_auth(session, "LIST ALL PERMISSIONS OF " + name, by);
     if (!granted && !has_no_authorizer(granted.error())) co_return fail(granted.error());
     CO_TRY(add_roles(roles, *catalog));
@@ -225,27 +217,21 @@ Task<Status> add_own_roles(cluster::Session* session, std::string user, RoleCata
 
 Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_user) {
     auto catalog = empty_catalog(*session);
-    auto read_grants = co_await read_all_grants(session, std::move(own_user), &catalog);
-    CO_TRY(const auto grants, std::move(read_grants));
+    AWAIT_VALUE(const auto grants, read_all_grants(session, std::move(own_user), &catalog));
     catalog.checks_permissions = grants.has_value();
-    auto listed = co_await read_auth(session, "LIST ROLES");
-    CO_TRY(const auto roles, std::move(listed));
+    AWAIT_VALUE(const auto roles, read_auth(session, "LIST ROLES"));
     auto added = add_roles(roles, catalog);
     CO_TRY(std::move(added));
     for (auto& entry : catalog.roles) {
         if (grants && grants->contains(entry.first)) entry.second.grants = grants->at(entry.first);
         auto list = fmt::format("LIST ROLES OF {} NORECURSIVE", cql::quote_identifier(entry.first));
-        auto read = co_await read_auth(session, std::move(list));
-        CO_TRY(const auto parents, std::move(read));
+        AWAIT_VALUE(const auto parents, read_auth(session, std::move(list)));
         for (const auto row : parents) entry.second.member_of.insert(text_or_empty(row, "role"));
         entry.second.member_of.erase(entry.first);
     }
-    auto completed = co_await add_private_columns(session, &catalog);
-    CO_TRY(std::move(completed));
-    auto identities = co_await add_skipped(session, &catalog, "identity_to_role", "identity", "certificate identity");
-    CO_TRY(std::move(identities));
-    auto attributes = co_await add_skipped(session, &catalog, "role_attributes", "name", "attribute");
-    CO_TRY(std::move(attributes));
+    AWAIT_OK(add_private_columns(session, &catalog));
+    AWAIT_OK(add_skipped(session, &catalog, "identity_to_role", "identity", "certificate identity"));
+    AWAIT_OK(add_skipped(session, &catalog, "role_attributes", "name", "attribute"));
     co_return catalog;
 }
 

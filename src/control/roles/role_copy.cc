@@ -51,10 +51,8 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
                 fmt::format("the {} does not require authentication, so roles are not compared", cluster->name()));
     }
     if (!report.notes.empty()) co_return report;
-    auto read_from = co_await read(routing::other(request.to));
-    CO_TRY(const auto from, std::move(read_from));
-    auto read_to = co_await read(request.to);
-    CO_TRY(const auto to, std::move(read_to));
+    AWAIT_VALUE(const auto from, read(routing::other(request.to)));
+    AWAIT_VALUE(const auto to, read(request.to));
 
     const auto side = static_cast<std::size_t>(request.to);
     auto plan = plan_roles(

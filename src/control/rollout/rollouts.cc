@@ -32,8 +32,7 @@ std::uint64_t selection_of(const std::vector<Migration>& migrations) {
 
 Task<Status> Rollouts::start() {
     auto reading = coordinator_.book().on_store([](StateStore& store) { return store.rollout_notes(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(auto notes, std::move(read));
+    AWAIT_VALUE(auto notes, std::move(reading));
     for (const auto& note : notes) {
         if (!parse_number(note.first)) continue;
         const auto plan = notes.find(note.first + ":plan");
@@ -131,8 +130,7 @@ Task<Status> Rollouts::store_new(Owned rollout) {
     expired.resize(std::min<std::size_t>(2, expired.size() - std::min(expired.size(), kKeptEnded)));
     for (const auto id : expired) notes[plan_note(id)] = notes[std::to_string(id)] = std::string();
     auto writing = coordinator_.book().on_store([notes](StateStore& store) { return store.set_rollout_notes(notes); });
-    auto written = co_await std::move(writing);
-    CO_TRY(std::move(written));
+    AWAIT_OK(std::move(writing));
     for (const auto id : expired) rollouts_.erase(id);
     co_return ok();
 }
@@ -217,8 +215,7 @@ Task<Result<Rollouts::RolloutPtr>> Rollouts::order(std::uint64_t id, Order order
                                                    : "rollout cancel";
     const auto stored = co_await store_progress(rollout);
     if (!stored) co_return fail(stored.error().in("the command is in effect, but it is not stored yet"));
-    auto noted = co_await audit(rollout, std::move(command), std::move(by));
-    CO_TRY(std::move(noted));
+    AWAIT_OK(audit(rollout, std::move(command), std::move(by)));
     co_return shown;
 }
 

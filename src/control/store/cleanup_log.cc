@@ -61,8 +61,7 @@ std::string cleanup_note_name(routing::ScopeId id, WallMicros timestamp) {
 
 Task<Status> CleanupLog::load() {
     auto reading = book_.on_store([](StateStore& store) { return store.cleanup_notes(); });
-    auto read = co_await std::move(reading);
-    CO_TRY(const auto notes, std::move(read));
+    AWAIT_VALUE(const auto notes, std::move(reading));
     for (const auto& [name, text] : notes) {
         const auto colon = name.find(':');
         const auto id = parse_number(name.substr(0, colon));
@@ -91,8 +90,7 @@ Task<Status> CleanupLog::add(Migration migration, WallMicros timestamp) {
     }
     notes[cleanup_note_name(migration.id, timestamp)] = encode_cleaned(scope);
     auto storing = book_.on_store([notes](StateStore& store) { return store.set_cleanup_notes(notes); });
-    auto stored = co_await std::move(storing);
-    CO_TRY(std::move(stored));
+    AWAIT_OK(std::move(storing));
     std::erase_if(cleanups_, is_replaced);
     cleanups_[Key(migration.id, timestamp)] = std::move(scope);
     co_return ok();

@@ -23,8 +23,7 @@ Task<Result<ListedKeys>> list_partition_keys(cluster::Session* session, KeyQuest
     options.paging_state = std::move(question.paging_state);
     const auto text = fmt::format("SELECT DISTINCT {} FROM {}", names, table->cql_name());
     const std::vector<cql::Cell> none;
-    auto read = co_await session->execute(text, none, options);
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows, session->execute(text, none, options));
     if (!rows.empty() && rows.columns().size() < columns.size())
         co_return fail(Errc::malformed, "the node returned fewer partition key columns than expected");
     for (const auto row : rows) {
@@ -55,8 +54,7 @@ Task<Result<PartitionSize>> measure_partition(cluster::Session* session, std::st
     cluster::QueryOptions options;
     options.by = by;
     auto text = fmt::format("SELECT * FROM {}{} LIMIT {}", table->cql_name(), where, kSampleRows);
-    auto read = co_await session->execute(text, values, options);
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows, session->execute(text, values, options));
     size.rows = rows.size();
     for (const auto row : rows) {
         for (std::size_t i = 0; i < rows.columns().size(); ++i)

@@ -49,8 +49,7 @@ Task<Status> TenantCensus::list_page() {
     question.paging_state = paging_state_;
     if (const auto rate = input_.budget->rows_per_second(); rate > 0)
         question.limit = static_cast<std::int32_t>(std::clamp<std::uint64_t>(rate / 4, 16, 1000));
-    auto listed = co_await input_.cluster->list_keys(question, census_request_deadline());
-    CO_TRY(auto page, std::move(listed));
+    AWAIT_VALUE(auto page, input_.cluster->list_keys(question, census_request_deadline()));
     const auto& routes = input_.router->table(question.keyspace, question.table);
     std::uint64_t bytes = 0;
     for (const auto& key : page.keys) {

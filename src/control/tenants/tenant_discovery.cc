@@ -15,8 +15,7 @@ Task<Result<DiscoveryReport>> TenantDiscovery::discover(DiscoveryOrder order) {
     auto& source = surroundings_.source;
     if (!source.is_up()) co_return fail(Errc::unavailable, "the source is down, so its tenants cannot be listed");
     if (order.restarts || !census_) {
-        const auto seen = co_await source.see_schema(Deadline::in(Shard::here().clock(), options_.look_timeout));
-        CO_TRY(seen);
+        AWAIT_OK(source.see_schema(Deadline::in(Shard::here().clock(), options_.look_timeout)));
         TenantCensus::Input input;
         input.cluster = &source;
         input.budget = surroundings_.budget;

@@ -52,8 +52,7 @@ Task<Status> WriteParts::divide() {
         is_repeatable_ &= piece.plan->mirroring != Mirroring::resync && !piece.plan->is_counter;
         for (std::size_t i = 0; i < whole.parts().size(); ++i) {
             const Child child{whole.parts()[i], piece.plan->parts[i], binder, piece.values};
-            auto added = co_await add(&child);
-            CO_TRY(std::move(added));
+            AWAIT_OK(add(&child));
         }
     }
     for (auto& part : parts_) part.bypasses_source &= !repeats_statement_ && is_primary(Side::source);
@@ -65,8 +64,7 @@ Task<Status> WriteParts::add(const Child* child) {
     auto tenants = routes.depends_on_tenant() ? named_tenants(child->plan, child->values) : Tenants();
     if (!tenants) tenants = co_await evaluate_tenants(child);
     if (!tenants && routes.tenant_column()->kind != cql::ColumnKind::partition_key) {
-        auto read = co_await read_tenants(child);
-        CO_TRY(tenants, std::move(read));
+        AWAIT_VALUE(tenants, read_tenants(child));
     }
     if (!tenants) co_return add_without_tenant(*child);
 
@@ -141,8 +139,7 @@ Task<Result<Tenants>> WriteParts::select(Side side, cluster::LoginPtr login, cql
     options.by = request_.by;
     options.datacenter = request_.client->datacenter(side);
     const auto session = request_.shard.context().cluster(side).session(std::move(login));
-    auto read = co_await session->execute(std::move(query.text), std::move(values), options);
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows, session->execute(std::move(query.text), std::move(values), options));
     Tenants tenants;
     for (std::size_t row = 0; row < rows.size(); ++row)
         tenants.emplace_back(storage_.emplace_back(copy_of(rows.cell(row, 0).bytes())));
@@ -185,8 +182,7 @@ Task<Result<std::optional<Tenants>>> WriteParts::read_tenants(const Child* child
     for (const auto side : routing::kSides) {
         if (std::ranges::count(routes.phases(), side, routing::primary_of) == 0) continue;
         // A client that may only write has no SELECT. The result only routes its write.
-        auto read = co_await select(side, nullptr, query);
-        CO_TRY(const auto found, std::move(read));
+        AWAIT_VALUE(const auto found, select(side, nullptr, query));
         std::ranges::copy_if(found, std::back_inserter(tenants), [&](BytesView tenant) {
             return !tenant.empty() && routing::primary_of(routes.of_tenant(tenant).phase) == side;
         });

@@ -127,8 +127,7 @@ Task<Result<std::vector<cql::TypedCell>>> VirtualSelect::evaluate(std::vector<co
         asked.push_back(i);
     }
     if (asked.empty()) co_return values;
-    auto answered = co_await ask_values(std::move(selection));
-    CO_TRY(const auto rows, std::move(answered));
+    AWAIT_VALUE(const auto rows, ask_values(std::move(selection)));
     for (std::size_t i = 0; i < asked.size() && i < rows.columns().size(); ++i) {
         values[asked[i]] = {rows.columns()[i].type, cql::owned(rows.cell(0, i))};
         // Nothing of a stored collection is null; nothing of a bound one is an empty collection.
@@ -145,15 +144,13 @@ Task<Result<cql::TypedCell>> VirtualSelect::aggregate(const cql::Term* call, con
     std::vector<cql::Cell> values;
     std::vector<const cql::Term*> argument{&call->elements[0]};
     // Without rows the type has to be asked for all the same: min() of nothing is null, but null of something.
-    auto asked = co_await evaluate(argument, group->empty() ? nullptr : group->front(), {});
-    CO_TRY(auto first, std::move(asked));
+    AWAIT_VALUE(auto first, evaluate(argument, group->empty() ? nullptr : group->front(), {}));
     for (const auto* row : *group) {
         if (row == group->front()) {
             values.push_back(first[0].value);
             continue;
         }
-        auto next = co_await evaluate(argument, row, {});
-        CO_TRY(auto value, std::move(next));
+        AWAIT_VALUE(auto value, evaluate(argument, row, {}));
         values.push_back(std::move(value[0].value));
     }
     auto result = cql::aggregate(call->text, first[0].type, values);
@@ -170,15 +167,13 @@ Task<Result<cql::MemoryRow>> VirtualSelect::output_row(const cql::MemoryRows* gr
         if (output.expression == nullptr) continue;
         terms.push_back(output.expression);
         for (const auto* call : cql::aggregates_of(*output.expression)) {
-            auto made = co_await aggregate(call, group);
-            CO_TRY(auto value, std::move(made));
+            AWAIT_VALUE(auto value, aggregate(call, group));
             known.emplace(call, std::move(value));
         }
     }
     std::vector<cql::TypedCell> expressions;
     if (!terms.empty()) {
-        auto evaluated = co_await evaluate(terms, row, std::move(known));
-        CO_TRY(expressions, std::move(evaluated));
+        AWAIT_VALUE(expressions, evaluate(terms, row, std::move(known)));
     }
     cql::MemoryRow cells;
     std::size_t next = 0;

@@ -123,12 +123,9 @@ Task<Result<VirtualAnswer>> VirtualSelect::select() {
     }
     rows_ = setting_.tables.rows(*table_, *setting_.primary, setting_.shadow.get());
 
-    auto worked_out = co_await predicates();
-    CO_TRY(auto where, std::move(worked_out));
-    auto partition = co_await limit_of(&statement.per_partition_limit);
-    CO_TRY(const auto per_partition, std::move(partition));
-    auto whole = co_await limit_of(&statement.limit);
-    CO_TRY(const auto limit, std::move(whole));
+    AWAIT_VALUE(auto where, predicates());
+    AWAIT_VALUE(const auto per_partition, limit_of(&statement.per_partition_limit));
+    AWAIT_VALUE(const auto limit, limit_of(&statement.limit));
     const bool aggregates = std::ranges::any_of(outputs_, [](const auto& output) {
         return output.expression && !cql::aggregates_of(*output.expression).empty();
     });
@@ -164,8 +161,7 @@ Task<Result<VirtualAnswer>> VirtualSelect::select() {
         answer.paging_state = paging_state_after(end, *groups[end - 1].front());
     }
     for (auto at = start; at < end; ++at) {
-        auto made = co_await output_row(&groups[at]);
-        CO_TRY(auto row, std::move(made));
+        AWAIT_VALUE(auto row, output_row(&groups[at]));
         answer.rows.push_back(std::move(row));
     }
     answer.columns = columns_;
@@ -306,8 +302,7 @@ Task<Result<Bytes>> VirtualSelect::ask(std::string text, std::vector<cql::CellVi
 
 Task<Result<cql::Rows>> VirtualSelect::ask_values(cql::BoundText selection) {
     auto text = fmt::format("SELECT {} FROM system.local WHERE key='local'", selection.text);
-    auto replied = co_await ask(std::move(text), selection.values, false);
-    CO_TRY(const auto reply, std::move(replied));
+    AWAIT_VALUE(const auto reply, ask(std::move(text), selection.values, false));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     auto read = cql::Rows::from(frame);
@@ -325,8 +320,7 @@ Task<Result<VirtualAnswer>> VirtualSelect::judge() {
         text = fmt::format("SELECT {}{}", statement.distinct ? "DISTINCT " : "",
                            std::string_view(text).substr(statement.selectors[0].expression.range.begin));
     }
-    auto replied = co_await ask(std::move(text), {}, true);
-    CO_TRY(auto reply, std::move(replied));
+    AWAIT_VALUE(auto reply, ask(std::move(text), {}, true));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto frame, std::move(viewed));
     VirtualAnswer answer;
@@ -334,8 +328,7 @@ Task<Result<VirtualAnswer>> VirtualSelect::judge() {
         if (reworded) {
             // Errors name places in the text: the client's is to be in its own.
             auto original = statement_.text();
-            auto again = co_await ask(std::move(original), {}, true);
-            CO_TRY(reply, std::move(again));
+            AWAIT_VALUE(reply, ask(std::move(original), {}, true));
             auto seen = cql::view_frame(reply, cql::Direction::response);
             CO_TRY(const auto error, std::move(seen));
             if (error.header.opcode != cql::Opcode::error)

@@ -66,8 +66,7 @@ Task<Result<cql::Cell>> VirtualSelect::value_of(const cql::Term* term, cql::Type
         std::vector<Bytes> parts;
         const auto keys = table_->partition_key();
         for (std::size_t i = 0; i < keys.size() && i < term->elements.size(); ++i) {
-            auto part = co_await value_of(&term->elements[i], keys[i]->type);
-            CO_TRY(auto bytes, std::move(part));
+            AWAIT_VALUE(auto bytes, value_of(&term->elements[i], keys[i]->type));
             if (!bytes) co_return cql::Cell();
             parts.push_back(std::move(*bytes));
         }
@@ -81,16 +80,14 @@ Task<Result<cql::Cell>> VirtualSelect::value_of(const cql::Term* term, cql::Type
     cql::append_bound(
         *term, text, [](const cql::Term&) { return nullptr; },
         [this](const cql::Term& marker) { return bound(marker); }, selection);
-    auto asked = co_await ask_values(std::move(selection));
-    CO_TRY(const auto rows, std::move(asked));
+    AWAIT_VALUE(const auto rows, ask_values(std::move(selection)));
     co_return cql::owned(rows.cell(0, 0));
 }
 
 Task<Result<std::vector<cql::Cell>>> VirtualSelect::values_of(const cql::Term* term, std::vector<cql::TypePtr> types) {
     std::vector<cql::Cell> values;
     if (types.size() == 1) {
-        auto value = co_await value_of(term, types[0]);
-        CO_TRY(auto cell, std::move(value));
+        AWAIT_VALUE(auto cell, value_of(term, types[0]));
         values.push_back(std::move(cell));
         co_return values;
     }
@@ -101,8 +98,7 @@ Task<Result<std::vector<cql::Cell>>> VirtualSelect::values_of(const cql::Term* t
         co_return parts;
     }
     for (std::size_t i = 0; i < types.size() && i < term->elements.size(); ++i) {
-        auto value = co_await value_of(&term->elements[i], types[i]);
-        CO_TRY(auto cell, std::move(value));
+        AWAIT_VALUE(auto cell, value_of(&term->elements[i], types[i]));
         values.push_back(std::move(cell));
     }
     co_return values;
@@ -129,8 +125,7 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
         }
         if (restriction.subject == Subject::token) types = {cql::scalar(cql::TypeKind::bigint)};
         if (restriction.subject == Subject::element) {
-            auto key = co_await value_of(&restriction.key, types[0]->elements.front());
-            CO_TRY(predicate.key, std::move(key));
+            AWAIT_VALUE(predicate.key, value_of(&restriction.key, types[0]->elements.front()));
             types = {types[0]->elements.back()};
         }
         const bool of_elements =
@@ -160,8 +155,7 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
             terms.push_back(&restriction.value);
         }
         for (const auto* term : terms) {
-            auto worked_out = co_await values_of(term, types);
-            CO_TRY(auto values, std::move(worked_out));
+            AWAIT_VALUE(auto values, values_of(term, types));
             predicate.operands.push_back(std::move(values));
         }
         predicates.push_back(std::move(predicate));
@@ -171,8 +165,7 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
 
 Task<Result<std::optional<std::size_t>>> VirtualSelect::limit_of(const cql::Term* term) {
     if (!*term) co_return std::optional<std::size_t>();
-    auto value = co_await value_of(term, cql::scalar(cql::TypeKind::int_));
-    CO_TRY(const auto bytes, std::move(value));
+    AWAIT_VALUE(const auto bytes, value_of(term, cql::scalar(cql::TypeKind::int_)));
     if (!bytes) co_return std::optional<std::size_t>();
     auto decoded = cql::decode_int(*bytes);
     CO_TRY(const auto limit, std::move(decoded));

@@ -23,8 +23,7 @@ Task<Result<cql::Rows>> refuse_read() {
 
 Task<Result<cql::Rows>> ask_node(cluster::Session* session, std::optional<Endpoint> node, Bytes frame, Deadline by) {
     auto asking = session->send_to(&node, std::move(frame), {}, by);
-    auto sent = co_await std::move(asking);
-    CO_TRY(const auto reply, std::move(sent));
+    AWAIT_VALUE(const auto reply, std::move(asking));
     auto viewed = cql::view_frame(reply, cql::Direction::response);
     CO_TRY(const auto answer, std::move(viewed));
     co_return cql::Rows::from(answer);

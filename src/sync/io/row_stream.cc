@@ -132,8 +132,7 @@ RowStream RowStream::over_row(ShapePtr shape, Requester& from, ElementTimes time
 
 Task<Result<bool>> RowStream::fill() {
     while (needs_page()) {
-        auto read = co_await read_page(size_.rows());
-        CO_TRY(std::move(read));
+        AWAIT_OK(read_page(size_.rows()));
     }
     co_return has_row();
 }

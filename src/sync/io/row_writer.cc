@@ -104,8 +104,7 @@ Task<Status> RowWriter::write(KeyedWrite one) {
 Task<Status> RowWriter::send_together(std::span<const KeyedWrite> writes, cluster::QueryOptions options) const {
     const auto& first = writes.front();
     if (writes.size() == 1) {
-        auto sent = co_await send(first, first.write, std::move(options));
-        CO_TRY(std::move(sent));
+        AWAIT_OK(send(first, first.write, std::move(options)));
         co_return ok();
     }
     auto permitted = permit(*first.shape, first.key);
@@ -131,8 +130,7 @@ Task<Status> RowWriter::write_once(std::span<const KeyedWrite> writes, cql::Writ
     const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
     auto pause = kFirstPause;
     for (std::size_t n = 1;; ++n) {
-        auto allowed = co_await await_guard(one.shape, &one.key);
-        CO_TRY(std::move(allowed));
+        AWAIT_OK(await_guard(one.shape, &one.key));
         options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
         auto done = co_await send_together(writes, options);
         if (done) co_return ok();

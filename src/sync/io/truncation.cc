@@ -8,24 +8,23 @@ namespace penumbra::sync {
 Task<Result<std::optional<std::int64_t>>> last_truncation(SelectOnNode select, bool is_scylla, std::string keyspace,
                                                           std::string table) {
     std::vector<cql::Cell> name{cql::encode_text(keyspace), cql::encode_text(table)};
-    auto ids = co_await select("SELECT id FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?",
-                               std::move(name));
-    CO_TRY(const auto tables, std::move(ids));
+    AWAIT_VALUE(
+        const auto tables,
+        select("SELECT id FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?", std::move(name)));
     if (tables.empty()) co_return std::nullopt;
     auto read_id = tables[0].blob("id");
     CO_TRY(auto id, std::move(read_id));
     if (is_scylla) {
         std::vector<cql::Cell> values{std::move(id)};
-        auto read = co_await select("SELECT truncated_at FROM system.truncated WHERE table_uuid = ? LIMIT 1",
-                                    std::move(values));
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows, select("SELECT truncated_at FROM system.truncated WHERE table_uuid = ? LIMIT 1",
+                                            std::move(values)));
         if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
         auto at = cql::decode_bigint(rows[0]["truncated_at"].bytes());
         CO_TRY(const auto millis, std::move(at));
         co_return millis;
     }
-    auto read = co_await select("SELECT truncated_at FROM system.local WHERE key = 'local'", std::vector<cql::Cell>());
-    CO_TRY(const auto rows, std::move(read));
+    AWAIT_VALUE(const auto rows,
+                select("SELECT truncated_at FROM system.local WHERE key = 'local'", std::vector<cql::Cell>()));
     if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
     auto found = cql::map_entry(*rows.columns()[0].type, rows[0]["truncated_at"].bytes(), id);
     CO_TRY(const auto entry, std::move(found));

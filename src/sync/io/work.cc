@@ -64,8 +64,7 @@ Task<Status> Work::all_arrived(ShapePtr shape, TokenRange tokens, SharedDrain* d
     bool is_drained = false;
     if (drain != nullptr) is_drained = co_await drain->wait(&stop);
     if (!is_drained) {
-        auto settled = co_await settle();
-        CO_TRY(std::move(settled));
+        AWAIT_OK(settle());
     }
     auto range = range_of(*shape, tokens);
     auto arrived = co_await pair.range_lock.wait_for_holders(std::move(range), soon(), &stop);

@@ -47,8 +47,7 @@ Task<Result<bool>> DeletePass::run() {
     auto reader = run_->read_primary();
     bool has_found = false;
     for (;;) {
-        auto filled = co_await reader.fill();
-        CO_TRY(const bool has_more, std::move(filled));
+        AWAIT_VALUE(const bool has_more, reader.fill());
         if (!has_more) break;
         const auto row = reader.take();
         if (row.key.is_static && shape_->shares_partitions()) continue;  // the other tenants read them too
@@ -60,8 +59,7 @@ Task<Result<bool>> DeletePass::run() {
         CO_TRY(std::move(done));
     }
     end_partition();
-    auto flushed = co_await flush();
-    CO_TRY(std::move(flushed));
+    AWAIT_OK(flush());
     if (!has_found) run_->close(reader, work_.pair.primary);
     co_return has_found;
 }
@@ -128,8 +126,7 @@ Task<Status> clean_split(SplitRun* run, std::int64_t timestamp) {
     constexpr int kMaxPasses = 4;
     for (int number = 0; number < kMaxPasses; ++number) {
         DeletePass pass(run, number == 0 ? std::optional(timestamp) : std::nullopt);
-        auto passed = co_await pass.run();
-        CO_TRY(const bool has_found, std::move(passed));
+        AWAIT_VALUE(const bool has_found, pass.run());
         if (!has_found) co_return ok();
     }
     co_return fail(Errc::conflict,
@@ -152,8 +149,7 @@ Progress Cleanup::snapshot() const {
 
 Task<Result<Report>> Cleanup::run(StopSignal& stop) {
     Work work(pair_, options_, stop);
-    auto known = co_await work.know_schemas();
-    CO_TRY(std::move(known));
+    AWAIT_OK(work.know_schemas());
     const auto schema = pair_.from.schema();
     std::vector<ShapePtr> shapes;
     for (const auto* table : tables_in_scope(*schema, pair_.scope, pair_.tenant_column)) {
@@ -163,8 +159,7 @@ Task<Result<Report>> Cleanup::run(StopSignal& stop) {
     }
     const auto handler = [timestamp = timestamp_](SplitRun* split) { return clean_split(split, timestamp); };
     Scan scan(work, scan_, Reads::primary, handler, &meter_);
-    auto scanned = co_await scan.run(std::move(shapes));
-    CO_TRY(std::move(scanned));
+    AWAIT_OK(scan.run(std::move(shapes)));
     co_return std::move(work.report);
 }
 

@@ -24,8 +24,7 @@ constexpr Seconds kCopyTolerance{5};
 Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, std::vector<RowItem>* wholes) {
     RowMarkers markers(*work);
     if (work->options.has_gaps && work->options.has_gaps() && !INJECT("sync.copy_over_gaps")) {
-        auto filled = co_await markers.fill_gaps(shape, &rows);
-        CO_TRY(std::move(filled));
+        AWAIT_OK(markers.fill_gaps(shape, &rows));
     }
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     const WriteTimes times{work->wall_seconds(), work->pair.unknown_timestamp, {}};
@@ -70,8 +69,7 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
         }
         if (!row.image.wholes.empty()) wholes->push_back(std::move(row));
     }
-    auto written = co_await work->to.write_all(std::move(writes), RowWriter::Together::yes);
-    CO_TRY(std::move(written));
+    AWAIT_OK(work->to.write_all(std::move(writes), RowWriter::Together::yes));
     if (const auto& table = shape->table(); !bare.empty() && table.default_ttl > 0) {
         const Observation seen{
             Observation::Kind::row_without_cells, table.keyspace, table.name, {}, work->pair.scope_id};
@@ -94,8 +92,7 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
     auto* work = &run->work;
     const auto& shape = run->split.shape;
     const auto guard = work->lock_range(*shape, run->split.range);
-    auto read = co_await reader->read_page();
-    CO_TRY(std::move(read));
+    AWAIT_OK(reader->read_page());
     auto page = reader->take_all();
     CopiedPage copied;
     copied.last = std::move(page.last);
@@ -109,10 +106,8 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
         refs.push_back({&row.key, &row.image});
         copied.rows += row.key.is_static ? 0 : 1;
     }
-    auto dated = co_await find_element_expiries(work, shape, std::move(refs));
-    CO_TRY(copied.expiries, std::move(dated));
-    auto written = co_await write_rows(work, shape, std::move(page.rows), &copied.wholes);
-    CO_TRY(std::move(written));
+    AWAIT_VALUE(copied.expiries, find_element_expiries(work, shape, std::move(refs)));
+    AWAIT_OK(write_rows(work, shape, std::move(page.rows), &copied.wholes));
     co_return copied;
 }
 
@@ -135,12 +130,10 @@ Task<Status> copy_split(SplitRun* run) {
     while (reader.needs_page()) {
         co_await reader.wait_for_budget();
         const auto read_at = work.wall_micros();
-        auto copied = co_await copy_page(run, &reader);
-        CO_TRY(auto page, std::move(copied));
+        AWAIT_VALUE(auto page, copy_page(run, &reader));
         may_have_restored |= page.has_rows && work.outlived_tombstones(*run->split.shape, read_at);
         // These are read anew, under a hold.
-        auto brought = co_await reconciler.bring_wholes(run->split.shape, std::move(page.wholes), page.expiries);
-        CO_TRY(std::move(brought));
+        AWAIT_OK(reconciler.bring_wholes(run->split.shape, std::move(page.wholes), page.expiries));
         run->count(page.rows);
         if (page.last && !may_have_restored && !reader.has_holes()) run->advance(*page.last);
     }
@@ -171,8 +164,7 @@ Task<Status> copy_leased_split(SplitRun* run, LeaveRow leave) {
     auto reader = run->read_primary();
     while (reader.needs_page()) {
         co_await reader.wait_for_budget();
-        auto copied = co_await copy_page(run, &reader);
-        CO_TRY(const auto page, std::move(copied));
+        AWAIT_VALUE(const auto page, copy_page(run, &reader));
         for (const auto& row : page.wholes) {
             CO_TRY(leave(row.key));
         }
@@ -196,16 +188,14 @@ Progress Copy::snapshot() const {
 
 Task<Result<Report>> Copy::run(StopSignal& stop) {
     Work work(pair_, options_, stop);
-    auto known = co_await work.know_schemas();
-    CO_TRY(std::move(known));
+    AWAIT_OK(work.know_schemas());
     const auto problems =
         check_schema(*pair_.from.schema(), *pair_.to.schema(), pair_.scope, pair_.tenant_column, Derived::ignored);
     if (!problems.empty())
         co_return fail(Errc::conflict, fmt::format("the schemas differ: {}", fmt::join(problems, "; ")));
 
     // Requests that began before the scope was shadowed have ended when it says so; what they wrote we then read.
-    auto settled = co_await work.settle();
-    CO_TRY(std::move(settled));
+    AWAIT_OK(work.settle());
     Scan scan(work, scan_, Reads::primary, copy_split, &meter_);
     std::set<std::string> tables;
     for (;;) {
@@ -213,8 +203,7 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
         auto found = new_tables(pair_, tables);
         CO_TRY(auto shapes, std::move(found));
         if (shapes.empty()) co_return std::move(work.report);
-        auto scanned = co_await scan.run(std::move(shapes));
-        CO_TRY(std::move(scanned));
+        AWAIT_OK(scan.run(std::move(shapes)));
     }
 }
 

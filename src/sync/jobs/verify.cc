@@ -18,14 +18,12 @@ Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, Seconds t
     auto& report = run->work.report;
     const auto differences_before = report.differences;
     const auto repaired_before = report.repaired;
-    auto repaired = co_await reconciler->examine(run->split.shape, keys);
-    CO_TRY(std::move(repaired));
+    AWAIT_OK(reconciler->examine(run->split.shape, keys));
     if (report.repaired == repaired_before) co_return ok();
     Work again(run->work.pair, run->work.options, run->work.stop);
     again.patience_for_ends = run->work.patience_for_ends;
     Reconciler confirming(again, tolerance, Fix::report);
-    auto confirmed = co_await confirming.examine(run->split.shape, std::move(keys));
-    CO_TRY(std::move(confirmed));
+    AWAIT_OK(confirming.examine(run->split.shape, std::move(keys)));
     run->work.patience_for_ends = again.patience_for_ends;
     const auto left = again.report.differences;
     const auto found = std::max(report.differences - differences_before, left);
@@ -89,8 +87,7 @@ Progress Verify::snapshot() const {
 Task<Result<Report>> Verify::run(StopSignal& stop) {
     Work work(pair_, options_.work, stop);
     work.report.sample = options_.scan.sample;
-    auto known = co_await work.know_schemas();
-    CO_TRY(std::move(known));
+    AWAIT_OK(work.know_schemas());
     const auto from = pair_.from.schema();
     const auto to = pair_.to.schema();
     auto problems = check_schema(*from, *to, pair_.scope, pair_.tenant_column);
@@ -123,8 +120,7 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         return verify_split(run, options_.repair, options_.expiry_tolerance, &differing_splits_);
     };
     Scan scan(work, options_.scan, Reads::both, handler, &meter_);
-    auto scanned = co_await scan.run(std::move(shapes));
-    CO_TRY(std::move(scanned));
+    AWAIT_OK(scan.run(std::move(shapes)));
     // A switch may follow at once, and must not show a cell that the verify has ignored.
     const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());
     if (left > Micros(0)) co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);

@@ -127,22 +127,19 @@ Task<Status> WatchPass::search(SplitRun* run, const Group* group) {
         std::vector<RowKey> keys;
         while (keys.size() < kRowsAtOnce) {
             if (!reader.has_row()) {
-                auto filled = co_await reader.fill();
-                CO_TRY(has_more, std::move(filled));
+                AWAIT_VALUE(has_more, reader.fill());
                 if (!has_more) break;
             }
             auto row = reader.take();
             note_expiry(row.image, work.wall_seconds());
             if (is_key_alone(&row)) keys.push_back(std::move(row.key));
         }
-        auto read = co_await read_neighbours(run->split.shape, &work.to, work.to_times, keys);
-        CO_TRY(const auto on_source, std::move(read));
+        AWAIT_VALUE(const auto on_source, read_neighbours(run->split.shape, &work.to, work.to_times, keys));
         std::vector<RowKey> suspects;
         for (std::size_t i = 0; i < keys.size(); ++i) {
             if (!on_source[i]) suspects.push_back(std::move(keys[i]));
         }
-        auto examined = co_await examine(run, group, std::move(suspects));
-        CO_TRY(std::move(examined));
+        AWAIT_OK(examine(run, group, std::move(suspects)));
     }
     run->close(reader, work.pair.primary);
     co_return ok();
@@ -169,8 +166,7 @@ Task<Status> WatchPass::examine(SplitRun* run, const Group* group, std::vector<R
         by_scope[id].push_back(std::move(key));
     }
     for (auto& of_scope : by_scope) {
-        auto examined = co_await examine_scope(run, of_scope.first, std::move(of_scope.second));
-        CO_TRY(std::move(examined));
+        AWAIT_OK(examine_scope(run, of_scope.first, std::move(of_scope.second)));
     }
     co_return ok();
 }

@@ -60,8 +60,7 @@ std::optional<std::size_t> blamed_column(const WriteSample& sample, const TableS
 
 /// Reads the rows, and keeps those with a difference that the write accounts for. Returns an example.
 Task<Result<std::string>> keep_blamed(RowComparer* comparer, ShapePtr shape, const WriteSample* sample, Suspects rows) {
-    auto read = co_await comparer->read_both(shape, rows);
-    CO_TRY(std::move(read));
+    AWAIT_OK(comparer->read_both(shape, rows));
     std::string example;
     std::erase_if(*rows, [&](const Suspect& row) {
         for (const auto& difference : comparer->differences_of(*shape, row)) {
@@ -141,8 +140,7 @@ Task<Result<std::string>> WriteAudit::compare(const WriteSample* sample) {
     for (const auto& row : *rows) keys.push_back(row.key);
     const auto began = work.wall_micros();
     Reconciler reconciler(work, kAuditTolerance, Fix::report);
-    auto examined = co_await reconciler.examine(shape, std::move(keys));
-    CO_TRY(std::move(examined));
+    AWAIT_OK(reconciler.examine(shape, std::move(keys)));
     if (work.report.differences == 0) co_return std::string();
     const auto oldest_pending = work.options.oldest_owed ? work.options.oldest_owed() : 0;
     if (oldest_pending != 0 && oldest_pending <= began)

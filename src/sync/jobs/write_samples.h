@@ -11,8 +11,8 @@
 #include "base/clock.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 #include "sync/pending/owed_write.h"
-#include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
 

@@ -153,7 +153,7 @@ Result<LeaseReport> LeaseRunner::carry_out(LeaseOrder order) {
         if (!lease->is_started && !lease->result) start_if_routed(lease, *router);
         report.leases.push_back(report_of(entry.id, lease, order.round));
     }
-    ordered_.notify_all();
+    ordered_.notify();
     report.is_ready = !gate_.is_closed() && options_.reaches_both_clusters();
     for (const auto side : routing::kSides) report.requests[static_cast<std::size_t>(side)] = pacer_->take(side);
     return report;

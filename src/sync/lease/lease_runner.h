@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/log.h"
-#include "runtime/condition.h"
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 #include "sync/lease/messages.h"
 
 namespace penumbra::sync {
@@ -74,7 +74,7 @@ class LeaseRunner {
     std::map<std::uint64_t, std::shared_ptr<Job>> jobs_;
     std::map<std::uint64_t, LeasePtr> leases_;
     std::atomic<std::uint64_t> rows_{0};
-    Condition ordered_;
+    Notifier ordered_;
     Log log_{"sync"};
     StopSignal stop_;
     Gate gate_;

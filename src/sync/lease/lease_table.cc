@@ -79,7 +79,7 @@ std::size_t LeaseTable::count_ready() const {
 Task<void> LeaseTable::stop() {
     gate_.close();
     stop_.request();
-    for (const auto& [id, member] : members_) member.changed.notify_all();
+    for (const auto& [id, member] : members_) member.changed.notify();
     co_await gate_.drained();
 }
 
@@ -91,11 +91,11 @@ Task<Lessor::Result> LeaseTable::run(std::uint64_t job, Lessor::Request request)
     member.leases.emplace(lease.id, &lease);
     for (const auto& budget : lease.request.work->options.budgets) ++leases_of_budget_[budget.get()];
     member.has_news = true;
-    member.changed.notify_all();
+    member.changed.notify();
     co_await lease.ended.wait(0, Deadline::never(), &stop);
     if (!lease.result && lease.is_offered) {
         lease.is_revoked = member.has_news = true;
-        member.changed.notify_all();
+        member.changed.notify();
         co_await lease.ended.wait(0, Deadline::in(Shard::here().clock(), kLongestValidity), nullptr);
     }
     if (!lease.result) lose(member, lease);

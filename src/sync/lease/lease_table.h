@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/log.h"
-#include "runtime/condition.h"
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 #include "sync/lease/messages.h"
 #include "sync/pending/late_writes.h"
 
@@ -70,7 +70,7 @@ class LeaseTable {
         SteadyTime echo_at = {};
         std::set<std::uint64_t> jobs = {};  ///< that it knows
         std::map<std::uint64_t, Lease*> leases = {};
-        Condition changed = {};
+        Notifier changed = {};
 
         bool takes_leases() const { return is_listed && is_ready && rests_until <= Shard::here().now(); }
     };

@@ -11,8 +11,8 @@
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
+#include "runtime/notifier.h"
 #include "sync/rows/token_range.h"
-#include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
 

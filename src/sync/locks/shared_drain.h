@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 #include "sync/locks/live_traffic.h"
-#include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
 

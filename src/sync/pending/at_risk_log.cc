@@ -26,8 +26,7 @@ Task<Status> AtRiskLog::add(AtRiskWrite write) {
     out.u8(static_cast<std::uint8_t>(write.cluster));
     out.i64(write.written_at);
     for (const auto* text : {&write.table, &write.key, &write.reason, &write.cql}) write_run(out, *text);
-    auto entry = co_await append_released(&records_, kStream, write.scope.value(), std::move(record));
-    CO_TRY(std::move(entry));
+    AWAIT_OK(append_released(&records_, kStream, write.scope.value(), std::move(record)));
     co_return ok();
 }
 

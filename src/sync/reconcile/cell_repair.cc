@@ -88,16 +88,13 @@ Task<Status> CellRepair::find_expiries(ShapePtr shape, Suspects suspects) {
             (!suspect.doubts.empty() || std::ranges::any_of(rows_.differences_of(*shape, suspect), writes_elements)))
             rows.push_back({&suspect.key, &*suspect.primary});
     }
-    auto found = co_await find_element_expiries(&work_, shape, std::move(rows));
-    CO_TRY(std::move(found));
+    AWAIT_OK(find_element_expiries(&work_, shape, std::move(rows)));
     co_return ok();
 }
 
 Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
-    auto saved = co_await save_for_undo(shape, suspects);
-    CO_TRY(std::move(saved));
-    auto dated = co_await find_expiries(shape, suspects);
-    CO_TRY(std::move(dated));
+    AWAIT_OK(save_for_undo(shape, suspects));
+    AWAIT_OK(find_expiries(shape, suspects));
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& suspect : *suspects) {
         const auto& key = suspect.key;
@@ -167,10 +164,8 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
     }
     // Another cell's time in the future would hide every later write of these cells.
     if (known && *known < work_.wall_micros() + kMaxClockLead) {
-        auto forced = co_await force_at(shape, suspect, *known);
-        CO_TRY(std::move(forced));
-        auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);
-        CO_TRY(std::move(looked));
+        AWAIT_OK(force_at(shape, suspect, *known));
+        AWAIT_OK(rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow));
         if (rows_.differences_of(*shape, *suspect).empty()) co_return ok();
     }
     auto forced = co_await force_at(shape, suspect, work_.wall_micros());
@@ -242,15 +237,12 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
                 break;
         }
     }
-    auto written = co_await work_.to.write_all(to);
-    CO_TRY(std::move(written));
+    AWAIT_OK(work_.to.write_all(to));
     for (const auto& [primary, shadow] : lists) {
-        auto done = co_await repair_list(&rows_, shape, suspect, primary, shadow);
-        CO_TRY(std::move(done));
+        AWAIT_OK(repair_list(&rows_, shape, suspect, primary, shadow));
     }
     if (surplus) {
-        auto removed = co_await remove_bare(shape, suspect, now);
-        CO_TRY(std::move(removed));
+        AWAIT_OK(remove_bare(shape, suspect, now));
     }
     co_return ok();
 }
@@ -258,8 +250,7 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
 /// A row that the primary lost with its last cell has no tombstone there, and a client may write to it with a time from
 /// before that: it must not have one here either, but for a marker.
 Task<Status> CellRepair::remove_bare(ShapePtr shape, Suspect* suspect, std::int64_t now) {
-    auto looked = co_await rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow);
-    CO_TRY(std::move(looked));
+    AWAIT_OK(rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow));
     if (!suspect->shadow || !suspect->shadow->cells.empty() || !suspect->shadow->wholes.empty()) co_return ok();
     KeyedWrite write{shape, suspect->key, plan_row_delete(*shape, suspect->key, now)};
     auto removed = co_await work_.to.write(std::move(write));

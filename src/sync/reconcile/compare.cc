@@ -47,8 +47,7 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
     auto examined_at = now;
     for (bool is_at_end = false; !is_at_end;) {
         // The clock, the checkpoint and the progress are touched once a page.
-        auto filled = co_await fill_both(&primary, &shadow);
-        CO_TRY(std::move(filled));
+        AWAIT_OK(fill_both(&primary, &shadow));
         const bool primary_is_done = !primary.has_row();
         const bool shadow_is_done = !shadow.has_row();
         is_at_end = primary_is_done && shadow_is_done;
@@ -77,8 +76,7 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
             is_at_end || suspects.size() >= kSuspectsAtOnce || now - examined_at >= kSuspectsWaitSeconds;
         if (is_due && !suspects.empty()) {
             auto examining = examiner->examine(std::exchange(suspects, {}));
-            auto examined = co_await std::move(examining);
-            CO_TRY(std::move(examined));
+            AWAIT_OK(std::move(examining));
             examined_at = work.wall_seconds();
         }
         if (last && suspects.empty() && !primary.has_holes() && !shadow.has_holes()) run->advance(*last);

@@ -43,8 +43,7 @@ Task<Status> repair_counters(Work* work, ShapePtr shape, const Suspect* suspect)
     for (const auto& counter : image_or_nothing(suspect->shadow).wholes) {
         if (whole_of(wanted_row, counter.column) != nullptr) continue;
         KeyedWrite write{shape, key, plan_column_delete(*shape, key, counter.column, work->wall_micros())};
-        auto deleted = co_await work->to.write(std::move(write));
-        CO_TRY(std::move(deleted));
+        AWAIT_OK(work->to.write(std::move(write)));
     }
     co_return ok();
 }

@@ -22,8 +22,8 @@ Task<Status> look_up_elements(Work* work, ShapePtr shape, RowRef row) {
     for (std::span<CellImage* const> left(elements); !left.empty();) {
         const auto some = left.first(elements_per_lookup(left));
         auto lookup = plan_element_lookup(*shape, *row.key, some);
-        auto read = co_await work->from.read(std::move(lookup.text), std::move(lookup.values), first_page, 0);
-        CO_TRY(const auto answer, std::move(read));
+        AWAIT_VALUE(const auto answer,
+                    work->from.read(std::move(lookup.text), std::move(lookup.values), first_page, 0));
         auto taken = take_element_lookup(*shape, answer, work->wall_seconds(), some);
         CO_TRY(std::move(taken));
         left = left.subspan(some.size());
@@ -95,14 +95,12 @@ Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std
         return row.image->wholes.empty() && std::ranges::none_of(row.image->cells, &CellImage::is_element);
     });
     if (shows_single_elements(work->pair.from)) {
-        auto found = co_await look_up_rows(work, shape, rows);
-        CO_TRY(std::move(found));
+        AWAIT_OK(look_up_rows(work, shape, rows));
         // WRITETIME takes no element of a list.
         std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
     }
     if (work->options.evidence.probes_ttls && shows_fragments(work->pair.from, shape->table())) {
-        auto read = co_await date_by_fragments(work, shape, std::move(rows));
-        CO_TRY(rows, std::move(read));
+        AWAIT_VALUE(rows, date_by_fragments(work, shape, std::move(rows)));
     }
     if (rows.empty()) co_return ExpirySource::server;
     co_return infer_expiries(*work, *shape, rows);

@@ -144,8 +144,7 @@ Task<Status> FragmentReader::read_runs(std::span<FragmentedRow> rows) {
             continue;
         }
         // The first answer is the probe of the statement and of its format.
-        auto probed = co_await read_patiently(run);
-        CO_TRY(std::move(probed));
+        AWAIT_OK(read_patiently(run));
     }
     auto done = co_await all_succeed(std::move(reads));
     co_return done;
@@ -169,8 +168,7 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     std::vector<FragmentedRow> all;
     all.reserve(rows.size());
     for (const auto& row : rows) all.push_back({row});
-    auto fetched = co_await read_runs(all);
-    CO_TRY(std::move(fetched));
+    AWAIT_OK(read_runs(all));
     if (has_given_up_) {
         undated->insert(undated->end(), rows.begin(), rows.end());
         co_return ok();
@@ -179,8 +177,7 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     keys.reserve(rows.size());
     for (const auto& row : rows) keys.push_back(*row.key);
     // The fragments print values as ambiguous text. A second read shows instead which elements have changed meanwhile.
-    auto read = co_await read_neighbours(shape_, &work_.from, ElementTimes::hidden, std::move(keys));
-    CO_TRY(const auto later, std::move(read));
+    AWAIT_VALUE(const auto later, read_neighbours(shape_, &work_.from, ElementTimes::hidden, std::move(keys)));
     const RowImage gone;
     for (std::size_t i = 0; i < all.size(); ++i) {
         const bool is_dated = (all[i].has_quorum || !later[i]) && date_row(all[i], later[i] ? *later[i] : gone);
@@ -210,8 +207,7 @@ Task<Result<std::vector<RowRef>>> date_by_fragments(Work* work, ShapePtr shape, 
     std::vector<RowRef> undated;
     for (std::span<const RowRef> left(rows); !left.empty();) {
         const auto some = left.first(std::min(left.size(), kRowsAtOnce));
-        auto dated = co_await reader.date(some, &undated);
-        CO_TRY(std::move(dated));
+        AWAIT_OK(reader.date(some, &undated));
         left = left.subspan(some.size());
     }
     co_return undated;

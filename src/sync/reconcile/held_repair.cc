@@ -90,8 +90,7 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
     for (std::size_t failures = 0, expiries = 0;;) {
         if (rows_.fix == Fix::repair && !suspects->empty()) {
             // Clients must not wait under a hold for a write that the guard withholds.
-            auto allowed = co_await outside_.work.to.await_guard(shape, &suspects->front().key);
-            CO_TRY(std::move(allowed));
+            AWAIT_OK(outside_.work.to.await_guard(shape, &suspects->front().key));
         }
         const auto place =
             std::make_shared<const Place>(shape->table().keyspace, shape->table().name, partitions_of(*suspects));
@@ -103,8 +102,7 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
             if (!is_job) co_return done;
             wait.say("repairing rows that clients keep writing takes longer than background.max-hold; raise it");
         }
-        auto answered = co_await outside_.read_both(shape, suspects);
-        CO_TRY(std::move(answered));
+        AWAIT_OK(outside_.read_both(shape, suspects));
         if (expiries > 0 && suspects->size() > 1) break;
     }
     // Fewer rows take less time.
@@ -158,10 +156,8 @@ Task<Status> HeldRepair::leave_out_awaited(ShapePtr shape, Suspects suspects) {
 
 Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
     const auto guard = rows_.lock_rows(*shape, suspects);
-    auto read = co_await rows_.read_both(shape, suspects);
-    CO_TRY(std::move(read));
-    auto left_out = co_await leave_out_awaited(shape, suspects);
-    CO_TRY(std::move(left_out));
+    AWAIT_OK(rows_.read_both(shape, suspects));
+    AWAIT_OK(leave_out_awaited(shape, suspects));
     cover_equal(*shape, *suspects);
     // Those that are left keep what was reported of them, should all this be done again.
     std::erase_if(*suspects, [&](Suspect& suspect) {
@@ -184,17 +180,14 @@ Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
         std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.is_undecided(*shape, suspect); });
     }
     if (work_.options.is_undecided && has_cells) {
-        auto read_again = co_await rows_.read_both(shape, suspects);
-        CO_TRY(std::move(read_again));
+        AWAIT_OK(rows_.read_both(shape, suspects));
     }
 
     rows_.keep_newer(*shape, *suspects);
     CellRepair cells(rows_);
-    auto gently = co_await cells.repair_gently(shape, suspects);
-    CO_TRY(std::move(gently));
+    AWAIT_OK(cells.repair_gently(shape, suspects));
     if (has_cells) {
-        auto read_second = co_await rows_.read_shadow(shape, suspects);
-        CO_TRY(std::move(read_second));
+        AWAIT_OK(rows_.read_shadow(shape, suspects));
     }
     // What hides a value on the shadow may be a deletion that the primary has yet to get. A job leaves such rows out.
     const auto is_undecided = outside_.work.is_job() ? nullptr : work_.options.is_undecided;
@@ -206,8 +199,7 @@ Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
         forcing.push_back(shape->table().is_counter ? repair_counters(&work_, shape, &suspect)
                                                     : cells.force(shape, &suspect));
     }
-    auto forced = co_await cover(shape, suspects, all_succeed(std::move(forcing)));
-    CO_TRY(std::move(forced));
+    AWAIT_OK(cover(shape, suspects, all_succeed(std::move(forcing))));
     auto read_last = co_await rows_.read_both(shape, suspects);
     // An added difference is right whatever clients add meanwhile.
     if (!read_last && work_.options.hold->is_expired() && shape->table().is_counter && work_.report.unknown_fate == 0) {
@@ -222,8 +214,7 @@ Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
 }
 
 Task<Status> HeldRepair::compare_step(ShapePtr shape, Suspects suspects) {
-    auto read = co_await rows_.read_neighbouring(shape, suspects);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows_.read_neighbouring(shape, suspects));
     cover_equal(*shape, *suspects);
     std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
     co_return ok();
@@ -233,8 +224,7 @@ Task<Status> HeldRepair::copy_step(ShapePtr shape, Suspects suspects) {
     std::vector<std::optional<RowImage>> scanned;
     for (const auto& suspect : *suspects) scanned.push_back(suspect.primary);
     const auto guard = rows_.lock_rows(*shape, suspects);
-    auto read = co_await rows_.read_neighbouring(shape, suspects);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows_.read_neighbouring(shape, suspects));
     if (!shape->table().is_counter) {
         // The scan found the expiries outside the hold. Only lists that have changed since need another search.
         std::vector<RowRef> changed;
@@ -243,8 +233,7 @@ Task<Status> HeldRepair::copy_step(ShapePtr shape, Suspects suspects) {
             if (suspect.primary && !take_expiries(image_or_nothing(scanned[i]), *suspect.primary))
                 changed.push_back({&suspect.key, &*suspect.primary});
         }
-        auto dated = co_await find_element_expiries(&work_, shape, std::move(changed));
-        CO_TRY(std::move(dated));
+        AWAIT_OK(find_element_expiries(&work_, shape, std::move(changed)));
     }
     auto writing =
         shape->table().is_counter ? copy_counters(&work_, shape, *suspects) : copy_lists(&rows_, shape, suspects);

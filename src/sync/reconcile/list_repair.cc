@@ -39,8 +39,7 @@ Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects
         const auto& [suspect, list] = lists[i];
         if (fates[i] == RowWriter::Fate::unknown) suspect->doubts[list->column] = *(*writes)[i].write.timestamp;
     }
-    auto read = co_await rows->read_shadow_neighbours(shape, suspects);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows->read_shadow_neighbours(shape, suspects));
     rows->work.report.lists_rewritten += static_cast<std::uint64_t>(std::ranges::count_if(lists, [&](const auto& one) {
         return !one.first->doubts.contains(one.second->column) && has_equal(*shape, *one.first, *one.second);
     }));
@@ -55,8 +54,7 @@ Task<Result<bool>> is_overtaken(RowComparer* rows, ShapePtr shape, const RowKey*
     if (owes_resync({shape->table().keyspace, shape->table().name, key->partition})) co_return true;
     const auto again = std::make_shared<std::vector<Suspect>>(1);
     again->front().key = *key;
-    auto read = co_await rows->read_both(shape, again);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows->read_both(shape, again));
     const auto* now = whole_of(image_or_nothing(again->front().primary), list->column);
     co_return now == nullptr || now->value != list->value;
 }
@@ -66,8 +64,7 @@ Task<Status> copy_lists_of_row(RowComparer* rows, ShapePtr shape, Suspect* suspe
         // What is equal now is not, should that come late whose fate is not known.
         if (!suspect->doubts.contains(list.column) && has_equal(*shape, *suspect, list)) continue;
         const auto* other = whole_of(image_or_nothing(suspect->shadow), list.column);
-        auto done = co_await repair_list(rows, shape, suspect, &list, other, LastLook::none);
-        CO_TRY(std::move(done));
+        AWAIT_OK(repair_list(rows, shape, suspect, &list, other, LastLook::none));
     }
     co_return ok();
 }
@@ -133,8 +130,7 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
         // The tombstone of a client's pending write hides the list. The resync of that write will bring it.
         if (const auto& owes_resync = rows->work.options.owes_resync; owes_resync && primary && owes_resync(row))
             co_return ok();
-        auto checked = co_await is_overtaken(rows, shape, &key, primary);
-        CO_TRY(const bool is_outdated, std::move(checked));
+        AWAIT_VALUE(const bool is_outdated, is_overtaken(rows, shape, &key, primary));
         if (is_outdated) break;
     }
     if (last_look == LastLook::by_caller) co_return ok();
@@ -148,8 +144,7 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
 }
 
 Task<Status> copy_lists(RowComparer* rows, ShapePtr shape, Suspects suspects) {
-    auto copied = co_await copy_new_lists(rows, shape, suspects);
-    CO_TRY(std::move(copied));
+    AWAIT_OK(copy_new_lists(rows, shape, suspects));
     std::vector<Task<Status>> tasks;
     for (auto& suspect : *suspects) {
         if (suspect.primary) tasks.push_back(copy_lists_of_row(rows, shape, &suspect));

@@ -7,23 +7,18 @@
 namespace penumbra::sync {
 
 Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects) {
-    auto read = co_await rows_.read_shadow(shape, suspects);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows_.read_shadow(shape, suspects));
     for (auto& suspect : *suspects) suspect.earlier = std::move(suspect.shadow);
-    auto settled = co_await work_.settle();
-    CO_TRY(std::move(settled));
-    auto read_again = co_await rows_.read_primary(shape, suspects);
-    CO_TRY(std::move(read_again));
-    auto settled_again = co_await work_.settle();
-    CO_TRY(std::move(settled_again));
+    AWAIT_OK(work_.settle());
+    AWAIT_OK(rows_.read_primary(shape, suspects));
+    AWAIT_OK(work_.settle());
     auto last = co_await rows_.read_shadow(shape, suspects);
     co_return last;
 }
 
 Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects suspects) {
     read_at_ = work_.wall_micros();
-    auto read = co_await read_in_order(shape, suspects);
-    CO_TRY(std::move(read));
+    AWAIT_OK(read_in_order(shape, suspects));
     auto stable = std::make_shared<std::vector<Suspect>>();
     for (auto& suspect : std::exchange(*suspects, {})) {
         if (rows_.differences_of(*shape, suspect).empty()) {
@@ -34,8 +29,7 @@ Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects s
             (is_stable ? stable : suspects)->push_back(std::move(suspect));
         }
     }
-    auto deferred = co_await defer_pending(shape, stable, suspects);
-    CO_TRY(std::move(deferred));
+    AWAIT_OK(defer_pending(shape, stable, suspects));
     co_return stable;
 }
 
@@ -53,15 +47,13 @@ Task<Status> MismatchConfirmer::defer_pending(ShapePtr shape, Suspects still, Su
     });
     // An order that was carried out since the read is owed no more, and the shadow shows it.
     for (auto& suspect : *still) suspect.earlier = std::move(suspect.shadow);
-    auto read = co_await rows_.read_shadow(shape, still);
-    CO_TRY(std::move(read));
+    AWAIT_OK(rows_.read_shadow(shape, still));
     leave([&](const Suspect& suspect) { return !rows_.same(*shape, suspect.earlier, suspect.shadow); });
     co_return ok();
 }
 
 Task<Result<Suspects>> MismatchConfirmer::confirm(ShapePtr shape, Suspects stable, Suspects moving) {
-    auto again = co_await rows_.primary_again(shape, stable);
-    CO_TRY(auto primaries, std::move(again));
+    AWAIT_VALUE(auto primaries, rows_.primary_again(shape, stable));
     auto differing = std::make_shared<std::vector<Suspect>>();
     for (std::size_t i = 0; i < stable->size(); ++i) {
         auto& suspect = (*stable)[i];
@@ -72,8 +64,7 @@ Task<Result<Suspects>> MismatchConfirmer::confirm(ShapePtr shape, Suspects stabl
             moving->push_back(std::move(suspect));
         }
     }
-    auto ended = co_await end_markers(shape, differing);
-    CO_TRY(std::move(ended));
+    AWAIT_OK(end_markers(shape, differing));
     defer_expiring(differing, moving);
     co_return differing;
 }
@@ -85,8 +76,7 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects suspects) {
             tasks.push_back(markers_.end(shape, &suspect.key, &suspect.primary, &suspect.shadow, read_at_));
     }
     if (tasks.empty()) co_return ok();
-    auto ended = co_await all_succeed(std::move(tasks));
-    CO_TRY(std::move(ended));
+    AWAIT_OK(all_succeed(std::move(tasks)));
     std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
     co_return ok();
 }
@@ -114,8 +104,7 @@ Task<Status> MismatchConfirmer::await_expiries(ShapePtr shape, Suspects moving) 
     for (Nanos waited{0}; waited < rows_.tolerance && !ending->empty(); waited += kReadInterval) {
         work_.patience_for_ends -= kReadInterval;
         co_await sleep(kReadInterval, &work_.stop);
-        auto read = co_await rows_.read_both(shape, ending);
-        CO_TRY(std::move(read));
+        AWAIT_OK(rows_.read_both(shape, ending));
         work_.report.moving += std::erase_if(
             *ending, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
     }

@@ -42,19 +42,15 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
     auto confirmed = std::make_shared<std::vector<Suspect>>();
 
     for (int round = 0; round < kConfirmRounds && !pending->empty(); ++round) {
-        auto found = co_await confirmer_.find_stable(shape, pending);
-        CO_TRY(const auto stable, std::move(found));
-        auto repaired = co_await confirm_and_repair(shape, stable, confirmed, pending);
-        CO_TRY(std::move(repaired));
-        auto awaited = co_await confirmer_.await_expiries(shape, pending);
-        CO_TRY(std::move(awaited));
+        AWAIT_VALUE(const auto stable, confirmer_.find_stable(shape, pending));
+        AWAIT_OK(confirm_and_repair(shape, stable, confirmed, pending));
+        AWAIT_OK(confirmer_.await_expiries(shape, pending));
     }
 
     if (rows_.fix == Fix::markers) co_return ok();  // what moves is looked at next time
     if (rows_.fix == Fix::repair && !confirmed->empty()) {
         // What a gentle repair made equal is done; the rest needs a hold, together with what never stood still.
-        auto read = co_await confirmer_.read_in_order(shape, confirmed);
-        CO_TRY(std::move(read));
+        AWAIT_OK(confirmer_.read_in_order(shape, confirmed));
         for (auto& suspect : *confirmed) {
             if (rows_.differences_of(*shape, suspect).empty()) {
                 work_.report.repaired += suspect.reported;
@@ -67,22 +63,19 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
         auto batch = std::make_shared<std::vector<Suspect>>();
         for (std::size_t i = begin; i < std::min(pending->size(), begin + kRowsPerHold); ++i)
             batch->push_back(std::move((*pending)[i]));
-        auto repaired = co_await held().repair(shape, batch);
-        CO_TRY(std::move(repaired));
+        AWAIT_OK(held().repair(shape, batch));
     }
     co_return ok();
 }
 
 Task<Status> Reconciler::confirm_and_repair(ShapePtr shape, Suspects stable, Suspects confirmed, Suspects moving) {
     const auto guard = rows_.lock_rows(*shape, stable);
-    auto found = co_await confirmer_.confirm(shape, stable, moving);
-    CO_TRY(const auto differing, std::move(found));
+    AWAIT_VALUE(const auto differing, confirmer_.confirm(shape, stable, moving));
     if (rows_.fix == Fix::markers) co_return ok();
     for (auto& suspect : *differing) rows_.report(*shape, suspect, rows_.differences_of(*shape, suspect));
     rows_.keep_newer(*shape, *differing);
     if (rows_.fix == Fix::repair) {
-        auto repaired = co_await cells_.repair_gently(shape, differing);
-        CO_TRY(std::move(repaired));
+        AWAIT_OK(cells_.repair_gently(shape, differing));
     }
     std::ranges::move(*differing, std::back_inserter(*confirmed));
     co_return ok();
@@ -95,16 +88,13 @@ Task<Status> Reconciler::examine_counters(ShapePtr shape, std::vector<RowKey> ke
         for (std::size_t i = begin; i < std::min(keys.size(), begin + kNeighboursPerHold); ++i)
             batch->push_back({std::move(keys[i]), {}, {}, {}, 0});
         for (int round = 0; round < rounds && !batch->empty(); ++round) {
-            auto compared = co_await held().keep_differing(shape, batch);
-            CO_TRY(std::move(compared));
+            AWAIT_OK(held().keep_differing(shape, batch));
             if (batch->empty()) break;
             // What the shadow is owed is on its way, and no difference.
-            auto settled = co_await work_.settle();
-            CO_TRY(std::move(settled));
+            AWAIT_OK(work_.settle());
         }
         if (batch->empty()) continue;
-        auto repaired = co_await held().repair(shape, batch);
-        CO_TRY(std::move(repaired));
+        AWAIT_OK(held().repair(shape, batch));
     }
     co_return ok();
 }
@@ -117,8 +107,7 @@ Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
     {
         const auto guard = rows_.lock_rows(*shape, row);
         const auto read_at = work_.wall_micros();
-        auto read = co_await rows_.read_both(shape, row);
-        CO_TRY(std::move(read));
+        AWAIT_OK(rows_.read_both(shape, row));
         const auto differences = rows_.differences_of(*shape, suspect);
         const bool is_behind = std::ranges::all_of(differences, [](const CellDifference& one) {
             return one.is_whole() ||
@@ -126,11 +115,9 @@ Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
         });
         if (!is_behind) co_return false;
         if (std::ranges::any_of(differences, [](const auto& one) { return !one.is_whole(); })) {
-            auto written = co_await cells_.repair_gently(shape, row);
-            CO_TRY(std::move(written));
+            AWAIT_OK(cells_.repair_gently(shape, row));
             if (work_.outlived_tombstones(*shape, read_at)) co_return false;
-            auto read_again = co_await rows_.read_shadow(shape, row);
-            CO_TRY(std::move(read_again));
+            AWAIT_OK(rows_.read_shadow(shape, row));
         }
     }
     if (suspect.primary) {
@@ -140,8 +127,7 @@ Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
     const auto left = rows_.differences_of(*shape, suspect);
     if (left.empty()) co_return true;
     if (!std::ranges::all_of(left, &CellDifference::is_whole)) co_return false;
-    auto repaired = co_await held().repair(shape, row);
-    CO_TRY(std::move(repaired));
+    AWAIT_OK(held().repair(shape, row));
     co_return true;
 }
 
@@ -155,8 +141,7 @@ Task<Status> Reconciler::bring_wholes(ShapePtr shape, std::vector<RowItem> rows,
             // Most lists are there already (shadowed since, or copied before): only the rest is worth a hold. The two
             // were read one after the other, and a client's write in between may have made them look equal. That write
             // owes a resync of its row, as every write to a list does. A counter update owes nothing.
-            auto read = co_await rows_.read_shadow_neighbours(shape, batch);
-            CO_TRY(std::move(read));
+            AWAIT_OK(rows_.read_shadow_neighbours(shape, batch));
             for (auto& suspect : *batch) {
                 if (expiries != ExpirySource::rule || last_list_expiry(*suspect.primary) == 0) continue;
                 for (const auto& list : image_or_nothing(suspect.shadow).wholes)
@@ -169,8 +154,7 @@ Task<Status> Reconciler::bring_wholes(ShapePtr shape, std::vector<RowItem> rows,
             });
         }
         if (batch->empty()) continue;
-        auto copied = co_await held().copy(shape, batch);
-        CO_TRY(std::move(copied));
+        AWAIT_OK(held().copy(shape, batch));
     }
     co_return ok();
 }

@@ -28,19 +28,15 @@ bool same(const cql::Table* left, const cql::Table* right) {
 
 Task<Result<Schemas>> Schemas::as_of(GuardedSession from, GuardedSession to, SteadyTime when, Deadline by) {
     Schemas schemas;
-    auto primary = co_await from.schema_as_of(when, by);
-    CO_TRY(schemas.from, std::move(primary));
-    auto shadow = co_await to.schema_as_of(when, by);
-    CO_TRY(schemas.to, std::move(shadow));
+    AWAIT_VALUE(schemas.from, from.schema_as_of(when, by));
+    AWAIT_VALUE(schemas.to, to.schema_as_of(when, by));
     co_return schemas;
 }
 
 Task<Result<Schemas>> Schemas::anew(GuardedSession from, GuardedSession to) {
     Schemas schemas;
-    auto primary = co_await from.schema_anew();
-    CO_TRY(schemas.from, std::move(primary));
-    auto shadow = co_await to.schema_anew();
-    CO_TRY(schemas.to, std::move(shadow));
+    AWAIT_VALUE(schemas.from, from.schema_anew());
+    AWAIT_VALUE(schemas.to, to.schema_anew());
     co_return schemas;
 }
 
@@ -126,16 +122,14 @@ Task<Status> Resync::State::partition(Work* work, ShapePtr shape, Bytes key) {
     Split split{shape, TokenRange::of(token)};
     split.partitions.push_back({token, std::move(key)});
     SplitRun run(*work, split);
-    auto compared = co_await compare(&run);
-    CO_TRY(std::move(compared));
+    AWAIT_OK(compare(&run));
     if (!run.unread.empty()) co_return fail(std::move(run.unread.front().hole.why).in("reading " + shape->cql_name()));
     co_return ok();
 }
 
 Task<Status> Resync::State::one_row(Work* work, ShapePtr shape, RowKey key) {
     Reconciler reconciler(*work, kTolerance, Fix::repair);
-    auto followed = co_await reconciler.follow(shape, key);
-    CO_TRY(const bool is_done, std::move(followed));
+    AWAIT_VALUE(const bool is_done, reconciler.follow(shape, key));
     if (is_done) co_return ok();
     Split split{shape, TokenRange::of(key.token)};
     split.row = std::move(key);
@@ -153,8 +147,7 @@ Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
     if (has_statics) {
         auto statics = key;
         statics.is_static = true;
-        auto done = co_await one_row(work, shape, std::move(statics));
-        CO_TRY(std::move(done));
+        AWAIT_OK(one_row(work, shape, std::move(statics)));
     }
     key.clustering = std::move(order.clustering);
     auto done = co_await one_row(work, std::move(shape), std::move(key));
@@ -171,8 +164,7 @@ Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop, S
         datacenters.emplace();  // the local one
         for (const auto& datacenter : datacenters) {
             work.from.read_in(datacenter);
-            auto finished = co_await State::finish_conditional(&work.from, shape, order, *order.first_read);
-            CO_TRY(std::move(finished));
+            AWAIT_OK(State::finish_conditional(&work.from, shape, order, *order.first_read));
         }
     }
     const auto tokens = order.partition_key.empty() ? order.range.value_or(TokenRange{})
@@ -189,8 +181,7 @@ Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& s
         options.range = order.range.value_or(TokenRange{});
         Scan scan(work, std::move(options), Reads::both, State::compare);
         std::vector<ShapePtr> shapes(1, shape);
-        auto scanned = co_await scan.run(std::move(shapes));
-        CO_TRY(std::move(scanned));
+        AWAIT_OK(scan.run(std::move(shapes)));
         co_return std::move(work.report);
     }
     work.options.budgets.push_back(state_->scan.scanner->budget());

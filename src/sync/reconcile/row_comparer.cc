@@ -90,8 +90,7 @@ Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Reque
                                         std::optional<RowImage> Suspect::*into) {
     std::vector<RowKey> keys;
     for (const auto& suspect : *suspects) keys.push_back(suspect.key);
-    auto read = co_await read_neighbours(shape, side, times, std::move(keys), level_of(*shape));
-    CO_TRY(auto images, std::move(read));
+    AWAIT_VALUE(auto images, read_neighbours(shape, side, times, std::move(keys), level_of(*shape)));
     for (std::size_t i = 0; i < images.size(); ++i) (*suspects)[i].*into = std::move(images[i]);
     co_return ok();
 }
@@ -114,8 +113,7 @@ Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(Sh
     tasks.reserve(suspects->size());
     for (std::size_t i = 0; i < suspects->size(); ++i)
         tasks.push_back(read_one(shape, &work.from, work.from_times, &(*suspects)[i].key, &images[i]));
-    auto read = co_await all_succeed(std::move(tasks));
-    CO_TRY(std::move(read));
+    AWAIT_OK(all_succeed(std::move(tasks)));
     co_return images;
 }
 

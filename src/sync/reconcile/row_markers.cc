@@ -59,10 +59,8 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
             for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
                 writes->push_back({shape, key, std::move(write)});
         }
-        auto written = co_await work_.to.write_all(std::move(writes));
-        CO_TRY(std::move(written));
-        auto looked = co_await missing(shape, std::move(keys));
-        CO_TRY(keys, std::move(looked));
+        AWAIT_OK(work_.to.write_all(std::move(writes)));
+        AWAIT_VALUE(keys, missing(shape, std::move(keys)));
     }
     co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters
 }
@@ -77,15 +75,13 @@ Task<Status> RowMarkers::fill_gaps(ShapePtr shape, const std::vector<RowItem>* r
             if (!row->key.is_static && earliest != cells.end() && earliest->written > work_.pair.unknown_timestamp)
                 tasks.push_back(fill_gap(shape, &row->key, &*earliest));
         }
-        auto filled = co_await all_succeed(std::move(tasks));
-        CO_TRY(std::move(filled));
+        AWAIT_OK(all_succeed(std::move(tasks)));
     }
     co_return ok();
 }
 
 Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest) {
-    auto read = co_await read_row(shape, &work_.to, work_.to_times, *key);
-    CO_TRY(const auto shadow, std::move(read));
+    AWAIT_VALUE(const auto shadow, read_row(shape, &work_.to, work_.to_times, *key));
     // A marker with a TTL must not replace one that the shadow may have without.
     if (shadow && (shadow->newest() >= earliest->written || earliest->expires != 0)) co_return ok();
     const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
@@ -102,8 +98,7 @@ Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<Ro
     if (!source_answers) {
         // What the source has not got yet is no reason to delete anything where clients read.
         if (work_.options.oldest_owed && work_.options.oldest_owed() != 0) co_return ok();
-        auto asked = co_await source_remembers(shape);
-        CO_TRY(const bool remembers, std::move(asked));
+        AWAIT_VALUE(const bool remembers, source_remembers(shape));
         if (!remembers) co_return ok();
     }
     auto purpose = WritePurpose::repair(work_.pair.scope_id, routing::Side::target);
@@ -125,16 +120,13 @@ Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<Ro
         ++work_.report.markers_left;
         co_return ok();
     }
-    auto saved = co_await save_for_undo(shape, key);
-    CO_TRY(std::move(saved));
+    AWAIT_OK(save_for_undo(shape, key));
     const auto times = source_answers ? work_.to_times : work_.from_times;
     auto& image = source_answers ? *shadow : *primary;
     for (const auto at : marker_times(until)) {
         KeyedWrite write{shape, *key, plan_row_delete(*shape, *key, at)};
-        auto deleted = co_await target.write(std::move(write));
-        CO_TRY(std::move(deleted));
-        auto read = co_await read_row(shape, &target, times, *key);
-        CO_TRY(image, std::move(read));
+        AWAIT_OK(target.write(std::move(write)));
+        AWAIT_VALUE(image, read_row(shape, &target, times, *key));
         if (image) continue;
         ++work_.report.markers_ended;
         co_return ok();
@@ -158,12 +150,10 @@ Task<Result<bool>> RowMarkers::source_remembers(ShapePtr shape) {
     const auto& name = shape->cql_name();
     if (const auto known = remembers_.find(name); known != remembers_.end()) co_return known->second;
     const bool source_answers = work_.pair.primary == routing::Side::source;
-    auto of_source = co_await truncated_at(source_answers ? &work_.from : &work_.to, shape);
-    CO_TRY(const auto source, std::move(of_source));
+    AWAIT_VALUE(const auto source, truncated_at(source_answers ? &work_.from : &work_.to, shape));
     bool remembers = !source || *source < work_.pair.unknown_timestamp / 1000;
     if (!remembers) {
-        auto of_target = co_await truncated_at(source_answers ? &work_.to : &work_.from, shape);
-        CO_TRY(const auto target, std::move(of_target));
+        AWAIT_VALUE(const auto target, truncated_at(source_answers ? &work_.to : &work_.from, shape));
         remembers = target && *target > *source - kOneTruncate;
     }
     remembers_[name] = remembers;

@@ -73,8 +73,7 @@ template <class Iterator, class Item>
 Task<Status> Promoter::Pass::work_through(Iterator* next, Iterator end, Step<Item> step) {
     while (*next != end) {
         const auto* item = &*(*next)++;
-        auto done = co_await (this->*step)(item);
-        CO_TRY(std::move(done));
+        AWAIT_OK((this->*step)(item));
     }
     co_return ok();
 }
@@ -200,8 +199,7 @@ Task<Status> Promoter::Pass::apply_deltas(const std::pair<const OwedResync, Delt
         CO_TRY(decoded);
         const auto& effect = decoded.value();
         ASSERT(effect.has_value());
-        auto done = co_await apply_write(&*effect, &effect->writes[position.second]);
-        CO_TRY(std::move(done));
+        AWAIT_OK(apply_write(&*effect, &effect->writes[position.second]));
     }
     co_return ok();
 }
@@ -323,9 +321,8 @@ Task<Status> Promoter::Pass::list_rejected() {
         if (one.entry.stream == former_stream()) continue;
         const auto payload = with_.journal.read(one.entry.id);
         const auto write = payload ? decode_owed(payload.value()) : Result<Owed>(fail(payload.error()));
-        auto done = co_await list(write ? &write.value() : nullptr, one.entry.appended_at,
-                                  "rejected by the new primary: " + one.reason);
-        CO_TRY(std::move(done));
+        AWAIT_OK(list(write ? &write.value() : nullptr, one.entry.appended_at,
+                      "rejected by the new primary: " + one.reason));
     }
     co_return ok();
 }

@@ -578,18 +578,15 @@ Task<Status> Replayer::State::send_guarded(const Job* job, const GuardedWrite* w
     for (const auto& probe : write->probes) {
         auto asking =
             to->select_frame(std::nullopt, probe, Deadline::in(Shard::here().clock(), options.request_timeout));
-        auto decoded = co_await std::move(asking);
-        CO_TRY(const auto rows, std::move(decoded));
+        AWAIT_VALUE(const auto rows, std::move(asking));
         if (!rows.empty()) co_return ok();
     }
     const auto& batch = std::get<OwedStatement>(job->work);
     if (!INJECT("sync.trust_batch_lists")) {
-        auto appended = co_await append_list_resyncs(&batch, orders);
-        CO_TRY(std::move(appended));
+        AWAIT_OK(append_list_resyncs(&batch, orders));
     }
     const OwedStatement statement{.frame = write->frame, .acceptance = batch.acceptance};
-    auto sent = co_await send(job, to, &statement);
-    CO_TRY(std::move(sent));
+    AWAIT_OK(send(job, to, &statement));
     co_return ok();
 }
 

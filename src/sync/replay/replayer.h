@@ -11,6 +11,7 @@
 #include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 #include "runtime/task.h"
 #include "sync/evidence/evidence.h"
 #include "sync/guard/guarded_session.h"
@@ -19,7 +20,6 @@
 #include "sync/pending/owed_write.h"
 #include "sync/replay/client_retries.h"
 #include "sync/scan/scanner.h"
-#include "sync/throttle/notifier.h"
 
 namespace penumbra::sync {
 

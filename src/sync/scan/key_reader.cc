@@ -39,8 +39,7 @@ Task<Result<KeyPage>> read_keys_of(Requester* cluster, ShapePtr shape, TokenRang
     page.range = range;
     Bytes paging_state;
     for (int pages = 0; pages < kMaxPages; ++pages) {
-        auto read = co_await cluster->read_page(text, values, paging_state, limit);
-        CO_TRY(const auto rows, std::move(read));
+        AWAIT_VALUE(const auto rows, cluster->read_page(text, values, paging_state, limit));
         auto appended = append_keys(*shape, rows, page);
         CO_TRY(std::move(appended));
         paging_state = rows.paging_state().value_or(Bytes());

@@ -208,8 +208,7 @@ Task<Status> Scan::complete(Running* running) {
     auto& table = *running->table;
     auto& split = running->split;
     if (work_.is_job()) {
-        auto current = co_await live_tables_.now(table.scan().shape());
-        CO_TRY(split.shape, std::move(current));
+        AWAIT_VALUE(split.shape, live_tables_.now(table.scan().shape()));
     }
     Nanos read_time{0};
     while (split.shape) {
@@ -239,8 +238,7 @@ Task<Status> Scan::complete(Running* running) {
         const bool is_stopping = error.code == Errc::cancelled || error.code == Errc::shutting_down;
         if (!work_.is_job() || is_stopping) co_return fail(error);
         // The statement may have named a column or table that is gone.
-        auto changed = co_await live_tables_.as_of_now(split.shape);
-        CO_TRY(auto shape, std::move(changed));
+        AWAIT_VALUE(auto shape, live_tables_.as_of_now(split.shape));
         if (std::exchange(split.shape, shape) != shape) continue;
         if (classify(error) == Failure::fatal) co_return fail(error);
         leave_unread(*running, split.range, work_.pair.primary, "tokens " + to_string(split.range), error);

@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "runtime/notifier.h"
 #include "sync/scan/table_scan.h"
-#include "sync/throttle/notifier.h"
 #include "sync/throttle/pacer.h"
 #include "sync/throttle/read_budget.h"
 

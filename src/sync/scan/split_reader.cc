@@ -48,8 +48,7 @@ Task<Status> SplitReader::read_page() {
 Task<Result<bool>> SplitReader::fill() {
     while (needs_page()) {
         co_await wait_for_budget();
-        auto read = co_await read_page();
-        CO_TRY(std::move(read));
+        AWAIT_OK(read_page());
     }
     co_return has_row();
 }

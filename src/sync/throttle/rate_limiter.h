@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <mutex>
 
-#include "sync/throttle/notifier.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::sync {
 

@@ -1,18 +1,17 @@
-#include "sync/throttle/notifier.h"
+#include "runtime/notifier.h"
 
 #include <optional>
+#include <utility>
 
-namespace penumbra::sync {
+namespace penumbra {
 
-std::uint64_t Notifier::version() const {
-    const std::lock_guard lock(mutex_);
-    return version_;
-}
-
-void Notifier::notify() {
-    const std::lock_guard lock(mutex_);
+void Notifier::notify() const {
     ++version_;
-    for (const auto& waiter : waiters_) {
+    if (!has_waiters_) return;
+    const std::lock_guard lock(mutex_);
+    has_waiters_ = false;
+    for (auto& waiter : waiters_) {
+        if (std::exchange(waiter.is_woken, true)) continue;
         if (waiter.shard->is_here()) {
             waiter.wake.set(Unit{});
         } else {
@@ -21,16 +20,15 @@ void Notifier::notify() {
     }
 }
 
-Task<void> Notifier::wait(std::uint64_t seen, Deadline by, StopSignal* stop) {
+Task<void> Notifier::wait(std::uint64_t seen, Deadline by, StopSignal* stop) const {
     auto& shard = Shard::here();
     const OneShot<Unit> wake;
     std::list<Waiter>::iterator waiter;
     {
         const std::lock_guard lock(mutex_);
+        has_waiters_ = true;
         if (version_ != seen) co_return;
-        waiter = waiters_.emplace(waiters_.end());
-        waiter->shard = &shard;
-        waiter->wake = wake;
+        waiter = waiters_.insert(waiters_.end(), Waiter{&shard, wake});
     }
     if (stop != nullptr) stop->on_request(wake);
     std::optional<TimerId> timer;
@@ -41,4 +39,4 @@ Task<void> Notifier::wait(std::uint64_t seen, Deadline by, StopSignal* stop) {
     waiters_.erase(waiter);
 }
 
-}  // namespace penumbra::sync
+}  // namespace penumbra
