@@ -1,6 +1,5 @@
 #include "app/live_settings.h"
 
-#include <array>
 #include <string_view>
 #include <utility>
 
@@ -11,7 +10,12 @@
 #include "app/server.h"
 #include "app/settings/admin_tokens.h"
 #include "app/webhook.h"
+#include "base/enum_names.h"
 #include "base/log_format.h"
+
+namespace penumbra {
+ENUM_NAMES(LogLevel, trace, debug, info, warn, error);
+}  // namespace penumbra
 
 namespace penumbra::app {
 
@@ -31,14 +35,7 @@ Status check_webhook(const Settings& settings) {
 }  // namespace
 
 void set_log_level(const Settings& settings) {
-    constexpr std::array<std::pair<std::string_view, LogLevel>, 5> kLevels{{{"trace", LogLevel::trace},
-                                                                            {"debug", LogLevel::debug},
-                                                                            {"info", LogLevel::info},
-                                                                            {"warn", LogLevel::warn},
-                                                                            {"error", LogLevel::error}}};
-    for (const auto& [name, level] : kLevels) {
-        if (settings.log_level() == name) Log::set_level(level);
-    }
+    if (const auto level = parse_enum<LogLevel>(settings.log_level())) Log::set_level(*level);
 }
 
 void choose_log_format(const Settings& settings) {

@@ -4,44 +4,14 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
+
 namespace penumbra {
 
+ENUM_NAMES(Errc, invalid_argument, malformed, unsupported, not_found, already_exists, conflict, unavailable, timeout,
+           closed, overloaded, shutting_down, cancelled, server, io, corrupt, internal);
 std::string_view to_string(Errc code) {
-    switch (code) {
-        case Errc::invalid_argument:
-            return "invalid_argument";
-        case Errc::malformed:
-            return "malformed";
-        case Errc::unsupported:
-            return "unsupported";
-        case Errc::not_found:
-            return "not_found";
-        case Errc::already_exists:
-            return "already_exists";
-        case Errc::conflict:
-            return "conflict";
-        case Errc::unavailable:
-            return "unavailable";
-        case Errc::timeout:
-            return "timeout";
-        case Errc::closed:
-            return "closed";
-        case Errc::overloaded:
-            return "overloaded";
-        case Errc::shutting_down:
-            return "shutting_down";
-        case Errc::cancelled:
-            return "cancelled";
-        case Errc::server:
-            return "server";
-        case Errc::io:
-            return "io";
-        case Errc::corrupt:
-            return "corrupt";
-        case Errc::internal:
-            return "internal";
-    }
-    return "unknown";
+    return enum_name(code);
 }
 
 Error Error::in(std::string_view context) const& {

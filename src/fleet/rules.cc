@@ -1,61 +1,16 @@
 #include "fleet/rules.h"
 
+#include "base/enum_names.h"
+
 namespace penumbra::fleet {
 
+ENUM_NAMES(Rule, lease_holds, silence_before_take_over, members_take_over, candidacy_stands, every_member_answered,
+           undecided_members_count, terms_are_known, hand_over_is_fresh, scope_stands_still, membership_is_sure,
+           echo_has_lease, every_member_settled, removed_have_stopped, former_life_is_over, change_is_decided,
+           request_is_young, old_requests_arrived, minority_reads_store, former_lease_is_over, writes_are_announced,
+           announcement_is_heard, journals_are_present, journal_is_awaited, was_not_stopped, forwarded_lately);
 std::string_view to_string(Rule rule) {
-    switch (rule) {
-        case Rule::lease_holds:
-            return "lease_holds";
-        case Rule::silence_before_take_over:
-            return "silence_before_take_over";
-        case Rule::members_take_over:
-            return "members_take_over";
-        case Rule::candidacy_stands:
-            return "candidacy_stands";
-        case Rule::every_member_answered:
-            return "every_member_answered";
-        case Rule::undecided_members_count:
-            return "undecided_members_count";
-        case Rule::terms_are_known:
-            return "terms_are_known";
-        case Rule::hand_over_is_fresh:
-            return "hand_over_is_fresh";
-        case Rule::scope_stands_still:
-            return "scope_stands_still";
-        case Rule::membership_is_sure:
-            return "membership_is_sure";
-        case Rule::echo_has_lease:
-            return "echo_has_lease";
-        case Rule::every_member_settled:
-            return "every_member_settled";
-        case Rule::removed_have_stopped:
-            return "removed_have_stopped";
-        case Rule::former_life_is_over:
-            return "former_life_is_over";
-        case Rule::change_is_decided:
-            return "change_is_decided";
-        case Rule::request_is_young:
-            return "request_is_young";
-        case Rule::old_requests_arrived:
-            return "old_requests_arrived";
-        case Rule::minority_reads_store:
-            return "minority_reads_store";
-        case Rule::former_lease_is_over:
-            return "former_lease_is_over";
-        case Rule::writes_are_announced:
-            return "writes_are_announced";
-        case Rule::announcement_is_heard:
-            return "announcement_is_heard";
-        case Rule::journals_are_present:
-            return "journals_are_present";
-        case Rule::journal_is_awaited:
-            return "journal_is_awaited";
-        case Rule::was_not_stopped:
-            return "was_not_stopped";
-        case Rule::forwarded_lately:
-            return "forwarded_lately";
-    }
-    return "unknown";
+    return enum_name(rule);
 }
 
 }  // namespace penumbra::fleet

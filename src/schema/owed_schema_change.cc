@@ -2,26 +2,19 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
+
 namespace penumbra::schema {
 
 using State = OwedSchemaChange::State;
 
+ENUM_NAMES(State, asked, owed, refused);
 std::string_view to_string(State state) {
-    switch (state) {
-        case State::asked:
-            return "asked";
-        case State::owed:
-            return "owed";
-        case State::refused:
-            return "refused";
-    }
-    return "?";
+    return enum_name(state, "?");
 }
 
 Result<State> parse_owed_state(std::string_view text) {
-    for (const auto state : {State::asked, State::owed, State::refused}) {
-        if (to_string(state) == text) return state;
-    }
+    if (const auto state = parse_enum<State>(text)) return *state;
     return fail(Errc::corrupt, fmt::format("'{}' is not a valid state of a pending schema change", text));
 }
 

@@ -3,26 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/enum_names.h"
+
 namespace penumbra::schema {
 
+ENUM_NAMES(SchemaChangeRecord::Outcome, same, translated, nothing, refused, failed, unknown, owed);
 std::string_view to_string(SchemaChangeRecord::Outcome outcome) {
-    switch (outcome) {
-        case SchemaChangeRecord::Outcome::same:
-            return "same";
-        case SchemaChangeRecord::Outcome::translated:
-            return "translated";
-        case SchemaChangeRecord::Outcome::nothing:
-            return "nothing";
-        case SchemaChangeRecord::Outcome::refused:
-            return "refused";
-        case SchemaChangeRecord::Outcome::failed:
-            return "failed";
-        case SchemaChangeRecord::Outcome::unknown:
-            return "unknown";
-        case SchemaChangeRecord::Outcome::owed:
-            return "owed";
-    }
-    return "?";
+    return enum_name(outcome, "?");
 }
 
 void SchemaChanges::add(SchemaChangeRecord record) {

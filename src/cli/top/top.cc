@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "cli/render/fleet.h"
 #include "cli/render/health.h"
 #include "cli/render/standing.h"
@@ -14,6 +15,8 @@
 namespace penumbra::cli {
 
 namespace json = boost::json;
+
+ENUM_NAMES(TopView::Sort, urgency, name, phase, pending, copy);
 
 namespace {
 
@@ -217,27 +220,11 @@ TopLine footnote(const TopData& data, const TopView& view, std::size_t width) {
     return {line, tone_of(severity_of(one))};
 }
 
-std::string_view name_of(TopView::Sort sort) {
-    switch (sort) {
-        case TopView::Sort::urgency:
-            return "urgency";
-        case TopView::Sort::name:
-            return "name";
-        case TopView::Sort::phase:
-            return "phase";
-        case TopView::Sort::pending:
-            return "pending";
-        case TopView::Sort::copy:
-            return "copy";
-    }
-    return "";
-}
-
 TopLine keys(const TopView& view) {
     const auto filter = printable(view.filter());
     if (view.is_typing()) return {fmt::format("filter: {}_   Enter keeps it, Esc clears it", filter), Tone::title};
     if (view.page() != TopView::Page::migrations) return {"q quit  Esc back  up/down scroll", Tone::title};
-    return {fmt::format("q quit  Enter open  s sort: {}  / filter{}  Tab jobs", name_of(view.sort()),
+    return {fmt::format("q quit  Enter open  s sort: {}  / filter{}  Tab jobs", enum_name(view.sort()),
                         filter.empty() ? "" : ": " + filter),
             Tone::title};
 }

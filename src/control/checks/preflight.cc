@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "control/checks/distance.h"
 #include "control/checks/missing_grants.h"
 #include "control/checks/role_grants.h"
@@ -179,16 +180,9 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
 
 }  // namespace
 
+ENUM_NAMES(Verdict, good, advice, problem);
 std::string_view to_string(Verdict verdict) {
-    switch (verdict) {
-        case Verdict::good:
-            return "good";
-        case Verdict::advice:
-            return "advice";
-        case Verdict::problem:
-            return "problem";
-    }
-    return "unknown";
+    return enum_name(verdict);
 }
 
 std::vector<std::string> unclaimed_tables(const cql::Schema& source, const Migrations& migrations,

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fnmatch.h>
 
+#include "base/enum_names.h"
 #include "control/model/refusals.h"
 
 namespace penumbra::control {
@@ -34,9 +35,9 @@ AuditEntry failover_audit(std::string reason, std::string by) {
 
 }  // namespace
 
+ENUM_NAMES(FailoverReport::Verdict, safe, pending, at_risk, unknown, not_copied, already);
 std::string_view to_string(FailoverReport::Verdict verdict) {
-    constexpr std::array kNames{"safe", "pending", "at_risk", "unknown", "not_copied", "already"};
-    return kNames[static_cast<std::size_t>(verdict)];
+    return enum_name(verdict);
 }
 
 Task<Status> Failover::load() {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "base/inject.h"
 #include "control/model/shadow_state.h"
 #include "sync/pending/effect.h"
@@ -265,19 +266,19 @@ void Assessment::report_state() {
 
 }  // namespace
 
+ENUM_NAMES(SyncState, none, not_copied, in_step, behind, unknown);
 std::string_view to_string(SyncState state) {
-    constexpr std::array kNames{"none", "not_copied", "in_step", "behind", "unknown"};
-    return kNames[static_cast<std::size_t>(state)];
+    return enum_name(state);
 }
 
+ENUM_NAMES(Severity, down, trouble, busy, ok, done);
 std::string_view to_string(Severity severity) {
-    constexpr std::array kNames{"down", "trouble", "busy", "ok", "done"};
-    return kNames[static_cast<std::size_t>(severity)];
+    return enum_name(severity);
 }
 
+ENUM_NAMES(ClusterState, up, down, replaced, retired);
 std::string_view to_string(ClusterState state) {
-    constexpr std::array kNames{"up", "down", "replaced", "retired"};
-    return kNames[static_cast<std::size_t>(state)];
+    return enum_name(state);
 }
 
 Health health_of(const Migration& migration, const HealthFacts& facts) {

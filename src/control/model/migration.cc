@@ -1,19 +1,18 @@
 #include "control/model/migration.h"
 
-#include <array>
 #include <ctime>
 
 #include <fmt/format.h>
+
+#include "base/enum_names.h"
 
 namespace penumbra::control {
 
 namespace {
 
-template <class E, std::size_t N>
-Result<E> parse(std::string_view text, const std::array<E, N>& all, std::string_view what) {
-    for (const auto one : all) {
-        if (to_string(one) == text) return one;
-    }
+template <class E>
+Result<E> parse(std::string_view text, std::string_view what) {
+    if (const auto value = parse_enum<E>(text)) return *value;
     return fail(Errc::malformed, fmt::format("'{}' is not a valid {}", text, what));
 }
 
@@ -27,79 +26,46 @@ std::string to_iso(WallMicros at) {
                        parts.tm_hour, parts.tm_min, parts.tm_sec);
 }
 
+ENUM_NAMES(JobKind, copy, verify, cleanup);
 std::string_view to_string(JobKind kind) {
-    return kind == JobKind::copy ? "copy" : kind == JobKind::verify ? "verify" : "cleanup";
+    return enum_name(kind);
 }
 Result<JobKind> parse_job_kind(std::string_view text) {
-    return parse(text, std::array{JobKind::copy, JobKind::verify}, "job kind");
+    if (const auto kind = parse_enum<JobKind>(text); kind && kind != JobKind::cleanup) return *kind;
+    return fail(Errc::malformed, fmt::format("'{}' is not a valid job kind", text));
 }
 
+ENUM_NAMES(JobState, running, done, failed, cancelled);
 std::string_view to_string(JobState state) {
-    switch (state) {
-        case JobState::running:
-            return "running";
-        case JobState::done:
-            return "done";
-        case JobState::failed:
-            return "failed";
-        case JobState::cancelled:
-            return "cancelled";
-    }
-    return "unknown";
+    return enum_name(state);
 }
 Result<JobState> parse_job_state(std::string_view text) {
-    return parse(text, std::array{JobState::running, JobState::done, JobState::failed, JobState::cancelled},
-                 "job state");
+    return parse<JobState>(text, "job state");
 }
 
+ENUM_NAMES(CopyState, none, running, done, failed);
 std::string_view to_string(CopyState state) {
-    switch (state) {
-        case CopyState::none:
-            return "none";
-        case CopyState::running:
-            return "running";
-        case CopyState::done:
-            return "done";
-        case CopyState::failed:
-            return "failed";
-    }
-    return "unknown";
+    return enum_name(state);
 }
 Result<CopyState> parse_copy_state(std::string_view text) {
-    return parse(text, std::array{CopyState::none, CopyState::running, CopyState::done, CopyState::failed},
-                 "copy state");
+    return parse<CopyState>(text, "copy state");
 }
 
+ENUM_NAMES(VerifyState, none, running, clean, differences, failed);
 std::string_view to_string(VerifyState state) {
-    switch (state) {
-        case VerifyState::none:
-            return "none";
-        case VerifyState::running:
-            return "running";
-        case VerifyState::clean:
-            return "clean";
-        case VerifyState::differences:
-            return "differences";
-        case VerifyState::failed:
-            return "failed";
-    }
-    return "unknown";
+    return enum_name(state);
 }
 Result<VerifyState> parse_verify_state(std::string_view text) {
-    return parse(text,
-                 std::array{VerifyState::none, VerifyState::running, VerifyState::clean, VerifyState::differences,
-                            VerifyState::failed},
-                 "verify state");
+    return parse<VerifyState>(text, "verify state");
 }
 
+ENUM_NAMES(Purpose, move, standby);
 std::string_view to_string(Purpose purpose) {
-    return purpose == Purpose::move ? "move" : "standby";
+    return enum_name(purpose);
 }
 
 Result<Purpose> parse_purpose(std::string_view text) {
-    for (const auto purpose : {Purpose::move, Purpose::standby}) {
-        if (text == to_string(purpose)) return purpose;
-    }
+    if (const auto purpose = parse_enum<Purpose>(text)) return *purpose;
     return fail(Errc::invalid_argument, "the purpose must be move or standby");
 }
 

@@ -5,67 +5,26 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
+
 namespace penumbra::control {
 
 using routing::Phase;
 using routing::Side;
 
+ENUM_NAMES(Command, switch_, reverse, complete, cancel);
 std::string_view to_string(Command command) {
-    switch (command) {
-        case Command::switch_:
-            return "switch";
-        case Command::reverse:
-            return "reverse";
-        case Command::complete:
-            return "complete";
-        case Command::cancel:
-            return "cancel";
-    }
-    return "unknown";
+    return enum_name(command);
 }
 
+ENUM_NAMES(MoveGate, clusters_reachable, target_reachable, schemas_agree, clocks_agree, copied, verified,
+           journal_drained, nothing_set_aside, no_job_running, lifetimes_over, tombstones_kept, ttls_known,
+           other_clients, reads_mergeable, source_compared, in_step, users_ready, statements_ready, indexes_built);
 std::string_view to_string(MoveGate gate) {
-    switch (gate) {
-        case MoveGate::clusters_reachable:
-            return "clusters_reachable";
-        case MoveGate::target_reachable:
-            return "target_reachable";
-        case MoveGate::schemas_agree:
-            return "schemas_agree";
-        case MoveGate::clocks_agree:
-            return "clocks_agree";
-        case MoveGate::copied:
-            return "copied";
-        case MoveGate::verified:
-            return "verified";
-        case MoveGate::journal_drained:
-            return "journal_drained";
-        case MoveGate::nothing_set_aside:
-            return "nothing_set_aside";
-        case MoveGate::no_job_running:
-            return "no_job_running";
-        case MoveGate::lifetimes_over:
-            return "lifetimes_over";
-        case MoveGate::tombstones_kept:
-            return "tombstones_kept";
-        case MoveGate::ttls_known:
-            return "ttls_known";
-        case MoveGate::other_clients:
-            return "other_clients";
-        case MoveGate::reads_mergeable:
-            return "reads_mergeable";
-        case MoveGate::source_compared:
-            return "source_compared";
-        case MoveGate::in_step:
-            return "in_step";
-        case MoveGate::users_ready:
-            return "users_ready";
-        case MoveGate::statements_ready:
-            return "statements_ready";
-        case MoveGate::indexes_built:
-            return "indexes_built";
-    }
-    return "unknown";
+    return enum_name(gate);
+}
+std::optional<MoveGate> parse_gate(std::string_view text) {
+    return parse_enum<MoveGate>(text);
 }
 
 std::optional<Side> Move::creditor() const {

@@ -63,6 +63,7 @@ enum class MoveGate : std::uint8_t {
     indexes_built,       ///< every node of the new primary has built the indexes and views
 };
 std::string_view to_string(MoveGate gate);
+std::optional<MoveGate> parse_gate(std::string_view text);
 
 /// Which gates a move has, in the order in which they are shown.
 std::vector<MoveGate> gates_of(const Move& move);

@@ -1,27 +1,25 @@
 #include "control/rollout/rollout.h"
 
 #include <algorithm>
-#include <array>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "control/store/row_json.h"
 
 namespace penumbra::control {
 
+ENUM_NAMES(RolloutState, running, paused, done, stopped, cancelled);
+ENUM_NAMES(WaveStage, moving, soaking, reversing);
+ENUM_NAMES(MemberState, moving, returning, arrived, failed);
+
 namespace {
 
-constexpr std::array<std::string_view, 5> kRolloutStates{"running", "paused", "done", "stopped", "cancelled"};
-constexpr std::array<std::string_view, 3> kWaveStages{"moving", "soaking", "reversing"};
-constexpr std::array<std::string_view, 4> kMemberStates{"moving", "returning", "arrived", "failed"};
-
-template <class Enum, std::size_t N>
-Result<Enum> enum_column(const boost::json::object& row, std::string_view column,
-                         const std::array<std::string_view, N>& names) {
-    const auto found = std::ranges::find(names, text_column(row, column));
-    if (found == names.end()) return fail(Errc::corrupt, fmt::format("unknown {}", column));
-    return static_cast<Enum>(found - names.begin());
+template <class Enum>
+Result<Enum> enum_column(const boost::json::object& row, std::string_view column) {
+    if (const auto value = parse_enum<Enum>(text_column(row, column))) return *value;
+    return fail(Errc::corrupt, fmt::format("unknown {}", column));
 }
 
 std::optional<std::uint64_t> optional_count(const boost::json::object& row, std::string_view column) {
@@ -60,8 +58,8 @@ Result<Rollout> plan_from(const boost::json::object& row) {
 }
 
 Status add_progress(const boost::json::object& row, Rollout& rollout) {
-    TRY(rollout.state, enum_column<RolloutState>(row, "state", kRolloutStates));
-    TRY(rollout.stage, enum_column<WaveStage>(row, "stage", kWaveStages));
+    TRY(rollout.state, enum_column<RolloutState>(row, "state"));
+    TRY(rollout.stage, enum_column<WaveStage>(row, "stage"));
     rollout.wave = count_column(row, "wave");
     rollout.stage_began_at = row.at("stage_began_at").as_int64();
     rollout.trouble = text_column(row, "trouble");
@@ -70,7 +68,7 @@ Status add_progress(const boost::json::object& row, Rollout& rollout) {
         const auto& one = value.as_object();
         auto& member = rollout.members.emplace_back();
         member.name = text_column(one, "name");
-        TRY(member.state, enum_column<MemberState>(one, "state", kMemberStates));
+        TRY(member.state, enum_column<MemberState>(one, "state"));
         TRY(member.back_to, routing::parse_phase(text_column(one, "back_to")));
         TRY(member.reached, routing::parse_phase(text_column(one, "reached")));
         member.had_refusals = one.at("had_refusals").as_bool();
@@ -85,15 +83,15 @@ Status add_progress(const boost::json::object& row, Rollout& rollout) {
 }  // namespace
 
 std::string_view to_string(RolloutState state) {
-    return kRolloutStates.at(static_cast<std::size_t>(state));
+    return enum_name(state);
 }
 
 std::string_view to_string(WaveStage stage) {
-    return kWaveStages.at(static_cast<std::size_t>(stage));
+    return enum_name(stage);
 }
 
 std::string_view to_string(MemberState state) {
-    return kMemberStates.at(static_cast<std::size_t>(state));
+    return enum_name(state);
 }
 
 Status Rollout::check_active() const {

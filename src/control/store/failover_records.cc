@@ -3,16 +3,16 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "etcd/json_fields.h"
 
 namespace penumbra::control {
 
 namespace json = boost::json;
 
-namespace {
+ENUM_NAMES(SyncRecord::Cause, other, lost_journal, in_flight);
 
-/// By SyncRecord::Cause.
-constexpr std::array<std::string_view, 3> kCauses{"other", "lost_journal", "in_flight"};
+namespace {
 
 template <class Record, class Fill>
 Result<Record> decode_note(std::string_view text, Fill fill) {
@@ -44,7 +44,7 @@ std::string encode_sync(const SyncRecord& record) {
                                         {"writer_died_at", record.writer_died_at},
                                         {"doubt", record.doubt},
                                         {"doubt_since", record.doubt_since},
-                                        {"cause", kCauses.at(static_cast<std::size_t>(record.cause))},
+                                        {"cause", enum_name(record.cause)},
                                         {"failed_over_at", record.failed_over_at.value_or(0)}});
 }
 
@@ -65,9 +65,7 @@ Result<SyncRecord> decode_sync(std::string_view text) {
         record.has_newer_values = etcd::flag(in, "newer_values");
         record.repair_has_run = etcd::flag(in, "repaired");
         if (const auto* at = in.as_object().if_contains("cleaned_at")) record.cleaned_at = at->as_int64();
-        for (std::size_t cause = 0; cause < kCauses.size(); ++cause) {
-            if (etcd::text(in, "cause") == kCauses[cause]) record.cause = static_cast<SyncRecord::Cause>(cause);
-        }
+        record.cause = parse_enum<SyncRecord::Cause>(etcd::text(in, "cause")).value_or(SyncRecord::Cause::other);
     });
 }
 

@@ -23,14 +23,9 @@ Result<json::value> parse(std::string_view text, std::string_view what) {
     boost::system::error_code error;
     json::parse_options options;
     options.allow_invalid_utf8 = true;  // a sample or a shape may be cut inside a character
-    auto value = json::parse(json::string_view(text.data(), text.size()), error, {}, options);
+    auto value = json::parse(text, error, {}, options);
     if (error) return damaged(what);
     return value;
-}
-
-std::string text_at(const json::object& object, std::string_view key) {
-    const auto* value = object.if_contains(json::string_view(key.data(), key.size()));
-    return value && value->is_string() ? std::string(value->get_string()) : std::string();
 }
 
 /// The counts of a report by their stored names: one list for both ways.
@@ -57,39 +52,9 @@ constexpr std::array kCounts{Count{"rows", &sync::Report::rows},
                              Count{"future_cells", &sync::Report::future_cells},
                              Count{"retries", &sync::Report::retries}};
 
-constexpr std::array kDifferenceKinds{sync::DifferenceKind::schema,     sync::DifferenceKind::missing,
-                                      sync::DifferenceKind::extra,      sync::DifferenceKind::value,
-                                      sync::DifferenceKind::absent,     sync::DifferenceKind::unexpected,
-                                      sync::DifferenceKind::write_time, sync::DifferenceKind::expiry,
-                                      sync::DifferenceKind::refused,    sync::DifferenceKind::unread};
-
-constexpr std::array kGates{MoveGate::clusters_reachable,
-                            MoveGate::target_reachable,
-                            MoveGate::schemas_agree,
-                            MoveGate::clocks_agree,
-                            MoveGate::copied,
-                            MoveGate::verified,
-                            MoveGate::journal_drained,
-                            MoveGate::nothing_set_aside,
-                            MoveGate::no_job_running,
-                            MoveGate::lifetimes_over,
-                            MoveGate::tombstones_kept,
-                            MoveGate::ttls_known,
-                            MoveGate::other_clients,
-                            MoveGate::reads_mergeable,
-                            MoveGate::source_compared,
-                            MoveGate::in_step,
-                            MoveGate::users_ready,
-                            MoveGate::statements_ready,
-                            MoveGate::indexes_built};
-
-json::string_view view(std::string_view text) {
-    return {text.data(), text.size()};
-}
-
 /// Earlier releases stored none of these lists.
 void read_counts(const json::object& object, std::string_view key, std::span<std::uint64_t> counts) {
-    const auto* value = object.if_contains(view(key));
+    const auto* value = object.if_contains(key);
     const auto* list = value ? value->if_array() : nullptr;
     for (std::size_t i = 0; list && i < std::min(list->size(), counts.size()); ++i) {
         boost::system::error_code not_a_count;
@@ -100,9 +65,7 @@ void read_counts(const json::object& object, std::string_view key, std::span<std
 }  // namespace
 
 std::string encode_texts(const std::vector<std::string>& texts) {
-    json::array array;
-    for (const auto& text : texts) array.emplace_back(view(text));
-    return json::serialize(array);
+    return json::serialize(json::value_from(texts));
 }
 
 Result<std::vector<std::string>> decode_texts(std::string_view text) {
@@ -120,8 +83,7 @@ Result<std::vector<std::string>> decode_texts(std::string_view text) {
 std::string encode_gates(const std::vector<GateResult>& gates) {
     json::array array;
     for (const auto& gate : gates) {
-        array.push_back(
-            json::object{{"gate", view(to_string(gate.gate))}, {"passed", gate.passed}, {"detail", view(gate.detail)}});
+        array.push_back(json::object{{"gate", to_string(gate.gate)}, {"passed", gate.passed}, {"detail", gate.detail}});
     }
     return json::serialize(array);
 }
@@ -132,22 +94,17 @@ Result<std::vector<GateResult>> decode_gates(std::string_view text) {
     if (!array) return damaged("a list of gates");
     std::vector<GateResult> gates;
     for (const auto& element : *array) {
-        const auto* object = element.if_object();
-        if (!object) return damaged("a gate");
-        const auto name = text_at(*object, "gate");
-        const auto* passed = object->if_contains("passed");
-        for (const auto gate : kGates) {
-            // A gate that a later version has and we have not is left out: the log is for people.
-            if (to_string(gate) == name)
-                gates.push_back({gate, passed && passed->is_bool() && passed->get_bool(), text_at(*object, "detail")});
-        }
+        if (!element.is_object()) return damaged("a gate");
+        // A gate that a later version has and we have not is left out: the log is for people.
+        if (const auto gate = parse_gate(etcd::text(element, "gate")))
+            gates.push_back({*gate, etcd::flag(element, "passed"), etcd::text(element, "detail")});
     }
     return gates;
 }
 
 std::string encode_report(const sync::Report& report) {
     json::object object;
-    for (const auto& count : kCounts) object[view(count.name)] = report.*count.field;
+    for (const auto& count : kCounts) object[count.name] = report.*count.field;
     object["by_kind"] = json::value_from(report.by_kind);
     object["rows_read"] = json::value_from(report.read.rows);
     object["bytes_read"] = json::value_from(report.read.bytes);
@@ -155,12 +112,12 @@ std::string encode_report(const sync::Report& report) {
     object["sample"] = report.sample;
     json::array samples;
     for (const auto& sample : report.samples) {
-        samples.push_back(json::object{{"table", view(sample.table)},
-                                       {"key", view(sample.key)},
-                                       {"column", view(sample.column)},
-                                       {"kind", view(to_string(sample.kind))},
-                                       {"source", view(sample.source)},
-                                       {"target", view(sample.target)},
+        samples.push_back(json::object{{"table", sample.table},
+                                       {"key", sample.key},
+                                       {"column", sample.column},
+                                       {"kind", to_string(sample.kind)},
+                                       {"source", sample.source},
+                                       {"target", sample.target},
                                        {"newer_on_shadow", sample.is_newer_on_shadow}});
     }
     object["samples"] = std::move(samples);
@@ -173,7 +130,7 @@ Result<sync::Report> decode_report(std::string_view text) {
     if (!object) return damaged("a report");
     sync::Report report;
     for (const auto& count : kCounts) {
-        const auto* number = object->if_contains(view(count.name));
+        const auto* number = object->if_contains(count.name);
         if (!number) continue;
         boost::system::error_code error;
         report.*count.field = number->to_number<std::uint64_t>(error);
@@ -185,20 +142,13 @@ Result<sync::Report> decode_report(std::string_view text) {
     read_counts(*object, "link_bytes", report.read.link_bytes);
     if (const auto* share = object->if_contains("sample"); share && share->is_number())
         report.sample = share->to_number<double>();
-    if (const auto* samples = object->if_contains("samples"); samples && samples->is_array()) {
-        for (const auto& element : samples->get_array()) {
-            const auto* sample = element.if_object();
-            if (!sample) return damaged("a difference");
-            const auto kind_name = text_at(*sample, "kind");
-            sync::DifferenceKind kind = sync::DifferenceKind::value;
-            for (const auto one : kDifferenceKinds) {
-                if (to_string(one) == kind_name) kind = one;
-            }
-            report.samples.push_back({text_at(*sample, "table"), text_at(*sample, "key"), text_at(*sample, "column"),
-                                      kind, text_at(*sample, "source"), text_at(*sample, "target")});
-            const auto* newer = sample->if_contains("newer_on_shadow");
-            report.samples.back().is_newer_on_shadow = newer && *newer == true;
-        }
+    for (const auto& sample : etcd::list(value, "samples")) {
+        if (!sample.is_object()) return damaged("a difference");
+        const auto text_at = [&](std::string_view key) { return etcd::text(sample, key); };
+        const auto kind = sync::parse_difference_kind(text_at("kind")).value_or(sync::DifferenceKind::value);
+        report.samples.push_back(
+            {text_at("table"), text_at("key"), text_at("column"), kind, text_at("source"), text_at("target")});
+        report.samples.back().is_newer_on_shadow = etcd::flag(sample, "newer_on_shadow");
     }
     return report;
 }

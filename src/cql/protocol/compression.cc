@@ -7,6 +7,7 @@
 #include <snappy.h>
 
 #include "base/assert.h"
+#include "base/enum_names.h"
 
 namespace penumbra::cql {
 namespace {
@@ -38,16 +39,9 @@ constexpr std::size_t most_from(Compression compression, std::size_t block) {
 
 }  // namespace
 
+ENUM_NAMES(Compression, none, lz4, snappy);
 std::string_view to_string(Compression compression) {
-    switch (compression) {
-        case Compression::none:
-            return "none";
-        case Compression::lz4:
-            return "lz4";
-        case Compression::snappy:
-            return "snappy";
-    }
-    return "compression";
+    return enum_name(compression, "compression");
 }
 
 std::optional<Compression> compression_named(std::string_view name) {

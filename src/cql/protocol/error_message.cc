@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "cql/protocol/responses_internal.h"
 
 namespace penumbra::cql {
@@ -175,50 +176,12 @@ struct DetailWriter {
 
 }  // namespace
 
+ENUM_NAMES(ErrorCode, server_error, protocol_error, bad_credentials, unavailable, overloaded, is_bootstrapping,
+           truncate_error, write_timeout, read_timeout, read_failure, function_failure, write_failure,
+           cdc_write_failure, cas_write_unknown, syntax_error, unauthorized, invalid, config_error, already_exists,
+           unprepared);
 std::string_view to_string(ErrorCode code) {
-    switch (code) {
-        case ErrorCode::server_error:
-            return "server_error";
-        case ErrorCode::protocol_error:
-            return "protocol_error";
-        case ErrorCode::bad_credentials:
-            return "bad_credentials";
-        case ErrorCode::unavailable:
-            return "unavailable";
-        case ErrorCode::overloaded:
-            return "overloaded";
-        case ErrorCode::is_bootstrapping:
-            return "is_bootstrapping";
-        case ErrorCode::truncate_error:
-            return "truncate_error";
-        case ErrorCode::write_timeout:
-            return "write_timeout";
-        case ErrorCode::read_timeout:
-            return "read_timeout";
-        case ErrorCode::read_failure:
-            return "read_failure";
-        case ErrorCode::function_failure:
-            return "function_failure";
-        case ErrorCode::write_failure:
-            return "write_failure";
-        case ErrorCode::cdc_write_failure:
-            return "cdc_write_failure";
-        case ErrorCode::cas_write_unknown:
-            return "cas_write_unknown";
-        case ErrorCode::syntax_error:
-            return "syntax_error";
-        case ErrorCode::unauthorized:
-            return "unauthorized";
-        case ErrorCode::invalid:
-            return "invalid";
-        case ErrorCode::config_error:
-            return "config_error";
-        case ErrorCode::already_exists:
-            return "already_exists";
-        case ErrorCode::unprepared:
-            return "unprepared";
-    }
-    return "error";
+    return enum_name(code, "error");
 }
 
 Result<ErrorMessage> decode_error(const FrameView& frame) {

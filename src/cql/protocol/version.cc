@@ -1,17 +1,12 @@
 #include "cql/protocol/version.h"
 
+#include "base/enum_names.h"
+
 namespace penumbra::cql {
 
+ENUM_NAMES(ProtocolVersion, v3, v4, v5);
 std::string_view to_string(ProtocolVersion version) {
-    switch (version) {
-        case ProtocolVersion::v3:
-            return "v3";
-        case ProtocolVersion::v4:
-            return "v4";
-        case ProtocolVersion::v5:
-            return "v5";
-    }
-    return "version";
+    return enum_name(version, "version");
 }
 
 std::string_view to_string(Opcode opcode) {

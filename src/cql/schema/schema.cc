@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/enum_names.h"
 #include "cql/schema/index_columns.h"
 
 namespace penumbra::cql {
@@ -50,18 +51,9 @@ std::string index_target(std::string_view stored) {
     return target;
 }
 
+ENUM_NAMES(ColumnKind, partition_key, clustering, static_, regular);
 std::string_view to_string(ColumnKind kind) {
-    switch (kind) {
-        case ColumnKind::partition_key:
-            return "partition_key";
-        case ColumnKind::clustering:
-            return "clustering";
-        case ColumnKind::static_:
-            return "static";
-        case ColumnKind::regular:
-            return "regular";
-    }
-    return "unknown";
+    return enum_name(kind);
 }
 
 bool ColumnDef::operator==(const ColumnDef& other) const {

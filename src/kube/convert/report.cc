@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
+
 namespace penumbra::kube {
 
 namespace {
@@ -66,20 +68,9 @@ std::string cell(std::string_view text) {
 
 }  // namespace
 
+ENUM_NAMES(Verdict, decision, changed, dropped, added, mapped);
 std::string_view to_string(Verdict verdict) {
-    switch (verdict) {
-        case Verdict::decision:
-            return "decision";
-        case Verdict::changed:
-            return "changed";
-        case Verdict::dropped:
-            return "dropped";
-        case Verdict::added:
-            return "added";
-        case Verdict::mapped:
-            return "mapped";
-    }
-    return "unknown";
+    return enum_name(verdict);
 }
 
 void Report::add(ReportEntry entry) {

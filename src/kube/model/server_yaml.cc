@@ -9,8 +9,12 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/enum_names.h"
 
 namespace penumbra::kube {
+
+ENUM_NAMES(KeyFate, used, tuned, operated, ignored, rejected, unknown);
+ENUM_NAMES(Unit, none, ms, seconds, minutes, kib, mib, bytes, mib_per_second, megabits);
 
 namespace {
 
@@ -511,31 +515,11 @@ std::string_view take_word(std::string_view& line) {
     return word;
 }
 
-KeyFate fate_of(std::string_view word) {
-    if (word == "used") return KeyFate::used;
-    if (word == "tuned") return KeyFate::tuned;
-    if (word == "operated") return KeyFate::operated;
-    if (word == "ignored") return KeyFate::ignored;
-    if (word == "rejected") return KeyFate::rejected;
-    ASSERT(word == "unknown");
-    return KeyFate::unknown;
-}
-
-Unit unit_of(std::string_view word) {
-    static constexpr std::array<std::pair<std::string_view, Unit>, 9> units{{{"none", Unit::none},
-                                                                             {"ms", Unit::ms},
-                                                                             {"seconds", Unit::seconds},
-                                                                             {"minutes", Unit::minutes},
-                                                                             {"kib", Unit::kib},
-                                                                             {"mib", Unit::mib},
-                                                                             {"bytes", Unit::bytes},
-                                                                             {"mib_per_second", Unit::mib_per_second},
-                                                                             {"megabits", Unit::megabits}}};
-    for (const auto& [name, unit] : units) {
-        if (name == word) return unit;
-    }
-    ASSERT(false);
-    return Unit::none;
+template <class Enum>
+Enum enumerator_of(std::string_view word) {
+    const auto value = parse_enum<Enum>(word);
+    ASSERT(value.has_value());
+    return *value;
 }
 
 struct Keys {
@@ -554,11 +538,11 @@ struct Keys {
             key.until_311 = fate.ends_with('3');
             key.since_41 = fate.ends_with('+');
             if (key.until_311 || key.since_41) fate.remove_suffix(1);
-            key.fate = fate_of(fate);
+            key.fate = enumerator_of<KeyFate>(fate);
             key.name = take_word(line);
             const auto new_name = take_word(line);
             if (new_name != "-") key.new_name = new_name;
-            key.unit = unit_of(take_word(line));
+            key.unit = enumerator_of<Unit>(take_word(line));
             key.why = line;
             all.push_back(std::move(key));
         }

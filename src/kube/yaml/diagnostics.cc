@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
+
 namespace penumbra::kube {
 
 namespace {
@@ -47,16 +49,9 @@ std::string_view line_of(std::string_view source, int line) {
 
 }  // namespace
 
+ENUM_NAMES(Severity, error, warning, note);
 std::string_view to_string(Severity severity) {
-    switch (severity) {
-        case Severity::error:
-            return "error";
-        case Severity::warning:
-            return "warning";
-        case Severity::note:
-            return "note";
-    }
-    return "unknown";
+    return enum_name(severity);
 }
 
 void Diagnostics::add(Severity severity, Mark mark, std::string path, std::string message, std::string help) {

@@ -5,6 +5,7 @@
 
 #include <boost/smart_ptr/make_local_shared.hpp>
 
+#include "base/enum_names.h"
 #include "cql/language/rewrite.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
@@ -208,16 +209,9 @@ bool is_unfrozen_list(const cql::ColumnDef* column) {
     return column != nullptr && column->type->kind == cql::TypeKind::list && column->type->is_multi_cell();
 }
 
+ENUM_NAMES(Mirroring, exact, once, resync);
 std::string_view to_string(Mirroring mirroring) {
-    switch (mirroring) {
-        case Mirroring::exact:
-            return "exact";
-        case Mirroring::once:
-            return "once";
-        case Mirroring::resync:
-            return "resync";
-    }
-    return "unknown";
+    return enum_name(mirroring);
 }
 
 std::string_view protected_keyspace(const Statement& statement, std::string_view keyspace) {

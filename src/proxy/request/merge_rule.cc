@@ -1,5 +1,7 @@
 #include "proxy/request/merge_rule.h"
 
+#include "base/enum_names.h"
+
 namespace penumbra::proxy {
 
 namespace {
@@ -47,32 +49,10 @@ MergeStep after_failure(const MergeState& write) {
 
 }  // namespace
 
+ENUM_NAMES(MergeStep, wait, wait_for_grace, send_to_shadow, owe_write, owe_rows, owe_to_both, acknowledge,
+           tell_of_primary, tell_of_shadow, tell_of_journal, finish);
 std::string_view to_string(MergeStep step) {
-    switch (step) {
-        case MergeStep::wait:
-            return "wait";
-        case MergeStep::wait_for_grace:
-            return "wait_for_grace";
-        case MergeStep::send_to_shadow:
-            return "send_to_shadow";
-        case MergeStep::owe_write:
-            return "owe_write";
-        case MergeStep::owe_rows:
-            return "owe_rows";
-        case MergeStep::owe_to_both:
-            return "owe_to_both";
-        case MergeStep::acknowledge:
-            return "acknowledge";
-        case MergeStep::tell_of_primary:
-            return "tell_of_primary";
-        case MergeStep::tell_of_shadow:
-            return "tell_of_shadow";
-        case MergeStep::tell_of_journal:
-            return "tell_of_journal";
-        case MergeStep::finish:
-            return "finish";
-    }
-    return "?";
+    return enum_name(step, "?");
 }
 
 MergeStep next_step(const MergeState& write) {

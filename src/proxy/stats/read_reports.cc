@@ -3,26 +3,13 @@
 #include <algorithm>
 #include <numeric>
 
+#include "base/enum_names.h"
+
 namespace penumbra::proxy {
 
+ENUM_NAMES(ReadResult, equal, late, different, unlike, refused, unanswered, undecided);
 std::string_view to_string(ReadResult result) {
-    switch (result) {
-        case ReadResult::equal:
-            return "equal";
-        case ReadResult::late:
-            return "late";
-        case ReadResult::different:
-            return "different";
-        case ReadResult::unlike:
-            return "unlike";
-        case ReadResult::refused:
-            return "refused";
-        case ReadResult::unanswered:
-            return "unanswered";
-        case ReadResult::undecided:
-            return "undecided";
-    }
-    return "unknown";
+    return enum_name(result);
 }
 
 void Pauses::answered(SteadyTime asked, SteadyTime answered) {

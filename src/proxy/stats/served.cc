@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/enum_names.h"
+
 namespace penumbra::proxy {
 
 namespace {
@@ -18,16 +20,9 @@ constexpr std::array kCodes{
 
 }  // namespace
 
+ENUM_NAMES(Operation, read, write, other);
 std::string_view to_string(Operation operation) {
-    switch (operation) {
-        case Operation::read:
-            return "read";
-        case Operation::write:
-            return "write";
-        case Operation::other:
-            return "other";
-    }
-    return "other";
+    return enum_name(operation, "other");
 }
 
 void Served::OfShard::error(ErrorCode code) {

@@ -2,32 +2,16 @@
 
 #include <utility>
 
+#include "base/enum_names.h"
+
 namespace penumbra::sync {
 
+ENUM_NAMES(DifferenceKind, schema, missing, extra, value, absent, unexpected, write_time, expiry, refused, unread);
 std::string_view to_string(DifferenceKind kind) {
-    switch (kind) {
-        case DifferenceKind::schema:
-            return "schema";
-        case DifferenceKind::missing:
-            return "missing";
-        case DifferenceKind::extra:
-            return "extra";
-        case DifferenceKind::value:
-            return "value";
-        case DifferenceKind::absent:
-            return "absent";
-        case DifferenceKind::unexpected:
-            return "unexpected";
-        case DifferenceKind::write_time:
-            return "write_time";
-        case DifferenceKind::expiry:
-            return "expiry";
-        case DifferenceKind::refused:
-            return "refused";
-        case DifferenceKind::unread:
-            return "unread";
-    }
-    return "?";
+    return enum_name(kind, "?");
+}
+std::optional<DifferenceKind> parse_difference_kind(std::string_view text) {
+    return parse_enum<DifferenceKind>(text);
 }
 
 void Report::add(Report other) {

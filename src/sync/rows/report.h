@@ -27,6 +27,7 @@ enum class DifferenceKind : std::uint8_t {
 };
 inline constexpr std::size_t kDifferenceKindCount = static_cast<std::size_t>(DifferenceKind::unread) + 1;
 std::string_view to_string(DifferenceKind kind);
+std::optional<DifferenceKind> parse_difference_kind(std::string_view text);
 
 /// What the clusters sent, by routing::Side. It includes partition keys, which count as rows, and other tenants' rows.
 struct ReadCounts {
