@@ -6,6 +6,13 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/json.h"
+#include "base/enum_names.h"
+
+namespace penumbra::control {
+ENUM_NAMES(FleetStatus::Proxy::Role, leader, follower, lost);
+}  // namespace penumbra::control
+
 namespace penumbra::admin {
 
 namespace json = boost::json;
@@ -15,18 +22,6 @@ namespace {
 
 using ProxyRole = FleetStatus::Proxy::Role;
 using EtcdState = FleetStatus::Etcd::State;
-
-const char* role_name(ProxyRole role) {
-    switch (role) {
-        case ProxyRole::leader:
-            return "leader";
-        case ProxyRole::follower:
-            return "follower";
-        case ProxyRole::lost:
-            return "lost";
-    }
-    return "";
-}
 
 struct EtcdWords {
     const char* name = "";
@@ -46,10 +41,6 @@ EtcdWords words_for(EtcdState state) {
             return {"older", "etcd is older than the proxies' state", "run `penumbra state rebuild`"};
     }
     return {};
-}
-
-json::value text_or_null(const std::string& text) {
-    return text.empty() ? json::value() : json::value(text);
 }
 
 const FleetStatus::Proxy* leader_of(const FleetStatus& fleet) {
@@ -91,7 +82,7 @@ json::object proxy_json(const FleetStatus::Proxy& proxy) {
             {"admin", text_or_null(proxy.admin)},
             {"version", text_or_null(proxy.version)},
             {"datacenter", text_or_null(proxy.datacenter)},
-            {"role", role_name(proxy.role)},
+            {"role", enum_name(proxy.role)},
             {"self", proxy.is_self},
             {"clusters_down", std::move(down)}};
 }
@@ -111,7 +102,7 @@ json::object fleet_json(const FleetStatus& fleet) {
     json::object etcd{{"state", words_for(fleet.etcd.state).name},
                       {"address", text_or_null(fleet.etcd.address)},
                       {"error", text_or_null(fleet.etcd.error)},
-                      {"bytes", fleet.etcd.bytes ? json::value(*fleet.etcd.bytes) : json::value()}};
+                      {"bytes", json::value_from(fleet.etcd.bytes)}};
     const auto* leader = leader_of(fleet);
     return {{"term", fleet.term},
             {"leader", leader ? json::value(leader->address) : json::value()},

@@ -19,39 +19,27 @@ json::value optional_time(const std::optional<control::WallMicros>& at) {
     return json::value(control::to_iso(*at));
 }
 
-json::value optional_text(const std::string& text) {
-    if (text.empty()) return nullptr;
-    return json::value(as_json(text));
-}
-
-json::value optional_number(const std::optional<std::uint64_t>& number) {
-    if (!number) return nullptr;
-    return json::value(*number);
+json::value optional_phase(const std::optional<routing::Phase>& phase) {
+    if (!phase) return nullptr;
+    return json::value(routing::to_string(*phase));
 }
 
 double millis(Nanos duration) {
     return std::chrono::duration<double, std::milli>(duration).count();
 }
 
-json::array strings(const std::vector<std::string>& texts) {
-    json::array array;
-    for (const auto& text : texts) array.emplace_back(as_json(text));
-    return array;
-}
-
 json::array patterns(const std::vector<routing::TablePattern>& all, std::string_view when_empty) {
     json::array array;
-    for (const auto& pattern : all) array.emplace_back(as_json(pattern.text()));
-    if (array.empty() && !when_empty.empty()) array.emplace_back(as_json(when_empty));
+    for (const auto& pattern : all) array.emplace_back(pattern.text());
+    if (array.empty() && !when_empty.empty()) array.emplace_back(when_empty);
     return array;
 }
 
 json::array gates_json(const std::vector<control::GateResult>& gates) {
     json::array array;
     for (const auto& gate : gates) {
-        array.push_back(json::object{{"gate", as_json(control::to_string(gate.gate))},
-                                     {"passed", gate.passed},
-                                     {"detail", as_json(gate.detail)}});
+        array.push_back(
+            json::object{{"gate", control::to_string(gate.gate)}, {"passed", gate.passed}, {"detail", gate.detail}});
     }
     return array;
 }
@@ -60,7 +48,7 @@ json::object read_json(const sync::ReadCounts& read) {
     json::object out;
     for (const auto side : routing::kSides) {
         const auto at = static_cast<std::size_t>(side);
-        out[as_json(routing::to_string(side))] =
+        out[routing::to_string(side)] =
             json::object{{"rows", read.rows[at]}, {"bytes", read.bytes[at]}, {"link_bytes", read.link_bytes[at]}};
     }
     return out;
@@ -90,7 +78,7 @@ json::object differences_by_kind(const sync::Report& report) {
     json::object out;
     for (std::size_t kind = 0; kind < report.by_kind.size(); ++kind) {
         if (report.by_kind[kind] > 0)
-            out[as_json(sync::to_string(static_cast<sync::DifferenceKind>(kind)))] = report.by_kind[kind];
+            out[sync::to_string(static_cast<sync::DifferenceKind>(kind))] = report.by_kind[kind];
     }
     return out;
 }
@@ -101,6 +89,10 @@ json::string_view as_json(std::string_view text) {
     return {text.data(), text.size()};
 }
 
+json::value text_or_null(std::string_view text) {
+    return text.empty() ? json::value() : json::value(text);
+}
+
 double seconds_since(std::int64_t wall_micros, std::int64_t now) {
     return wall_micros == 0 ? 0.0 : std::max(0.0, static_cast<double>(now - wall_micros) / 1e6);
 }
@@ -108,73 +100,67 @@ double seconds_since(std::int64_t wall_micros, std::int64_t now) {
 json::object to_json(const control::Migration& migration, const journal::Owed& owed, std::int64_t now) {
     json::object out;
     out["name"] = migration.name;
-    out["tenants"] = strings(migration.scope.tenants);
+    out["tenants"] = json::value_from(migration.scope.tenants);
     out["rest"] = migration.scope.is_rest;
     if (!migration.follows.empty()) {
         auto& left_out = out["left_out_tenants"].emplace_array();
         for (const auto& other : migration.scope.except)
             left_out.insert(left_out.end(), other.tenants.begin(), other.tenants.end());
     }
-    out["purpose"] = as_json(control::to_string(migration.purpose));
+    out["purpose"] = control::to_string(migration.purpose);
     out["tables"] =
         json::object{{"allow", patterns(migration.scope.allow, "*.*")}, {"deny", patterns(migration.scope.deny, "")}};
-    out["phase"] = as_json(routing::to_string(migration.phase));
+    out["phase"] = routing::to_string(migration.phase);
     out["epoch"] = migration.epoch.value();
     out["created_at"] = control::to_iso(migration.created_at);
     out["shadow_since"] = optional_time(migration.shadow_since);
-    out["copy"] = json::object{{"state", as_json(control::to_string(migration.copy.state))},
+    out["copy"] = json::object{{"state", control::to_string(migration.copy.state)},
                                {"rows", migration.copy.rows},
                                {"finished_at", optional_time(migration.copy.finished_at)},
-                               {"outdated", optional_text(migration.copy.outdated)},
-                               {"error", optional_text(migration.copy.error)}};
-    out["verify"] = json::object{{"state", as_json(control::to_string(migration.verify.state))},
+                               {"outdated", text_or_null(migration.copy.outdated)},
+                               {"error", text_or_null(migration.copy.error)}};
+    out["verify"] = json::object{{"state", control::to_string(migration.verify.state)},
                                  {"rows", migration.verify.rows},
                                  {"differences", migration.verify.differences},
                                  {"finished_at", optional_time(migration.verify.finished_at)},
-                                 {"outdated", optional_text(migration.verify.outdated)},
-                                 {"error", optional_text(migration.verify.error)}};
+                                 {"outdated", text_or_null(migration.verify.outdated)},
+                                 {"error", text_or_null(migration.verify.error)}};
     out["owed"] = owed.entries;
     out["oldest_owed_seconds"] = seconds_since(owed.oldest_appended_at, now);
     out["set_aside"] = owed.set_aside;
     if (const auto& last = migration.last_switch) {
-        out["last_switch"] = json::object{{"from", as_json(routing::to_string(last->from))},
-                                          {"to", as_json(routing::to_string(last->to))},
+        out["last_switch"] = json::object{{"from", routing::to_string(last->from)},
+                                          {"to", routing::to_string(last->to)},
                                           {"wait_ms", millis(last->wait)},
                                           {"held_requests", last->held_requests},
                                           {"at", control::to_iso(last->at)}};
     } else {
         out["last_switch"] = nullptr;
     }
-    if (const auto next = routing::next(migration.phase)) {
-        out["next"] = as_json(routing::to_string(*next));
-    } else {
-        out["next"] = nullptr;
-    }
+    out["next"] = optional_phase(routing::next(migration.phase));
     return out;
 }
 
 json::object to_json(const control::Health& health, const control::Migration& migration) {
-    json::object out{{"served", health.is_served},
-                     {"sync", as_json(control::to_string(health.sync))},
-                     {"unknown_reason", optional_text(health.unknown_reason)},
-                     {"unknown_since", optional_time(health.unknown_since)},
-                     {"rpo_seconds", nullptr},
-                     {"at_risk", health.at_risk},
-                     {"exposed", health.exposed},
-                     {"at_risk_listed", health.at_risk_listed},
-                     {"client_errors", health.client_errors},
-                     {"failed_over_at", optional_time(migration.sync.failed_over_at)},
-                     {"severity", as_json(control::to_string(health.severity))},
-                     {"summary", health.summary},
-                     {"next_action", optional_text(health.next_action)},
-                     {"next_command", optional_text(health.next_command)}};
-    if (health.rpo_seconds) out["rpo_seconds"] = *health.rpo_seconds;
-    return out;
+    return {{"served", health.is_served},
+            {"sync", control::to_string(health.sync)},
+            {"unknown_reason", text_or_null(health.unknown_reason)},
+            {"unknown_since", optional_time(health.unknown_since)},
+            {"rpo_seconds", json::value_from(health.rpo_seconds)},
+            {"at_risk", health.at_risk},
+            {"exposed", health.exposed},
+            {"at_risk_listed", health.at_risk_listed},
+            {"client_errors", health.client_errors},
+            {"failed_over_at", optional_time(migration.sync.failed_over_at)},
+            {"severity", control::to_string(health.severity)},
+            {"summary", health.summary},
+            {"next_action", text_or_null(health.next_action)},
+            {"next_command", text_or_null(health.next_command)}};
 }
 
 json::value failure_of(const control::Migration& migration) {
     const auto failure = [](control::JobKind kind, const std::string& error) {
-        return json::object{{"kind", as_json(control::to_string(kind))}, {"error", optional_text(error)}};
+        return json::object{{"kind", control::to_string(kind)}, {"error", text_or_null(error)}};
     };
     if (migration.copy.state == control::CopyState::failed)
         return failure(control::JobKind::copy, migration.copy.error);
@@ -186,25 +172,17 @@ json::value failure_of(const control::Migration& migration) {
 json::object to_json(const control::JobView& job) {
     json::object out;
     out["id"] = job.record.id.value();
-    out["kind"] = as_json(control::to_string(job.record.kind));
+    out["kind"] = control::to_string(job.record.kind);
     out["migration"] = job.record.migration;
-    out["state"] = as_json(control::to_string(job.record.state));
+    out["state"] = control::to_string(job.record.state);
     json::object progress{{"done", job.progress.done},
                           {"total", job.progress.total},
                           {"rows", job.progress.rows},
                           {"rows_per_second", job.progress.rows_per_second}};
-    if (job.progress.seconds_left) {
-        progress["seconds_left"] = *job.progress.seconds_left;
-    } else {
-        progress["seconds_left"] = nullptr;
-    }
-    if (job.progress.waits.empty()) {
-        progress["waits"] = nullptr;
-    } else {
-        progress["waits"] = job.progress.waits;
-    }
-    progress["rows_expected"] = optional_number(job.progress.rows_expected);
-    progress["share"] = job.progress.share ? json::value(*job.progress.share) : json::value();
+    progress["seconds_left"] = json::value_from(job.progress.seconds_left);
+    progress["waits"] = text_or_null(job.progress.waits);
+    progress["rows_expected"] = json::value_from(job.progress.rows_expected);
+    progress["share"] = json::value_from(job.progress.share);
     progress["read"] = read_json(job.progress.read);
     progress["rows_read_per_second"] = job.progress.rows_read_per_second;
     progress["bytes_per_second"] = job.progress.bytes_per_second;
@@ -217,19 +195,19 @@ json::object to_json(const control::JobView& job) {
     out["finished_at"] = optional_time(job.record.finished_at);
     out["sample_percent"] = std::lround(100 * job.record.report.sample);
     out["repair"] = job.record.repair;
-    if (job.record.kind == control::JobKind::cleanup) out["kept_tables"] = strings(job.record.kept_tables);
+    if (job.record.kind == control::JobKind::cleanup) out["kept_tables"] = json::value_from(job.record.kept_tables);
     out["paused"] = job.pace.paused;
-    out["pace"] = json::object{{"rows_per_second", optional_number(job.pace.rows_per_second)},
-                               {"parallelism", optional_number(job.pace.parallelism)}};
+    out["pace"] = json::object{{"rows_per_second", json::value_from(job.pace.rows_per_second)},
+                               {"parallelism", json::value_from(job.pace.parallelism)}};
     json::array samples;
     for (const auto& sample : job.record.report.samples) {
-        samples.push_back(json::object{{"table", as_json(sample.table)},
-                                       {"key", as_json(sample.key)},
-                                       {"column", as_json(sample.column)},
-                                       {"kind", as_json(sync::to_string(sample.kind))},
+        samples.push_back(json::object{{"table", sample.table},
+                                       {"key", sample.key},
+                                       {"column", sample.column},
+                                       {"kind", sync::to_string(sample.kind)},
                                        {"newer_on_shadow", sample.is_newer_on_shadow},
-                                       {"source", as_json(sample.source)},
-                                       {"target", as_json(sample.target)}});
+                                       {"source", sample.source},
+                                       {"target", sample.target}});
     }
     out["result"] = json::object{{"rows", job.record.report.rows},
                                  {"differences", job.record.report.differences},
@@ -242,23 +220,18 @@ json::object to_json(const control::JobView& job) {
                                  {"saved_for_undo", job.record.report.saved_for_undo},
                                  {"future_cells", job.record.report.future_cells},
                                  {"samples", std::move(samples)}};
-    if (job.record.error.empty()) {
-        out["error"] = nullptr;
-    } else {
-        out["error"] = job.record.error;
-    }
+    out["error"] = text_or_null(job.record.error);
     return out;
 }
 
 json::object to_json(const control::ChangeReport& report) {
     json::object out;
     if (report.refusal) {
-        out["error"] =
-            json::object{{"code", as_json(to_string(report.refusal->code))}, {"message", report.refusal->what}};
+        out["error"] = json::object{{"code", to_string(report.refusal->code)}, {"message", report.refusal->what}};
     }
     out["name"] = report.migration;
-    out["from"] = as_json(routing::to_string(report.from));
-    out["to"] = as_json(routing::to_string(report.to));
+    out["from"] = routing::to_string(report.from);
+    out["to"] = routing::to_string(report.to);
     out["epoch"] = report.epoch.value();
     out["wait_ms"] = millis(report.wait);
     out["held_requests"] = report.held_requests;
@@ -275,10 +248,9 @@ json::object to_json(const control::ChangeReport& report) {
 json::array to_json(const std::vector<control::Remaining>& left) {
     json::array array;
     for (const auto& one : left) {
-        json::object object{{"table", nullptr}, {"migration", nullptr}, {"why", one.why}};
-        if (!one.table.empty()) object["table"] = one.table;
-        if (!one.migration.empty()) object["migration"] = one.migration;
-        if (!one.tenants.empty()) object["tenants"] = strings(one.tenants);
+        json::object object{
+            {"table", text_or_null(one.table)}, {"migration", text_or_null(one.migration)}, {"why", one.why}};
+        if (!one.tenants.empty()) object["tenants"] = json::value_from(one.tenants);
         array.push_back(std::move(object));
     }
     return array;
@@ -294,38 +266,26 @@ json::object to_json(const control::FinishReport& report) {
     return {{"can_go", report.can_go()},
             {"served_without_source", report.served_without_source},
             {"left", to_json(report.left)},
-            {"applications", json::object{{"contact_points", strings(report.target.local_nodes)},
-                                          {"local_datacenter", optional_text(report.target.local_datacenter)},
-                                          {"source_datacenter", optional_text(report.source.local_datacenter)}}},
-            {"next", as_json(next)}};
+            {"applications", json::object{{"contact_points", json::value_from(report.target.local_nodes)},
+                                          {"local_datacenter", text_or_null(report.target.local_datacenter)},
+                                          {"source_datacenter", text_or_null(report.source.local_datacenter)}}},
+            {"next", next}};
 }
 
 json::object to_json(const control::AuditEntry& entry) {
     json::object out;
     out["at"] = control::to_iso(entry.at);
-    out["migration"] = optional_text(entry.migration);
+    out["migration"] = text_or_null(entry.migration);
     out["command"] = entry.command;
-    const auto phase = [](const std::optional<routing::Phase>& one) -> json::value {
-        if (!one) return nullptr;
-        return json::value(as_json(routing::to_string(*one)));
-    };
-    out["from"] = phase(entry.from);
-    out["to"] = phase(entry.to);
+    out["from"] = optional_phase(entry.from);
+    out["to"] = optional_phase(entry.to);
     out["outcome"] = entry.outcome;
     out["error"] = entry.error;
     out["forced"] = entry.forced;
     out["reason"] = entry.reason;
-    out["by"] = optional_text(entry.by);
-    if (entry.epoch) {
-        out["epoch"] = *entry.epoch;
-    } else {
-        out["epoch"] = nullptr;
-    }
-    if (entry.wait) {
-        out["wait_ms"] = millis(*entry.wait);
-    } else {
-        out["wait_ms"] = nullptr;
-    }
+    out["by"] = text_or_null(entry.by);
+    out["epoch"] = json::value_from(entry.epoch);
+    out["wait_ms"] = entry.wait ? json::value(millis(*entry.wait)) : json::value();
     out["held_requests"] = entry.held_requests;
     out["gates"] = gates_json(entry.gates);
     return out;
@@ -334,9 +294,9 @@ json::object to_json(const control::AuditEntry& entry) {
 json::object to_json(const control::ClusterStatus& cluster) {
     json::array down;
     for (const auto& one : cluster.down) down.push_back(json::object{{"node", one.node}, {"why", one.why}});
-    return {{"name", as_json(cluster.name)},
-            {"release_version", as_json(cluster.release_version)},
-            {"scylla_version", optional_text(cluster.scylla_version)},
+    return {{"name", cluster.name},
+            {"release_version", cluster.release_version},
+            {"scylla_version", text_or_null(cluster.scylla_version)},
             {"down", std::move(down)},
             {"nodes", cluster.nodes},
             {"nodes_up", cluster.nodes_up}};
@@ -351,7 +311,7 @@ json::object to_json(const cluster::OtherClients& clients, const std::vector<std
                                          {"connections", count},
                                          {"expected", control::is_expected(client, expected)}});
     }
-    return {{"connected", std::move(connected)}, {"error", optional_text(clients.problem)}};
+    return {{"connected", std::move(connected)}, {"error", text_or_null(clients.problem)}};
 }
 
 json::object preview_json(json::object outcome, bool is_allowed, const std::string& summary) {
@@ -375,7 +335,7 @@ Result<Body> Body::parse(std::string_view text) {
     boost::system::error_code error;
     json::parse_options options;
     options.max_depth = 8;
-    auto value = json::parse(as_json(text), error, {}, options);
+    auto value = json::parse(text, error, {}, options);
     if (error) return fail(Errc::invalid_argument, "the body is not JSON: " + error.message());
     if (!value.is_object()) return fail(Errc::invalid_argument, "the body is not a JSON object");
     return Body(std::move(value.get_object()));
@@ -383,7 +343,7 @@ Result<Body> Body::parse(std::string_view text) {
 
 const json::value* Body::take(std::string_view name) {
     known_.emplace_back(name);
-    const auto* value = members_.if_contains(as_json(name));
+    const auto* value = members_.if_contains(name);
     return value && !value->is_null() ? value : nullptr;
 }
 

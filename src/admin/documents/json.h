@@ -41,6 +41,8 @@ boost::json::value failure_of(const control::Migration& migration);
 double seconds_since(std::int64_t wall_micros, std::int64_t now);
 
 boost::json::string_view as_json(std::string_view text);
+/// Null for an empty text.
+boost::json::value text_or_null(std::string_view text);
 
 /// The members of a request's body. Reading marks a member as known; finish() refuses what nobody read, with its name,
 /// so that a misspelt "dry_run" is an error and not a switch.

@@ -32,7 +32,7 @@ std::string lower(std::string_view text) {
 
 /// The text of a member; empty where it is none.
 std::string_view text_of(const json::value& one, std::string_view name) {
-    const auto* member = one.as_object().if_contains(as_json(name));
+    const auto* member = one.as_object().if_contains(name);
     if (!member || !member->is_string()) return {};
     return {member->get_string().data(), member->get_string().size()};
 }
@@ -82,7 +82,7 @@ json::object Listing::page(std::string_view name, json::array all) const {
     }
     json::object out{{"total", total}, {"next_offset", nullptr}};
     if (const auto end = offset_ + shown.size(); end < total && !shown.empty()) out["next_offset"] = end;
-    out[as_json(name)] = std::move(shown);
+    out[name] = std::move(shown);
     return out;
 }
 

@@ -14,9 +14,8 @@ Task<Result<http::Response>> Api::check() {
     AWAIT_VALUE(const auto findings, coordinator_.preflight());
     json::array checks;
     for (const auto& finding : findings) {
-        checks.push_back(json::object{{"check", as_json(finding.about)},
-                                      {"verdict", as_json(control::to_string(finding.verdict))},
-                                      {"detail", as_json(finding.detail)}});
+        checks.push_back(json::object{
+            {"check", finding.about}, {"verdict", control::to_string(finding.verdict)}, {"detail", finding.detail}});
     }
     const bool can_begin =
         std::ranges::find(findings, control::Verdict::problem, &control::Finding::verdict) == findings.end();

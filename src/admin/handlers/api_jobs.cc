@@ -40,8 +40,7 @@ boost::json::object cleanup_json(const control::CleanupPlan& plan) {
     for (const auto& table : plan.tables) {
         const auto name = table.keyspace + "." + table.name;
         if (table.why_kept.empty()) {
-            const auto rows = table.rows ? boost::json::value(*table.rows) : boost::json::value();
-            tables.push_back(boost::json::object{{"table", name}, {"rows", rows}});
+            tables.push_back(boost::json::object{{"table", name}, {"rows", boost::json::value_from(table.rows)}});
         } else {
             kept.push_back(boost::json::object{{"table", name}, {"why", table.why_kept}});
         }
@@ -51,7 +50,7 @@ boost::json::object cleanup_json(const control::CleanupPlan& plan) {
         views.push_back(boost::json::object{{"view", view.name}, {"shared", view.is_shared}});
     return {{"dry_run", true},
             {"migration", plan.migration},
-            {"cluster", as_json(routing::to_string(plan.cluster))},
+            {"cluster", routing::to_string(plan.cluster)},
             {"tables", std::move(tables)},
             {"kept", std::move(kept)},
             {"views", std::move(views)},

@@ -11,20 +11,17 @@ namespace json = boost::json;
 
 namespace {
 
-json::array as_array(const std::vector<std::string>& texts) {
-    json::array all;
-    for (const auto& text : texts) all.push_back(as_json(text));
-    return all;
-}
-
 json::object as_object(const schema::SchemaChangeRecord& record) {
     json::array changes;
     for (const auto& change : record.changes)
-        changes.push_back(json::object{{"what", as_json(change.what)}, {"why", as_json(change.why)}});
-    json::object one{{"at", control::to_iso(record.at)},   {"statement", as_json(record.statement)},
-                     {"cluster", as_json(record.cluster)}, {"outcome", as_json(schema::to_string(record.outcome))},
-                     {"sent", as_array(record.sent)},      {"changes", std::move(changes)}};
-    if (!record.error.empty()) one["error"] = as_json(record.error);
+        changes.push_back(json::object{{"what", change.what}, {"why", change.why}});
+    json::object one{{"at", control::to_iso(record.at)},
+                     {"statement", record.statement},
+                     {"cluster", record.cluster},
+                     {"outcome", schema::to_string(record.outcome)},
+                     {"sent", json::value_from(record.sent)},
+                     {"changes", std::move(changes)}};
+    if (!record.error.empty()) one["error"] = record.error;
     return one;
 }
 
@@ -57,11 +54,11 @@ http::Response Api::schema_changes() const {
 Task<Result<http::Response>> Api::schema_diff() {
     AWAIT_VALUE(const auto found, options_.schema_copy->diff());
     json::object out;
-    out["from"] = as_json(routing::to_string(found.from));
-    out["to"] = as_json(routing::to_string(routing::other(found.from)));
-    out["differences"] = as_array(found.problems);
-    out["surplus"] = as_array(found.surplus);
-    out["not_carried"] = as_array(found.not_carried);
+    out["from"] = routing::to_string(found.from);
+    out["to"] = routing::to_string(routing::other(found.from));
+    out["differences"] = json::value_from(found.problems);
+    out["surplus"] = json::value_from(found.surplus);
+    out["not_carried"] = json::value_from(found.not_carried);
     co_return http::json_response(out);
 }
 
@@ -83,12 +80,12 @@ Task<Result<http::Response>> Api::schema_copy(http::Request request) {
     json::array steps;
     for (const auto& step : report.steps) steps.push_back(as_object(step));
     json::object out;
-    out["from"] = as_json(routing::to_string(report.from));
-    out["to"] = as_json(routing::to_string(routing::other(report.from)));
+    out["from"] = routing::to_string(report.from);
+    out["to"] = routing::to_string(routing::other(report.from));
     out["dry_run"] = dry_run;
     out["steps"] = std::move(steps);
-    out["left"] = as_array(report.left);
-    out["not_carried"] = as_array(report.not_carried);
+    out["left"] = json::value_from(report.left);
+    out["not_carried"] = json::value_from(report.not_carried);
     out["nodes_agree"] = report.nodes_agree;
     co_return http::json_response(out);
 }

@@ -57,9 +57,9 @@ json::object to_json(const control::HealthMonitor& health, const control::Draft&
     out["job"] = nullptr;
     out["dry_run"] = dry_run;
     json::array moved, left;
-    for (const auto& table : draft.tables.moved) moved.emplace_back(as_json(table));
+    for (const auto& table : draft.tables.moved) moved.emplace_back(table);
     for (const auto& [table, why, is_named] : draft.tables.left)
-        left.push_back(json::object{{"table", as_json(table)}, {"why", as_json(why)}, {"named", is_named}});
+        left.push_back(json::object{{"table", table}, {"why", why}, {"named", is_named}});
     out["unmatched_tenants"] = unmatched_json(unmatched);
     out["moves"] = std::move(moved);
     out["leaves"] = std::move(left);

@@ -44,7 +44,7 @@ Result<control::FailoverOrder> parse_failover(const http::Request& request) {
 json::object failover_json(const control::Coordinator& coordinator, const control::FailoverOrder& order,
                            const control::FailoverReport& report) {
     const auto survivor = routing::to_string(order.to);
-    json::object out{{"to", as_json(survivor)},
+    json::object out{{"to", survivor},
                      {"dry_run", order.dry_run},
                      {"epoch", coordinator.epoch().value()},
                      {"took_ms", std::chrono::duration<double, std::milli>(report.took).count()}};
@@ -65,9 +65,9 @@ json::object failover_json(const control::Coordinator& coordinator, const contro
         const auto to = item.can_move() ? control::phase_after_failover(order.to) : item.before.phase;
         migrations.push_back(json::object{{"name", item.before.name},
                                           {"tenants", json::array(tenants.begin(), tenants.end())},
-                                          {"from", as_json(routing::to_string(item.before.phase))},
-                                          {"to", as_json(routing::to_string(to))},
-                                          {"verdict", as_json(control::to_string(item.verdict))},
+                                          {"from", routing::to_string(item.before.phase)},
+                                          {"to", routing::to_string(to)},
+                                          {"verdict", control::to_string(item.verdict)},
                                           {"pending", item.pending},
                                           {"at_risk", item.at_risk},
                                           {"moved", item.is_moved},
@@ -119,7 +119,7 @@ json::array at_risk_json(const control::Coordinator& coordinator, const std::vec
     for (const auto& write : writes)
         out.push_back(json::object{{"entry", write.id},
                                    {"migration", names[write.scope]},
-                                   {"cluster", as_json(routing::to_string(write.cluster))},
+                                   {"cluster", routing::to_string(write.cluster)},
                                    {"at", control::to_iso(write.written_at)},
                                    {"table", write.table},
                                    {"key", write.key},

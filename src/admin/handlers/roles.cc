@@ -34,12 +34,10 @@ Result<control::RoleCopy::Request> parse_role_request(const http::Request& reque
 boost::json::object roles_json(const control::RoleCopy::Request& request, const control::RoleReport& report) {
     boost::json::array steps;
     for (const auto& step : report.steps) {
-        steps.push_back(
-            boost::json::object{{"statement", step.statement},
-                                {"error", step.error.empty() ? boost::json::value() : boost::json::value(step.error)}});
+        steps.push_back(boost::json::object{{"statement", step.statement}, {"error", text_or_null(step.error)}});
     }
-    return {{"from", as_json(routing::to_string(routing::other(request.to)))},
-            {"to", as_json(routing::to_string(request.to))},
+    return {{"from", routing::to_string(routing::other(request.to))},
+            {"to", routing::to_string(request.to)},
             {"dry_run", request.dry_run},
             {"steps", std::move(steps)},
             {"manual", boost::json::array(report.manual.begin(), report.manual.end())},

@@ -71,10 +71,6 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
     return request;
 }
 
-boost::json::value text_or_null(const std::string& text) {
-    return text.empty() ? boost::json::value() : boost::json::value(text);
-}
-
 boost::json::object member_json(const control::WaveMember& member) {
     const bool has_failed = member.state == control::MemberState::failed;
     boost::json::object out{{"name", member.name},

@@ -10,15 +10,11 @@ namespace penumbra::admin {
 
 namespace {
 
-boost::json::value text_or_null(const std::string& text) {
-    return text.empty() ? boost::json::value() : boost::json::value(as_json(text));
-}
-
 boost::json::object discovered_json(const control::DiscoveredTenant& tenant) {
     boost::json::array owners;
     for (const auto& owner : tenant.owners) {
         owners.push_back(boost::json::object{{"migration", text_or_null(owner.migration)},
-                                             {"phase", as_json(routing::to_string(owner.phase))}});
+                                             {"phase", routing::to_string(owner.phase)}});
     }
     const auto whole = [](double estimate) { return static_cast<std::uint64_t>(std::llround(estimate)); };
     return {{"tenant", tenant.name},
@@ -29,7 +25,7 @@ boost::json::object discovered_json(const control::DiscoveredTenant& tenant) {
             {"lower_bound", tenant.size.is_lower_bound},
             {"requests_per_second", tenant.requests_per_second},
             {"migration", text_or_null(tenant.owners.front().migration)},
-            {"phase", as_json(routing::to_string(tenant.owners.front().phase))},
+            {"phase", routing::to_string(tenant.owners.front().phase)},
             {"owners", std::move(owners)},
             {"nearest", text_or_null(tenant.nearest)}};
 }

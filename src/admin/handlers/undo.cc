@@ -35,7 +35,7 @@ Result<control::RepairUndo::Selection> parse_undo_selection(Body& body) {
 boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_seconds) {
     boost::json::object out{{"entry", entry.id},
                             {"saved_at", control::to_iso(entry.saved_at)},
-                            {"cluster", as_json(routing::to_string(entry.cluster))},
+                            {"cluster", routing::to_string(entry.cluster)},
                             {"table", entry.keyspace + "." + entry.table},
                             {"value", entry.before_using + entry.after_using},
                             {"timestamp", nullptr},
