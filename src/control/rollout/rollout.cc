@@ -129,24 +129,25 @@ std::string encode_plan(const Rollout& rollout) {
         waves.push_back(boost::json::object{{"names", boost::json::array(wave.names.begin(), wave.names.end())},
                                             {"prepares", wave.prepares}});
     }
-    return boost::json::serialize(boost::json::object{{"id", rollout.id},
-                                                      {"by", rollout.by},
-                                                      {"created_at", rollout.created_at},
-                                                      {"selection", rollout.selection},
-                                                      {"goal", routing::to_string(spec.goal)},
-                                                      {"soak_ms", spec.soak.count()},
-                                                      {"timeout_ms", spec.timeout.count()},
-                                                      {"max_p99_ms", spec.max_p99.count()},
-                                                      {"allowed_errors", spec.allowed_errors},
-                                                      {"waits", spec.waits},
-                                                      {"repairs", spec.repairs},
-                                                      {"preloaded", spec.is_preloaded},
-                                                      {"allows_empty", spec.allows_empty},
-                                                      {"rows_per_second", or_null(spec.rows_per_second)},
-                                                      {"parallelism", or_null(spec.parallelism)},
-                                                      {"windows", std::move(windows)},
-                                                      {"there_before", rollout.plan.there_before},
-                                                      {"waves", std::move(waves)}});
+    return boost::json::serialize(
+        boost::json::object{{"id", rollout.id},
+                            {"by", rollout.by},
+                            {"created_at", rollout.created_at},
+                            {"selection", rollout.selection},
+                            {"goal", routing::to_string(spec.goal)},
+                            {"soak_ms", spec.soak.count()},
+                            {"timeout_ms", spec.timeout.count()},
+                            {"max_p99_ms", spec.max_p99.count()},
+                            {"allowed_errors", spec.allowed_errors},
+                            {"waits", spec.waits},
+                            {"repairs", spec.repairs},
+                            {"preloaded", spec.is_preloaded},
+                            {"allows_empty", spec.allows_empty},
+                            {"rows_per_second", boost::json::value_from(spec.rows_per_second)},
+                            {"parallelism", boost::json::value_from(spec.parallelism)},
+                            {"windows", std::move(windows)},
+                            {"there_before", rollout.plan.there_before},
+                            {"waves", std::move(waves)}});
 }
 
 std::string encode_progress(const Rollout& rollout) {

@@ -1,13 +1,22 @@
 #include "control/store/records.h"
 
 #include <algorithm>
-#include <array>
 #include <span>
 
+#include <boost/describe.hpp>
 #include <boost/json.hpp>
+#include <boost/mp11/algorithm.hpp>
 #include <fmt/format.h>
 
 #include "etcd/json_fields.h"
+
+namespace penumbra::sync {
+/// The counts of a report by their stored names: one list for both ways. Renaming one changes the stored format.
+BOOST_DESCRIBE_STRUCT(Report, (),
+                      (rows, cells, statements, differences, conflicts, newer_on_shadow, saved_for_undo, refused,
+                       repaired, moving, collections_without_times, lists_rewritten, counters_settled, expired, unread,
+                       unknown_fate, future_cells, retries))
+}  // namespace penumbra::sync
 
 namespace penumbra::control {
 
@@ -27,30 +36,6 @@ Result<json::value> parse(std::string_view text, std::string_view what) {
     if (error) return damaged(what);
     return value;
 }
-
-/// The counts of a report by their stored names: one list for both ways.
-struct Count {
-    std::string_view name;
-    std::uint64_t sync::Report::*field;
-};
-constexpr std::array kCounts{Count{"rows", &sync::Report::rows},
-                             Count{"cells", &sync::Report::cells},
-                             Count{"statements", &sync::Report::statements},
-                             Count{"differences", &sync::Report::differences},
-                             Count{"conflicts", &sync::Report::conflicts},
-                             Count{"newer_on_shadow", &sync::Report::newer_on_shadow},
-                             Count{"saved_for_undo", &sync::Report::saved_for_undo},
-                             Count{"refused", &sync::Report::refused},
-                             Count{"repaired", &sync::Report::repaired},
-                             Count{"moving", &sync::Report::moving},
-                             Count{"collections_without_times", &sync::Report::collections_without_times},
-                             Count{"lists_rewritten", &sync::Report::lists_rewritten},
-                             Count{"counters_settled", &sync::Report::counters_settled},
-                             Count{"expired", &sync::Report::expired},
-                             Count{"unread", &sync::Report::unread},
-                             Count{"unknown_fate", &sync::Report::unknown_fate},
-                             Count{"future_cells", &sync::Report::future_cells},
-                             Count{"retries", &sync::Report::retries}};
 
 /// Earlier releases stored none of these lists.
 void read_counts(const json::object& object, std::string_view key, std::span<std::uint64_t> counts) {
@@ -103,8 +88,7 @@ Result<std::vector<GateResult>> decode_gates(std::string_view text) {
 }
 
 std::string encode_report(const sync::Report& report) {
-    json::object object;
-    for (const auto& count : kCounts) object[count.name] = report.*count.field;
+    auto object = json::value_from(report).as_object();
     object["by_kind"] = json::value_from(report.by_kind);
     object["rows_read"] = json::value_from(report.read.rows);
     object["bytes_read"] = json::value_from(report.read.bytes);
@@ -129,13 +113,13 @@ Result<sync::Report> decode_report(std::string_view text) {
     const auto* object = value.if_object();
     if (!object) return damaged("a report");
     sync::Report report;
-    for (const auto& count : kCounts) {
+    boost::system::error_code error;
+    using Counts = boost::describe::describe_members<sync::Report, boost::describe::mod_public>;
+    boost::mp11::mp_for_each<Counts>([&](auto count) {
         const auto* number = object->if_contains(count.name);
-        if (!number) continue;
-        boost::system::error_code error;
-        report.*count.field = number->to_number<std::uint64_t>(error);
-        if (error) return damaged("a report");
-    }
+        if (number && !error) report.*count.pointer = number->template to_number<std::uint64_t>(error);
+    });
+    if (error) return damaged("a report");
     read_counts(*object, "by_kind", report.by_kind);
     read_counts(*object, "rows_read", report.read.rows);
     read_counts(*object, "bytes_read", report.read.bytes);

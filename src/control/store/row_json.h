@@ -38,9 +38,5 @@ inline std::optional<std::int64_t> optional_column(const boost::json::object& ro
     if (row.at(name).is_null()) return std::nullopt;
     return row.at(name).as_int64();
 }
-template <std::integral Number>
-boost::json::value or_null(const std::optional<Number>& number) {
-    return number ? boost::json::value(*number) : boost::json::value();
-}
 
 }  // namespace penumbra::control
