@@ -1,5 +1,6 @@
 #include "cli/cli.h"
 
+#include <algorithm>
 #include <exception>
 #include <ostream>
 
@@ -8,7 +9,7 @@
 #include "cli/args/command_line.h"
 #include "cli/args/completion.h"
 #include "cli/client/admin_client.h"
-#include "cli/commands/dispatch.h"
+#include "cli/commands/for_each.h"
 #include "cli/commands/verb_table.h"
 #include "cli/text/json_view.h"
 
@@ -68,7 +69,9 @@ Exit run_verb(std::span<const std::string> args, const Surroundings& around, std
         address.value().tls = std::move(tls).value();
     }
     Session session(std::move(command), std::move(address).value(), around, out, err);
-    return run_command(session);
+    if (const auto end = session.take_tenants_file()) return *end;
+    const auto& row = *std::ranges::find(verb_table(), session.command().verb, &VerbRow::verb);
+    return session.command().runs_for_each ? run_for_each(session, row) : row.run(session);
 }
 
 }  // namespace

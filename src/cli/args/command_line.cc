@@ -101,6 +101,23 @@ std::string whole_number(const std::string& text) {
     return fmt::format("'{}' is not a non-negative whole number", printable(text));
 }
 
+template <typename T>
+CLI::Option* add_into(CLI::App& app, const std::string& name, T& into) {
+    if constexpr (std::is_same_v<T, bool>) {
+        return app.add_flag(name, into);
+    } else if constexpr (std::is_same_v<T, std::optional<Nanos>>) {
+        return app.add_option_function<std::string>(name, [name, &into](const std::string& text) {
+            const auto parsed = config::parse_duration(text);
+            if (!parsed) throw CLI::ValidationError(name, printable(parsed.error().what));
+            into = parsed.value();
+        });
+    } else if constexpr (std::is_convertible_v<T, std::optional<std::uint64_t>>) {
+        return app.add_option(name, into)->check(whole_number);
+    } else {
+        return app.add_option(name, into)->allow_extra_args(false);
+    }
+}
+
 class Parser {
   public:
     Parser(std::span<const VerbRow> verbs, const Surroundings& around) : verbs_(verbs), around_(around) {
@@ -125,15 +142,14 @@ class Parser {
             return complain(wrong.what());
         }
         if (command_.to.empty() && command_.verb == Verb::switch_) return complain("--to PHASE is missing");
-        if (!tenants_file_.empty()) {
-            auto file = TenantsFile::read(tenants_file_);
+        if (!command_.tenants_path.empty()) {
+            auto file = TenantsFile::read(command_.tenants_path);
             if (!file) return complain("--tenants-file: " + file.error().what);
             command_.tenants_file = std::move(file).value();
         }
         if (const auto wrong = settle_selection(); !wrong.empty()) return complain(wrong);
-        if (dwell_) command_.dwell = *dwell_;
-        if (!password_file_.empty()) {
-            std::ifstream file(password_file_);
+        if (!command_.password_file.empty()) {
+            std::ifstream file(command_.password_file);
             if (!std::getline(file, command_.password)) return complain("--password-file: the file is empty or cannot "
                                                                         "be read");
             if (command_.password.ends_with('\r')) command_.password.pop_back();
@@ -163,7 +179,7 @@ class Parser {
             return complain("dropped writes never reach the cluster: --confirm NAME is missing");
         if (command_.verb == Verb::job_pace && !command_.rate && !command_.parallelism)
             return complain("give --rate ROWS, --parallelism N, or both");
-        if (command_.verb == Verb::completion) return Say{Exit::done, completion_script(shell_).value_or("")};
+        if (command_.verb == Verb::completion) return Say{Exit::done, completion_script(command_.shell).value_or("")};
         if (command_.verb == Verb::man) return Say{Exit::done, man_page(declared(), around_.version)};
         choose_admin();
         return std::move(command_);
@@ -233,25 +249,14 @@ class Parser {
     }
 
     void declare_selection(CLI::App& app, const VerbRow& row) {
-        if (row.takes == Takes::nothing) return;
-        if (row.takes == Takes::word) {
-            app.add_option(row.arguments, command_.name,
-                           row.verb == Verb::tenant_show        ? "The tenant"
-                           : row.verb == Verb::migration_create ? "The name of the new migration"
-                                                                : "The rollout's number")
-                ->required()
-                ->option_text(" ");
-            return;
-        }
+        if (row.takes == Takes::nothing || row.takes == Takes::word) return;
         app.add_option("NAME", command_.names,
                        "A migration, a tenant that one moves, or a pattern such as 'shop-*'; repeatable")
             ->option_text(" ");
-        if (row.verb != Verb::migration_edit) {
-            app.add_option("--tenants-file", tenants_file_, "The same as NAME for each tenant of a file")
-                ->option_text("FILE");
-        }
-        app.add_flag("--all", command_.all, takes_entries(row.verb) ? "All entries" : "All migrations");
-        app.add_flag("--verbose", command_.verbose, "With several migrations, print the details of each");
+        if (row.verb != Verb::migration_edit)
+            add(app, {"--tenants-file FILE", &Command::tenants_path, "The same as NAME for each tenant of a file"});
+        add(app, {"--all", &Command::all, takes_entries(row.verb) ? "All entries" : "All migrations"});
+        add(app, {"--verbose", &Command::verbose, "With several migrations, print the details of each"});
     }
 
     static std::vector<DeclaredOption> options_of(const CLI::App& app) {
@@ -280,15 +285,6 @@ class Parser {
     static bool changes_nothing(const Command& edit) {
         return edit.tenants.empty() && edit.add_tenants.empty() && edit.remove_tenants.empty() && edit.tables.empty() &&
                edit.excluded_tables.empty() && !edit.tenants_file && edit.purpose.empty();
-    }
-    /// The other verbs that change something declare --dry-run with a help text of their own.
-    static bool has_plain_dry_run(Verb verb) {
-        constexpr std::array kVerbs{Verb::migration_delete, Verb::run,           Verb::rehearse,        Verb::copy,
-                                    Verb::verify,           Verb::job_pause,     Verb::job_resume,      Verb::job_stop,
-                                    Verb::job_pace,         Verb::undo_restore,  Verb::undo_drop,       Verb::at_risk_drop,
-                                    Verb::set_aside_retry,  Verb::set_aside_drop, Verb::set_aside_resync};
-        return std::ranges::find(kVerbs, verb) != kVerbs.end() || verb == Verb::rollout_pause ||
-               verb == Verb::rollout_resume || verb == Verb::rollout_cancel;
     }
     static const char* group_summary(std::string_view group) {
         if (group == "migration") return "Create, edit, delete, list and show migrations";
@@ -348,290 +344,31 @@ class Parser {
             }
             at = known;
         }
-        auto* verb = at->add_subcommand(std::string(words.substr(space == std::string_view::npos ? 0 : space + 1)),
-                                        help.summary);
+        const auto action = words.substr(space == std::string_view::npos ? 0 : space + 1);
+        auto* verb = at->add_subcommand(std::string(action), help.summary);
         verb->footer(help.more);
-        verb->parse_complete_callback([this, &help] {
+        verb->parse_complete_callback([this, &help, action] {
             command_.verb = help.verb;
+            command_.action = action;
             takes_ = help.takes;
         });
         declare_selection(*verb, help);
-        declare_own(*verb, help.verb);
-        if (has_plain_dry_run(help.verb))
-            verb->add_flag("--dry-run", command_.dry_run, "Show what would happen and change nothing");
+        for (const auto& option : help.options) add(*verb, option);
         std::vector<std::string> formats{"table", "json"};
         if (help.verb == Verb::check) formats.emplace_back("html");
         declare_common(*verb, formats);
     }
 
-    void declare_own(CLI::App& app, Verb verb) {
-        switch (verb) {
-            case Verb::status:
-            case Verb::top:
-            case Verb::check:
-            case Verb::migration_list:
-            case Verb::migration_show:
-            case Verb::migration_delete:
-            case Verb::tenant_list:
-            case Verb::tenant_show:
-            case Verb::audit:
-            case Verb::jobs:
-            case Verb::job_watch:
-            case Verb::job_pause:
-            case Verb::job_resume:
-            case Verb::job_stop:
-            case Verb::schema_report:
-            case Verb::schema_diff:
-            case Verb::journal_status:
-            case Verb::finish:
-            case Verb::fleet:
-            case Verb::set_aside_list:
-            case Verb::undo_list:
-            case Verb::undo_export:
-            case Verb::set_aside_export:
-            case Verb::at_risk_list:
-            case Verb::at_risk_drop:
-            case Verb::rollout_list:
-            case Verb::rollout_show:
-            case Verb::rollout_pause:
-            case Verb::rollout_resume:
-            case Verb::rollout_cancel:
-            case Verb::man:
-                return;
-            case Verb::failover:
-                add_failover(app);
-                return;
-            case Verb::tenant_discover:
-                app.add_flag("--all-keys", command_.all_keys, "List more than a million partition keys of a table");
-                add_duration(app, "--timeout", command_.timeout, "Print partial results after this time, such as 1m");
-                return;
-            case Verb::cleanup:
-                app.add_flag("--dry-run", command_.dry_run, "Show the cluster, tables and rows, and delete nothing");
-                app.add_option("--confirm", command_.confirm,
-                               "The migration's name, or the number of several, in place of the prompt")
-                    ->option_text("NAME");
-                app.add_flag("--delete-counters", command_.delete_counters,
-                             "Also delete counters that cannot be used again afterwards");
-                app.add_flag("--force", command_.force, "Delete in spite of what the dry run objects; requires --reason");
-                app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
-                app.add_flag("--detach", command_.detach, "Start the job and return at once");
-                add_pace(app);
-                return;
-            case Verb::cluster_adopt:
-                app.add_flag("--force", command_.force,
-                             "Adopt it although it is a migration's primary; requires --reason");
-                [[fallthrough]];
-            case Verb::cluster_retire:
-                app.add_option("SIDE", command_.cluster, "source or target")
-                    ->required()
-                    ->option_text(" ")
-                    ->check(CLI::IsMember({"source", "target"}));
-                app.add_flag("--dry-run", command_.dry_run, "Show the affected migrations and change nothing");
-                app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
-                return;
-            case Verb::undo_restore:
-            case Verb::undo_drop:
-                app.add_option("--entry", command_.entries, "One entry; repeatable")
-                    ->option_text("ID")
-                    ->allow_extra_args(false);
-                return;
-            case Verb::debug_bundle:
-                app.add_option("FILE", command_.file, "The archive to write, such as penumbra.tar.gz")
-                    ->required()
-                    ->option_text(" ");
-                app.add_option("--log", command_.log, "The server's log, if it is a file; its end is included")
-                    ->option_text("FILE");
-                return;
-            case Verb::completion:
-                app.add_option("SHELL", shell_, "bash, zsh or fish")
-                    ->required()
-                    ->option_text(" ")
-                    ->check(CLI::IsMember({"bash", "zsh", "fish"}));
-                return;
-            case Verb::schema_copy:
-                app.add_flag("--dry-run", command_.dry_run, "Show the statements and change nothing");
-                return;
-            case Verb::roles_copy:
-                app.add_flag("--dry-run", command_.dry_run, "Show the statements and change nothing");
-                app.add_flag("--overwrite-passwords", command_.overwrite_passwords,
-                             "Also copy the password hashes of roles that exist there");
-                [[fallthrough]];
-            case Verb::roles_diff:
-                app.add_option("--to", command_.cluster, "The cluster that should get the roles (default: target)")
-                    ->option_text("SIDE")
-                    ->check(CLI::IsMember({"source", "target"}));
-                return;
-            case Verb::set_aside_drop:
-                app.add_option("--confirm", command_.confirm,
-                               "The migration's name, or the number of several, as confirmation")
-                    ->option_text("NAME");
-                [[fallthrough]];
-            case Verb::set_aside_retry:
-            case Verb::set_aside_resync:
-                app.add_option("--entry", command_.entries, "One entry; repeatable (default: all)")
-                    ->option_text("ID")
-                    ->allow_extra_args(false);
-                app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
-                return;
-            case Verb::migration_edit:
-                add_texts(app, "--add-tenant", command_.add_tenants, "T", "Add a tenant; repeatable");
-                add_texts(app, "--remove-tenant", command_.remove_tenants, "T", "Remove a tenant; repeatable");
-                [[fallthrough]];
-            case Verb::migration_create: {
-                const bool fresh = verb == Verb::migration_create;
-                add_texts(app, "--tenant", command_.tenants, "T",
-                          fresh ? "A tenant that moves; repeatable (default: all)"
-                                : "Move these tenants instead; repeatable");
-                app.add_option("--tenants-file", tenants_file_, "The same as --tenant for each tenant of a file")
-                    ->option_text("FILE");
-                add_texts(app, "--table", command_.tables, "PATTERN",
-                          fresh ? "Tables that move, as keyspace.table with * for any; repeatable (default: *.*)"
-                                : "Move these tables instead; repeatable");
-                add_texts(app, "--exclude-table", command_.excluded_tables, "PATTERN",
-                          fresh ? "Tables to exclude, even if --table matches them; repeatable"
-                                : "Exclude these tables instead; repeatable");
-                app.add_flag("--dry-run", command_.dry_run, "Show which tables would move, and change nothing");
-                add_purpose(app);
-                if (!fresh) return;
-                app.add_flag("--rest", command_.rest, "Move everything outside other migrations, including future "
-                                                      "tenants");
-                app.add_flag("--after-cleanup", command_.after_cleanup,
-                             "Another Penumbra has cleaned these tenants up on the target");
-                return;
-            }
-            case Verb::verify:
-                add_repair(app);
-                add_extent(app);
-                [[fallthrough]];
-            case Verb::copy:
-                app.add_flag("--detach", command_.detach, "Start the job and return at once");
-                [[fallthrough]];
-            case Verb::job_pace:
-                add_pace(app);
-                return;
-            case Verb::run:
-                app.add_option("--until", command_.to,
-                               "The phase to end in (default: target_primary; with --purpose standby, shadow_sync)")
-                    ->option_text("PHASE")
-                    ->check(CLI::IsMember({"shadow_async", "shadow_sync", "target_primary"}));
-                app.add_flag("--create", command_.create,
-                             "Create a migration for each tenant that has none; with --all, one for all the rest");
-                app.add_flag("--prepare", command_.prepare, "First run `schema copy` and `roles copy`");
-                add_purpose(app);
-                app.add_flag("--preloaded", command_.preloaded,
-                             "The target was loaded another way: verify and repair in place of the copy");
-                app.add_flag("--allow-empty", command_.allow_empty, "Succeed even if no tenant matches a row");
-                app.add_option("--wave", command_.wave, "Migrations per wave (default: 5)")
-                    ->option_text("N")
-                    ->check(whole_number)
-                    ->check(CLI::Range(1, 50));
-                add_duration(app, "--soak", command_.soak,
-                             "Watch each wave for this time, such as 1h, before the next one begins");
-                app.add_option("--allow-errors", command_.allowed_errors,
-                               "Client errors that a wave may have during its soak before it is reversed (default: 0)")
-                    ->option_text("N")
-                    ->check(whole_number);
-                add_duration(app, "--max-p99", command_.max_p99,
-                             "Reverse a wave whose p99 during its soak is higher, such as 50ms");
-                app.add_option("--copy-batch", command_.copy_batch,
-                               "Copy and verify this many migrations together before their waves switch")
-                    ->option_text("N")
-                    ->check(whole_number)
-                    ->check(CLI::Range(1, 1000));
-                add_texts(app, "--window", command_.windows, "HH:MM-HH:MM",
-                          "Switch to target_primary only at this time of day, in UTC; repeatable");
-                app.add_flag("--detach", command_.detach, "Start the rollout and do not follow it");
-                app.add_flag("--wait", command_.wait,
-                             "Wait at a closed gate until it opens, unless users would gain rights");
-                add_duration(app, "--timeout", command_.timeout,
-                             "Return a migration to its former phase if it is not done after this time, such as 30m");
-                add_repair(app);
-                add_pace(app);
-                return;
-            case Verb::rehearse:
-                app.add_option("--cql", command_.cql, "Where applications connect (default: the proxy's `listen`)")
-                    ->option_text("HOST:PORT");
-                app.add_option("--user", command_.user, "A user who may create a keyspace, if the cluster requires a "
-                                                        "login")
-                    ->option_text("NAME");
-                app.add_option("--password-file", password_file_, "A file with the user's password")
-                    ->option_text("FILE");
-                app.add_option("--cql-ca", command_.cql_ca,
-                               "Use TLS, and verify the proxy's certificate with these CAs")
-                    ->option_text("FILE");
-                app.add_option("--rate", command_.rate, "Requests per second (default: 500)")
-                    ->option_text("N")
-                    ->check(whole_number)
-                    ->check(CLI::Range(1, 100000));
-                add_duration(app, "--dwell", dwell_,
-                             "Time under load before and after the phases change (default: 2s)");
-                add_duration(app, "--max-wait", command_.max_wait, "Exit status 1 if a request waits longer");
-                app.add_flag("--clean", command_.clean, "Only remove what a killed rehearsal left");
-                return;
-            case Verb::switch_:
-                app.add_option("--to", command_.to, "The phase to go to")
-                    ->option_text("PHASE")
-                    ->check(
-                        CLI::IsMember({"source_only", "shadow_async", "shadow_sync", "target_primary", "target_only"}));
-                [[fallthrough]];
-            case Verb::reverse:
-            case Verb::complete:
-            case Verb::cancel:
-                app.add_flag("--dry-run", command_.dry_run,
-                             "Show the gates and change nothing; exit status 1 when it would be refused");
-                app.add_flag("--force", command_.force, "Override closed gates; requires --reason");
-                app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
-                return;
-        }
-    }
-
-    static void add_texts(CLI::App& app, const char* flag, std::vector<std::string>& into, const char* what,
-                          const char* help) {
-        app.add_option(flag, into, help)->option_text(what)->allow_extra_args(false);
-    }
-    static void add_duration(CLI::App& app, const char* flag, std::optional<Nanos>& into, const char* help) {
-        const auto take = [flag, &into](const std::string& text) {
-            const auto parsed = config::parse_duration(text);
-            if (!parsed) throw CLI::ValidationError(flag, printable(parsed.error().what));
-            into = parsed.value();
-        };
-        app.add_option_function<std::string>(flag, take, help)->option_text("DURATION");
-    }
-    void add_failover(CLI::App& app) {
-        app.add_option("--to", command_.cluster, "The surviving cluster")
-            ->option_text("target|source")
-            ->check(CLI::IsMember({"target", "source"}));
-        app.add_flag("--dry-run", command_.dry_run, "Show the verdicts and change nothing");
-        app.add_option("--reason", command_.reason, "The reason, for the audit log")->option_text("TEXT");
-    }
-    void add_purpose(CLI::App& app) {
-        app.add_option("--purpose", command_.purpose, "A move leaves the source; a standby keeps both clusters in step")
-            ->option_text("move|standby")
-            ->check(CLI::IsMember({"move", "standby"}));
-    }
-    void add_repair(CLI::App& app) {
-        app.add_flag("--repair", command_.repair, "Make the shadow equal to the primary where they differ");
-        app.add_flag("--discard-newer", command_.discard_newer,
-                     "Repair, and also remove values that are newer on the shadow");
-    }
-    void add_extent(CLI::App& app) {
-        app.add_option("--sample", command_.sample_percent, "Compare a random share of the partitions; opens no gate")
-            ->option_text("PERCENT")
-            ->check(whole_number)
-            ->check(CLI::Range(1, 100));
-        app.add_flag("--restart", command_.restart, "Start over instead of resuming an interrupted verify");
-        app.add_option("--report", command_.report_file, "Write the result as JSON, and as an HTML page beside it")
-            ->option_text("FILE");
-    }
-    void add_pace(CLI::App& app) {
-        app.add_option("--rate", command_.rate, "Maximum rows read per second; 0: no limit (default: the server's)")
-            ->option_text("ROWS")
-            ->check(whole_number);
-        app.add_option("--parallelism", command_.parallelism,
-                       "Maximum concurrent token ranges, up to 64; 0: automatic (default: the server's)")
-            ->option_text("N")
-            ->check(whole_number)
-            ->check(CLI::Range(0, 64));
+    void add(CLI::App& app, const Option& option) {
+        const auto space = option.usage.find(' ');
+        const std::string name(option.usage.substr(0, space));
+        auto* added = std::visit([&](auto member) { return add_into(app, name, command_.*member); }, option.member);
+        added->description(option.help);
+        if (space != std::string_view::npos) added->option_text(std::string(option.usage.substr(space + 1)));
+        if (!name.starts_with('-')) added->required()->option_text(" ");
+        if (const auto* choices = std::get_if<Option::OneOf>(&option.allowed)) added->check(CLI::IsMember(*choices));
+        if (const auto* range = std::get_if<Option::Range>(&option.allowed))
+            added->check(CLI::Range(range->least, range->most));
     }
 
     Say help() const {
@@ -683,10 +420,6 @@ class Parser {
     const Surroundings& around_;
     Command command_;
     Takes takes_ = Takes::nothing;
-    std::string tenants_file_;
-    std::string shell_;
-    std::string password_file_;
-    std::optional<Nanos> dwell_;
     CLI::App app_{"", "penumbra"};
     std::map<std::string, CLI::App*> groups_;  ///< "migration", "tenant", "schema", ...; owned by app_
 };

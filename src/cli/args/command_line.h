@@ -82,10 +82,13 @@ enum class AdminFrom : std::uint8_t { flag, variable, standard };
 /// A command line as understood: the verb and what goes with it; what a verb has no use for is empty.
 struct Command {
     Verb verb = Verb::status;
+    std::string_view action;  ///< the verb's last word, such as "pause"; the admin API has the same word
     std::string name;  ///< a migration, a tenant or a rollout; empty for the whole server, or if `names` select
     std::string file;  ///< of debug_bundle
     std::string log;   ///< of debug_bundle: a file
+    std::string shell;
     std::vector<std::string> tenants;
+    std::string tenants_path;
     std::optional<TenantsFile> tenants_file;  ///< the Session adds its tenants to `tenants` or `names`
     std::vector<std::string> add_tenants;
     std::vector<std::string> remove_tenants;
@@ -96,12 +99,12 @@ struct Command {
     std::string cluster;  ///< "source" or "target": the survivor of a failover, or the cluster to adopt or retire
     /// Of verbs that take many: names, tenants and patterns. `name` is set where it is about one alone.
     std::vector<std::string> names;
-    std::size_t wave = 0;  ///< 0: not said
+    std::uint64_t wave = 0;  ///< 0: not said
     std::optional<Nanos> soak;
     std::optional<Nanos> timeout;
     std::uint64_t allowed_errors = 0;
     std::optional<Nanos> max_p99;
-    std::size_t copy_batch = 0;
+    std::uint64_t copy_batch = 0;
     std::vector<std::string> windows;
     bool wait = false;
     bool create = false;
@@ -113,8 +116,8 @@ struct Command {
     bool all_keys = false;
     bool delete_counters = false;
     // Of rehearse.
-    std::string cql, user, password, cql_ca;
-    Nanos dwell = Seconds(2);  ///< under load, before and after the phases change
+    std::string cql, user, password_file, password, cql_ca;
+    std::optional<Nanos> dwell;  ///< under load, before and after the phases change
     std::optional<Nanos> max_wait;
     bool clean = false;
     bool dry_run = false;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "cli/args/command_line.h"
 
@@ -21,16 +22,36 @@ enum class Takes : std::uint8_t {
     selection,       ///< migrations, which the verb handles together
 };
 
+/// An option or a required argument. The type of its member decides how the value is parsed.
+struct Option {
+    using OneOf = std::vector<std::string>;
+    struct Range {
+        int least, most;
+    };
+    template <typename... T>
+    using MemberOf = std::variant<T Command::*...>;
+
+    std::string_view usage;  ///< "--force", "--rate ROWS", or "SIDE" for an argument
+    MemberOf<bool, std::string, std::uint64_t, std::optional<std::uint64_t>, std::optional<Nanos>,
+             std::vector<std::string>, std::vector<std::uint64_t>>
+        member;
+    const char* help;
+    std::variant<std::monostate, OneOf, Range> allowed{};
+};
+
+using Handler = std::function<Exit(Session&)>;
+
 /// One verb. The parser, `--help`, completion and the man page come from these rows.
 struct VerbRow {
     Verb verb;
     Topic topic;
     Takes takes;
-    Exit (*run)(Session&);  ///< null if the parser itself answers
-    const char* words;      ///< as typed
+    Handler run;        ///< null if the parser itself answers
+    const char* words;  ///< as typed
     const char* arguments;
     const char* summary;
     const char* more;  ///< what to know before using it, and examples
+    std::vector<Option> options{};
 };
 
 }  // namespace penumbra::cli

@@ -79,5 +79,8 @@ class AdminClient {
 
 /// `text` as one segment of a path.
 std::string path_segment(std::string_view text);
+inline std::string migration_path(std::string_view name) {
+    return "/v1/migrations/" + path_segment(name);
+}
 
 }  // namespace penumbra::cli

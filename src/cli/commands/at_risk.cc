@@ -1,10 +1,9 @@
-#include "cli/commands/at_risk.h"
-
 #include <ostream>
 
 #include <fmt/format.h>
 
 #include "cli/commands/dry_run.h"
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -16,17 +15,11 @@ namespace {
 
 Exit drop_at_risk(Session& session) {
     const auto& command = session.command();
-    auto& out = session.out();
     const Request request{Method::post, "/v1/at-risk/drop",
                           command.all ? json::object{{"all", true}} : json::object{{"migration", command.name}}};
     if (command.dry_run) return preview(session, request);
-    const auto reply = session.ask(request);
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    if (command.format == Format::json) {
-        out << std::get<Reply>(reply).trimmed() << '\n';
-    } else {
-        out << counted(count(std::get<Reply>(reply).document, "done"), "write") << " dropped from the at-risk list\n";
-    }
+    REPLY_OR_EXIT(const auto reply, session.ask(request));
+    session.print(reply, counted(count(reply.document, "done"), "write") + " dropped from the at-risk list\n");
     return Exit::done;
 }
 
@@ -50,10 +43,10 @@ Exit run_at_risk(Session& session) {
     std::uint64_t listed = 0;
     std::uint64_t after = 0;
     for (bool more = true; more;) {
-        const auto reply = session.ask({Method::get, fmt::format("/v1/at-risk?after={}{}", after, filter)});
-        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        REPLY_OR_EXIT(const auto reply,
+                      session.ask({Method::get, fmt::format("/v1/at-risk?after={}{}", after, filter)}));
         const auto before = after;
-        for (const auto& entry : list(std::get<Reply>(reply).document, "at_risk")) {
+        for (const auto& entry : list(reply.document, "at_risk")) {
             after = count(entry, "entry");
             ++listed;
             if (command.format == Format::json) {

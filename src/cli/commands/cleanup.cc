@@ -1,10 +1,9 @@
-#include "cli/commands/cleanup.h"
-
 #include <istream>
 #include <ostream>
 
 #include <fmt/format.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/commands/job_follower.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -38,16 +37,13 @@ std::string render_cleanup_plan(const Command& command, const boost::json::value
 Exit run_cleanup(Session& session) {
     const auto& command = session.command();
     const auto& around = session.around();
-    const auto migration = fmt::format("/v1/migrations/{}", path_segment(command.name));
-    Request request{Method::post, migration + "/cleanup", pace_of(command)};
+    Request request{Method::post, migration_path(command.name) + "/cleanup", pace_of(command)};
     if (command.delete_counters) request.body["delete_counters"] = true;
     if (command.force) request.body["force"] = true;
     if (!command.reason.empty()) request.body["reason"] = command.reason;
     auto looking = request;
     looking.body["dry_run"] = true;
-    const auto planned = session.ask(looking);
-    if (const auto* end = std::get_if<Exit>(&planned)) return *end;
-    const auto& plan = std::get<Reply>(planned);
+    REPLY_OR_EXIT(const auto plan, session.ask(looking));
     if (command.dry_run) {
         session.print(plan,
                       render_cleanup_plan(command, plan.document) + (command.is_brief ? "" : "Nothing was changed.\n"));

@@ -1,5 +1,3 @@
-#include "cli/commands/cluster.h"
-
 #include <algorithm>
 #include <istream>
 #include <optional>
@@ -7,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -15,10 +14,9 @@ namespace penumbra::cli {
 namespace {
 
 Request cluster_request(const Command& command) {
-    Request request{
-        Method::post,
-        fmt::format("/v1/clusters/{}/{}", command.cluster, command.verb == Verb::cluster_adopt ? "adopt" : "retire"),
-        {{"dry_run", command.dry_run}}};
+    Request request{Method::post,
+                    fmt::format("/v1/clusters/{}/{}", command.cluster, command.action),
+                    {{"dry_run", command.dry_run}}};
     if (command.force) request.body["force"] = true;
     if (!command.reason.empty()) request.body["reason"] = command.reason;
     return request;
@@ -43,9 +41,8 @@ std::optional<Exit> confirm_cluster(Session& session, std::istream& in, std::ost
     const auto& command = session.command();
     auto request = cluster_request(command);
     request.body["dry_run"] = true;
-    const auto reply = session.ask(request);
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    err << cluster_report(command, std::get<Reply>(reply).document)
+    REPLY_OR_EXIT(const auto reply, session.ask(request));
+    err << cluster_report(command, reply.document)
         << (command.verb == Verb::cluster_adopt
                 ? "Penumbra writes the schema and the rows to this cluster."
                 : "Penumbra stops writing to this cluster and drops its pending writes.")
@@ -61,21 +58,15 @@ std::optional<Exit> confirm_cluster(Session& session, std::istream& in, std::ost
 
 Exit run_cluster(Session& session) {
     const auto& command = session.command();
-    auto& out = session.out();
     const auto& around = session.around();
     auto& err = session.err();
     if (!command.dry_run && around.terminal.input_is_terminal && around.input) {
         if (const auto end = confirm_cluster(session, *around.input, err)) return *end;
     }
-    const auto reply = session.ask(cluster_request(command));
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    if (command.format == Format::json) {
-        out << std::get<Reply>(reply).trimmed() << '\n';
-    } else {
-        out << cluster_report(command, std::get<Reply>(reply).document)
-            << (command.dry_run ? "Nothing was changed. Next: the same command without --dry-run\n"
-                                : "Next: penumbra status\n");
-    }
+    REPLY_OR_EXIT(const auto reply, session.ask(cluster_request(command)));
+    const auto* next =
+        command.dry_run ? "Nothing was changed. Next: the same command without --dry-run\n" : "Next: penumbra status\n";
+    session.print(reply, cluster_report(command, reply.document) + next);
     return Exit::done;
 }
 

@@ -1,5 +1,3 @@
-#include "cli/commands/debug_bundle.h"
-
 #include <cerrno>
 #include <ctime>
 #include <fstream>
@@ -10,6 +8,7 @@
 
 #include "cli/commands/archive.h"
 #include "cli/commands/bundle.h"
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {

@@ -1,10 +1,9 @@
-#include "cli/commands/discover.h"
-
 #include <array>
 #include <ostream>
 
 #include <fmt/format.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -61,10 +60,8 @@ Exit run_discover(Session& session) {
     const auto& command = session.command();
     const auto began = Clock::system().now();
     for (bool resumes = false;; resumes = true) {
-        const auto asked = session.ask(
-            {Method::get, fmt::format("/v1/source/tenants?resume={}&all_keys={}", resumes, command.all_keys)});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto& found = std::get<Reply>(asked);
+        const auto path = fmt::format("/v1/source/tenants?resume={}&all_keys={}", resumes, command.all_keys);
+        REPLY_OR_EXIT(const auto found, session.ask({Method::get, path}));
         const auto& document = found.document;
         if (truth(document, "done") || (command.timeout && Clock::system().now() - began >= *command.timeout)) {
             session.print(found, render_discovery(document));

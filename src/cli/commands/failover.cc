@@ -1,11 +1,9 @@
-#include "cli/commands/failover.h"
-
 #include <algorithm>
 #include <array>
-#include <ostream>
 
 #include <fmt/format.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -111,7 +109,6 @@ std::string failover_advice(const json::value& report) {
 
 Exit run_failover(Session& session) {
     const auto& command = session.command();
-    auto& out = session.out();
     const auto& terminal = session.around().terminal;
     Request request{Method::post, "/v1/failover", {{"to", command.cluster}, {"dry_run", command.dry_run}}};
     if (command.all) {
@@ -120,17 +117,12 @@ Exit run_failover(Session& session) {
         request.body["migrations"] = json::array(command.names.begin(), command.names.end());
     }
     if (!command.reason.empty()) request.body["reason"] = command.reason;
-    const auto reply = session.ask(request);
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    const auto& report = std::get<Reply>(reply).document;
-    if (command.format == Format::json) {
-        out << std::get<Reply>(reply).trimmed() << '\n';
-    } else {
-        // The verdict comes last, so that a long table does not push it off the screen.
-        out << failover_table(report, terminal, command.verbose);
-        for (const auto& note : list(report, "notes")) out << "Note: " << text(note, "") << '\n';
-        out << failover_verdict(report) << failover_advice(report);
-    }
+    REPLY_OR_EXIT(const auto reply, session.ask(request));
+    const auto& report = reply.document;
+    // The verdict comes last, so that a long table does not push it off the screen.
+    auto out = failover_table(report, terminal, command.verbose);
+    for (const auto& note : list(report, "notes")) out += fmt::format("Note: {}\n", text(note, ""));
+    session.print(reply, out + failover_verdict(report) + failover_advice(report));
     return count_verdict(report, "not_copied") > 0 ? Exit::refused : Exit::done;
 }
 

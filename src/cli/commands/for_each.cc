@@ -67,9 +67,8 @@ class ForEach {
     }
 
     std::optional<Exit> select() {
-        const auto listed = session_.ask({Method::get, "/v1/migrations"});
-        if (const auto* end = std::get_if<Exit>(&listed)) return *end;
-        const auto chosen = choose(list(std::get<Reply>(listed).document, "migrations"), command_.names);
+        REPLY_OR_EXIT(const auto listed, session_.ask({Method::get, "/v1/migrations"}));
+        const auto chosen = choose(list(listed.document, "migrations"), command_.names);
         if (!chosen.unknown.empty()) {
             return session_.refuse("not_found",
                                    fmt::format("no migration has the name or tenant {}; nothing was changed",

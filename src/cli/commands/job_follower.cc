@@ -67,9 +67,8 @@ Exit JobFollower::preview_start(std::string_view kind) {
 }
 
 Exit JobFollower::start_and_follow(const Request& request, std::string_view kind) {
-    auto started = start_or_join(request, kind);
-    if (const auto* end = std::get_if<Exit>(&started)) return *end;
-    return follow(std::get<Reply>(std::move(started)));
+    REPLY_OR_EXIT(auto started, start_or_join(request, kind));
+    return follow(std::move(started));
 }
 
 std::variant<Reply, Exit> JobFollower::start_or_join(const Request& request, std::string_view kind) {
@@ -101,8 +100,7 @@ std::variant<Reply, Exit> JobFollower::watch_to_the_end(Reply reply) {
 }
 
 std::optional<json::value> JobFollower::joinable(std::string_view kind) {
-    const auto look =
-        session_.client().send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
+    const auto look = session_.client().send({Method::get, migration_path(command_.name)});
     if (!look || look.value().refused()) return std::nullopt;  // the refusal itself is told
     const auto* job = job_in(look.value().document);
     if (!job || text(*job, "kind") != kind) return std::nullopt;
@@ -135,9 +133,8 @@ Exit JobFollower::follow(Reply reply) {
                                           text(job, "migration"), text(job, "kind"), job_id, text(job, "migration")));
         return Exit::done;
     }
-    auto watched = watch_to_the_end(std::move(reply));
-    if (const auto* end = std::get_if<Exit>(&watched)) return *end;
-    return ended(std::get<Reply>(watched));
+    REPLY_OR_EXIT(auto watched, watch_to_the_end(std::move(reply)));
+    return ended(watched);
 }
 
 std::variant<Reply, Exit> JobFollower::watch(Reply reply) {

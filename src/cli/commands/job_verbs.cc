@@ -1,10 +1,9 @@
-#include "cli/commands/job_verbs.h"
-
 #include <ostream>
 
 #include <fmt/format.h>
 
 #include "cli/commands/dry_run.h"
+#include "cli/commands/handlers.h"
 #include "cli/commands/job_follower.h"
 #include "cli/commands/report_files.h"
 #include "cli/render/progress.h"
@@ -17,13 +16,6 @@ namespace penumbra::cli {
 namespace json = boost::json;
 
 namespace {
-
-std::string_view word(Verb verb) {
-    return verb == Verb::job_pause    ? "pause"
-           : verb == Verb::job_resume ? "resume"
-           : verb == Verb::job_stop   ? "stop"
-                                      : "pace";
-}
 
 /// What became of it, and what it can be told next.
 std::string after_order(const json::value& job, Verb verb) {
@@ -60,30 +52,23 @@ Exit run_copy_or_verify(Session& session) {
     };
     if (const auto checked = has_report ? check_report_path(command.report_file) : ok(); !checked)
         return unwritable(checked.error());
-    const auto* kind = command.verb == Verb::copy ? "copy" : "verify";
-    if (command.dry_run) return follower.preview_start(kind);
-    auto started = follower.start(kind);
-    if (const auto* end = std::get_if<Exit>(&started)) return *end;
-    if (!has_report) return follower.follow(std::get<Reply>(std::move(started)));
+    if (command.dry_run) return follower.preview_start(command.action);
+    REPLY_OR_EXIT(auto started, follower.start(command.action));
+    if (!has_report) return follower.follow(std::move(started));
 
-    const auto job = follower.watch_to_the_end(std::get<Reply>(std::move(started)));
-    if (const auto* end = std::get_if<Exit>(&job)) return *end;
-    const auto migration = session.ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command.name))});
-    if (const auto* end = std::get_if<Exit>(&migration)) return *end;
-    const auto status = session.ask({Method::get, "/v1/status"});
-    if (const auto* end = std::get_if<Exit>(&status)) return *end;
-    const auto report = verify_report(std::get<Reply>(job).document, std::get<Reply>(migration).document,
-                                      std::get<Reply>(status).document);
+    REPLY_OR_EXIT(const auto job, follower.watch_to_the_end(std::move(started)));
+    REPLY_OR_EXIT(const auto migration, session.ask({Method::get, migration_path(command.name)}));
+    REPLY_OR_EXIT(const auto status, session.ask({Method::get, "/v1/status"}));
+    const auto report = verify_report(job.document, migration.document, status.document);
     const auto written = write_report_files(command.report_file, report, session.err());
-    return written ? follower.ended(std::get<Reply>(job)) : unwritable(written.error());
+    return written ? follower.ended(job) : unwritable(written.error());
 }
 
 Exit run_job_order(Session& session) {
     const auto& command = session.command();
     JobFollower follower(session);
-    auto asked = session.ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command.name))});
-    if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-    const auto migration = std::get<Reply>(std::move(asked)).document;
+    REPLY_OR_EXIT(auto asked, session.ask({Method::get, migration_path(command.name)}));
+    const auto migration = std::move(asked).document;
     const auto name = text(migration, "name");
     const auto* job = job_in(migration);
     if (!job) {
@@ -92,9 +77,8 @@ Exit run_job_order(Session& session) {
             return command.dry_run ? tell_preview(session, false, why)
                                    : session.refuse("conflict", why, "`penumbra jobs` shows how the last ones ended.");
         }
-        auto jobs = session.ask({Method::get, "/v1/jobs"});
-        if (const auto* end = std::get_if<Exit>(&jobs)) return *end;
-        for (const auto& one : list(std::get<Reply>(jobs).document, "jobs")) {
+        REPLY_OR_EXIT(auto jobs, session.ask({Method::get, "/v1/jobs"}));
+        for (const auto& one : list(jobs.document, "jobs")) {
             if (text(one, "migration") == name) return follower.follow(as_reply(one));
         }
         return session.refuse("not_found", fmt::format("{} has not been copied or verified yet", name),
@@ -110,10 +94,9 @@ Exit run_job_order(Session& session) {
             session, true,
             fmt::format("the {} of {} (job {}) would {}", text(*job, "kind"), name, count(*job, "id"), change));
     }
-    auto told = session.ask({Method::post, fmt::format("/v1/jobs/{}/{}", count(*job, "id"), word(command.verb)),
-                             command.verb == Verb::job_pace ? pace_of(command) : json::object()});
-    if (const auto* end = std::get_if<Exit>(&told)) return *end;
-    const auto& reply = std::get<Reply>(told);
+    REPLY_OR_EXIT(auto reply,
+                  session.ask({Method::post, fmt::format("/v1/jobs/{}/{}", count(*job, "id"), command.action),
+                               command.verb == Verb::job_pace ? pace_of(command) : json::object()}));
     session.print(reply, after_order(reply.document, command.verb));
     return Exit::done;
 }

@@ -36,8 +36,7 @@ Result<Reply> PhaseStepper::change_phase(const Request& request) {
     auto reply = session_.client().send(request);
     // The verify of a large migration outlasts the request that started it.
     if (reply && reply.value().refused() && lacks_comparison(reply.value().document)) {
-        TRY(const auto migration,
-            session_.client().send({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))}));
+        TRY(const auto migration, session_.client().send({Method::get, migration_path(command_.name)}));
         auto job = job_under_way(migration.document);
         if (job && std::holds_alternative<Reply>(jobs_.watch(std::move(*job)))) reply = session_.client().send(request);
     }
@@ -79,9 +78,8 @@ Exit PhaseStepper::go_forward() {
 
 std::optional<Exit> PhaseStepper::go_back(const std::string& why) {
     for (;;) {
-        auto asked = session_.ask({Method::get, fmt::format("/v1/migrations/{}", path_segment(command_.name))});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto& migration = std::get<Reply>(asked).document;
+        REPLY_OR_EXIT(auto asked, session_.ask({Method::get, migration_path(command_.name)}));
+        const auto& migration = asked.document;
         const auto place = place_of(text(migration, "phase"));
         // No gate is open while a job runs.
         if (const auto job = job_under_way(migration)) {
@@ -96,11 +94,8 @@ std::optional<Exit> PhaseStepper::go_back(const std::string& why) {
 }
 
 std::optional<Exit> PhaseStepper::do_job(std::string_view kind) {
-    auto begun = jobs_.start(kind);
-    if (const auto* end = std::get_if<Exit>(&begun)) return *end;
-    auto watched = jobs_.watch_to_the_end(std::get<Reply>(std::move(begun)));
-    if (const auto* end = std::get_if<Exit>(&watched)) return *end;
-    const auto& job = std::get<Reply>(watched);
+    REPLY_OR_EXIT(auto begun, jobs_.start(kind));
+    REPLY_OR_EXIT(auto job, jobs_.watch_to_the_end(std::move(begun)));
     const bool differ = differences_left(job.document) > 0;
     if (text(job.document, "state") != "done" || (kind == "verify" && differ)) return jobs_.ended(job);
     session_.tell(render_job(job.document));

@@ -1,5 +1,3 @@
-#include "cli/commands/rehearse.h"
-
 #include <atomic>
 #include <csignal>
 #include <ostream>
@@ -9,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cli/commands/dry_run.h"
+#include "cli/commands/handlers.h"
 #include "cli/commands/phase_stepper.h"
 #include "cli/environment/rehearsed_tenant.h"
 #include "cli/text/json_view.h"
@@ -28,6 +27,7 @@ constexpr const char* kUnderWay = "another rehearsal is running, or one was kill
 constexpr const char* kRemoveIt = "`penumbra rehearse --clean` removes what it left.";
 constexpr std::uint64_t kMostReplicas = 3;
 constexpr std::uint64_t kUsualRate = 500;
+constexpr Nanos kUsualDwell = Seconds(2);
 
 double millis(Nanos time) {
     return std::chrono::duration<double, std::milli>(time).count();
@@ -66,9 +66,8 @@ class Rehearsal {
     explicit Rehearsal(Session& session) : self_(session), command_(session.command()), around_(session.around()) {}
 
     Exit go() {
-        auto asked = self_.ask({Method::get, "/v1/status"});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto status = std::get<Reply>(std::move(asked)).document;
+        REPLY_OR_EXIT(auto asked, self_.ask({Method::get, "/v1/status"}));
+        const auto status = std::move(asked).document;
         if (!around_.rehearse) return self_.refuse("unsupported", "this program cannot generate load", "");
         tenant_ = around_.rehearse(place(status));
         if (const auto connected = tenant_->connect(); !connected) {
@@ -172,7 +171,7 @@ class Rehearsal {
 
     /// Some time in a phase, as the applications see it.
     bool dwell() {
-        const auto until = Clock::system().now() + command_.dwell;
+        const auto until = Clock::system().now() + command_.dwell.value_or(kUsualDwell);
         while (Clock::system().now() < until && !interrupted) std::this_thread::sleep_for(Millis(10));
         return !interrupted || failed("interrupted");
     }

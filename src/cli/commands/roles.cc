@@ -1,10 +1,8 @@
-#include "cli/commands/roles.h"
-
 #include <algorithm>
-#include <ostream>
 
 #include <fmt/format.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -50,15 +48,9 @@ std::string roles_text(const Command& command, const boost::json::value& report)
 
 Exit run_roles(Session& session) {
     const auto& command = session.command();
-    auto& out = session.out();
-    const auto reply = session.ask(roles_request(command));
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    const auto& report = std::get<Reply>(reply).document;
-    if (command.format == Format::json) {
-        out << std::get<Reply>(reply).trimmed() << '\n';
-    } else {
-        out << roles_text(command, report);
-    }
+    REPLY_OR_EXIT(const auto reply, session.ask(roles_request(command)));
+    const auto& report = reply.document;
+    session.print(reply, roles_text(command, report));
     const auto& steps = list(report, "steps");
     const bool differ = command.verb == Verb::roles_diff ? !steps.empty() : std::ranges::any_of(steps, is_refused_step);
     return differ || !list(report, "manual").empty() ? Exit::refused : Exit::done;

@@ -1,10 +1,7 @@
-#include "cli/commands/rollout.h"
-
-#include <ostream>
-
 #include <fmt/format.h>
 
 #include "cli/commands/dry_run.h"
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -33,24 +30,16 @@ std::string rollout_text(const boost::json::value& rollout) {
 
 Exit run_rollout_verb(Session& session) {
     const auto& command = session.command();
-    auto& out = session.out();
-    const std::string order = command.verb == Verb::rollout_pause    ? "pause"
-                              : command.verb == Verb::rollout_resume ? "resume"
-                              : command.verb == Verb::rollout_cancel ? "cancel"
-                                                                     : "";
+    const bool is_order = command.verb != Verb::rollout_list && command.verb != Verb::rollout_show;
     Request request{Method::get, "/v1/rollouts"};
     if (command.verb != Verb::rollout_list) request.path += "/" + path_segment(command.name);
-    if (!order.empty() && !command.dry_run) request = {Method::post, request.path + "/" + order};
-    const auto reply = session.ask(request);
-    if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-    const auto& document = std::get<Reply>(reply).document;
+    if (is_order && !command.dry_run) request = {Method::post, fmt::format("{}/{}", request.path, command.action)};
+    REPLY_OR_EXIT(const auto reply, session.ask(request));
+    const auto& document = reply.document;
     if (command.dry_run && command.format != Format::json)
-        return preview_from(session, document, "order_refused", fmt::format("The {} would be accepted", order));
-    if (command.format == Format::json) {
-        out << std::get<Reply>(reply).trimmed() << '\n';
-    } else {
-        out << (command.verb == Verb::rollout_list ? rollouts_table(document) : rollout_text(document));
-    }
+        return preview_from(session, document, "order_refused",
+                            fmt::format("The {} would be accepted", command.action));
+    session.print(reply, command.verb == Verb::rollout_list ? rollouts_table(document) : rollout_text(document));
     return command.dry_run && text(document, "order_refused") != "-" ? Exit::refused : Exit::done;
 }
 

@@ -1,5 +1,3 @@
-#include "cli/commands/run_verb.h"
-
 #include <algorithm>
 #include <ostream>
 #include <set>
@@ -9,8 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/commands/handlers.h"
 #include "cli/commands/job_follower.h"
-#include "cli/commands/roles.h"
 #include "cli/commands/single_request.h"
 #include "cli/commands/waves.h"
 #include "cli/render/health.h"
@@ -105,7 +103,6 @@ class RolloutRun {
   private:
     bool is_single() const { return !command_.name.empty(); }
     bool is_done() const { return text(rollout_, "state") == "done"; }
-    static std::string path_of(const std::string& name) { return "/v1/migrations/" + path_segment(name); }
 
     /// Grants require their tables, so the schema goes first.
     std::optional<Exit> prepare() {
@@ -117,7 +114,7 @@ class RolloutRun {
             part.admin_from = command_.admin_from;
             Session own(std::move(part), self_.client().address(), self_.around(),
                         command_.format == Format::table ? self_.out() : self_.err(), self_.err());
-            const auto exit = verb == Verb::schema_copy ? run_single_request(own) : run_roles(own);
+            const auto exit = verb == Verb::schema_copy ? run_schema_copy(own) : run_roles(own);
             if (exit == Exit::done) continue;
             self_.refuse(exit == Exit::unreachable ? "unavailable" : "conflict",
                          fmt::format("`penumbra {} copy` did not finish, so no migration was started",
@@ -130,20 +127,17 @@ class RolloutRun {
 
     /// A migration of everything that no other one has, unless there is one.
     std::optional<Exit> create_rest() {
-        const auto status = self_.ask({Method::get, "/v1/status"});
-        if (const auto* end = std::get_if<Exit>(&status)) return *end;
-        if (const auto* rest = find(std::get<Reply>(status).document, "rest_migration"); rest && rest->is_string())
-            return std::nullopt;
+        REPLY_OR_EXIT(const auto status, self_.ask({Method::get, "/v1/status"}));
+        if (const auto* rest = find(status.document, "rest_migration"); rest && rest->is_string()) return std::nullopt;
         const std::string name = names_.empty() ? "everyone" : "others";
         json::object body{{"name", name}, {"rest", true}, {"dry_run", command_.dry_run}};
         if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
-        const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
-        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        REPLY_OR_EXIT(const auto reply, self_.ask({Method::post, "/v1/migrations", std::move(body)}));
         (command_.dry_run ? new_names_ : names_).push_back(name);
         without_tenants_.insert(name);
         self_.tell(fmt::format("The migration {} {}, with {}\n", name,
                                command_.dry_run ? "would be created" : "is created",
-                               counted(list(std::get<Reply>(reply).document, "moves").size(), "table")));
+                               counted(list(reply.document, "moves").size(), "table")));
         return std::nullopt;
     }
 
@@ -158,7 +152,7 @@ class RolloutRun {
     std::optional<Exit> set_purposes() {
         for (const auto& name : repurposed_) {
             const auto reply = self_.ask({Method::post,
-                                          path_of(name) + "/edit",
+                                          migration_path(name) + "/edit",
                                           {{"purpose", command_.purpose}, {"dry_run", command_.dry_run}}});
             if (const auto* end = std::get_if<Exit>(&reply)) return *end;
         }
@@ -166,20 +160,18 @@ class RolloutRun {
     }
 
     std::optional<Exit> choose_one() {
-        auto asked = self_.ask({Method::get, path_of(command_.name)});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto name = text(std::get<Reply>(asked).document, "name");
-        const auto phase = text(std::get<Reply>(asked).document, "phase");
-        take(std::get<Reply>(asked).document);
+        REPLY_OR_EXIT(auto asked, self_.ask({Method::get, migration_path(command_.name)}));
+        const auto name = text(asked.document, "name");
+        const auto phase = text(asked.document, "phase");
+        take(asked.document);
         if (place_of(phase) <= place_of(command_.to)) return std::nullopt;
         return self_.refuse("conflict", fmt::format("{} is in {}, which comes after {}", name, phase, command_.to),
                             phase == "target_primary" ? fmt::format("`penumbra reverse {}` takes it back.", name) : "");
     }
 
     std::optional<Exit> choose_many() {
-        auto asked = self_.ask({Method::get, "/v1/migrations"});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto chosen = choose(list(std::get<Reply>(asked).document, "migrations"), command_.names);
+        REPLY_OR_EXIT(auto asked, self_.ask({Method::get, "/v1/migrations"}));
+        const auto chosen = choose(list(asked.document, "migrations"), command_.names);
         for (const auto& one : chosen.migrations) take(one);
         if (!chosen.unknown.empty()) return create_missing(chosen.unknown);
         if (command_.all && command_.create) return create_rest();
@@ -206,9 +198,8 @@ class RolloutRun {
                 json::object body{{"name", name}, {"tenants", json::array{tenant}}};
                 if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
                 if (dry_run) body["dry_run"] = true;
-                const auto reply = self_.ask({Method::post, "/v1/migrations", std::move(body)});
-                if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-                if (dry_run) self_.err() << render_unmatched(std::get<Reply>(reply).document);
+                REPLY_OR_EXIT(const auto reply, self_.ask({Method::post, "/v1/migrations", std::move(body)}));
+                if (dry_run) self_.err() << render_unmatched(reply.document);
                 if (dry_run == command_.dry_run) (dry_run ? new_names_ : names_).push_back(name);
             }
         }
@@ -290,7 +281,7 @@ class RolloutRun {
                     text(*job, "migration"));
                 // The suggestion is optional, and an older server has none.
                 const auto unmatched =
-                    self_.client().send({Method::get, path_of(text(*job, "migration")) + "/unmatched-tenants"});
+                    self_.client().send({Method::get, migration_path(text(*job, "migration")) + "/unmatched-tenants"});
                 if (unmatched) self_.err() << render_unmatched(unmatched.value().document);
             }
         } else if (kind == "waiting") {
@@ -322,10 +313,9 @@ class RolloutRun {
             return end;
         }
         if (const auto id = count(member, "job"); id != 0) {
-            const auto job = session.ask({Method::get, fmt::format("/v1/jobs/{}", id)});
-            if (const auto* end = std::get_if<Exit>(&job)) return *end;
-            if (JobFollower(session).ended(std::get<Reply>(job)) != Exit::done) {
-                if (differences_left(std::get<Reply>(job).document) > 0 && !command_.repair && !command_.preloaded)
+            REPLY_OR_EXIT(const auto job, session.ask({Method::get, fmt::format("/v1/jobs/{}", id)}));
+            if (JobFollower(session).ended(job) != Exit::done) {
+                if (differences_left(job.document) > 0 && !command_.repair && !command_.preloaded)
                     session.err() << "With --repair, the same command repairs the differences and continues.\n";
                 return Exit::refused;
             }
@@ -340,9 +330,7 @@ class RolloutRun {
             if (text(member, "state") == "failed") return tell_failure(member, self_);
         }
         if (!is_done()) return self_.refuse("cancelled", "the rollout was " + text(rollout_, "summary"), "");
-        auto asked = self_.ask({Method::get, path_of(names_.front())});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        const auto& migration = std::get<Reply>(asked);
+        REPLY_OR_EXIT(auto migration, self_.ask({Method::get, migration_path(names_.front())}));
         const auto step = next_command(migration.document);
         self_.print(migration, fmt::format("{} is in {}{}\n", names_.front(), text(migration.document, "phase"),
                                            step.empty() ? "" : "; next: " + step));

@@ -45,9 +45,8 @@ Session::Session(Command command, AdminAddress address, const Surroundings& arou
 
 std::optional<Exit> Session::take_tenants_file() {
     if (!command_.tenants_file) return std::nullopt;
-    const auto status = ask({Method::get, "/v1/status"});
-    if (const auto* end = std::get_if<Exit>(&status)) return *end;
-    auto tenants = command_.tenants_file->tenants(text(std::get<Reply>(status).document, "tenant_column"));
+    REPLY_OR_EXIT(const auto status, ask({Method::get, "/v1/status"}));
+    auto tenants = command_.tenants_file->tenants(text(status.document, "tenant_column"));
     if (!tenants) {
         err_ << fmt::format("penumbra: --tenants-file: {}\n", tenants.error().what);
         return Exit::usage;

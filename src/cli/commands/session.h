@@ -7,10 +7,19 @@
 #include <variant>
 #include <vector>
 
+#include <boost/config/helper_macros.hpp>
+
 #include "cli/args/command_line.h"
 #include "cli/client/admin_client.h"
 #include "cli/environment/surroundings.h"
 #include "cli/render/render.h"
+
+/// Declares the Reply of a `std::variant<Reply, Exit>`, or returns its Exit from the enclosing function.
+#define REPLY_OR_EXIT(declaration, ...) REPLY_OR_EXIT_AS(BOOST_JOIN(asked_, __LINE__), declaration, __VA_ARGS__)
+#define REPLY_OR_EXIT_AS(asked, declaration, ...)                          \
+    auto asked = (__VA_ARGS__);                                            \
+    if (std::holds_alternative<Exit>(asked)) return std::get<Exit>(asked); \
+    declaration = std::get<Reply>(std::move(asked))
 
 namespace penumbra::cli {
 

@@ -1,5 +1,3 @@
-#include "cli/commands/top_verb.h"
-
 #include <condition_variable>
 #include <ctime>
 #include <mutex>
@@ -7,6 +5,7 @@
 #include <stop_token>
 #include <thread>
 
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/top/top.h"
 #include "cli/top/top_screen.h"
@@ -99,14 +98,12 @@ class Watcher {
 }  // namespace
 
 Exit run_top(Session& session) {
-    auto asked = session.ask({Method::get, "/v1/status"});
-    if (const auto* end = std::get_if<Exit>(&asked)) return *end;
+    REPLY_OR_EXIT(auto asked, session.ask({Method::get, "/v1/status"}));
     TopData data;
-    data.status = std::get<Reply>(std::move(asked)).document;
+    data.status = std::move(asked).document;
     for (auto* into : {&data.migrations, &data.jobs}) {
-        asked = session.ask({Method::get, into == &data.jobs ? "/v1/jobs" : "/v1/migrations"});
-        if (const auto* end = std::get_if<Exit>(&asked)) return *end;
-        *into = std::get<Reply>(std::move(asked)).document;
+        REPLY_OR_EXIT(auto listed, session.ask({Method::get, into == &data.jobs ? "/v1/jobs" : "/v1/migrations"}));
+        *into = std::move(listed).document;
     }
     data.address = to_string(session.client().address());
     data.now = std::time(nullptr);

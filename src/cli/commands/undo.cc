@@ -1,10 +1,9 @@
-#include "cli/commands/undo.h"
-
 #include <ostream>
 
 #include <fmt/format.h>
 
 #include "cli/commands/dry_run.h"
+#include "cli/commands/handlers.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -12,22 +11,18 @@ namespace penumbra::cli {
 
 namespace {
 
-std::string undo_path(const Command& command) {
-    return fmt::format("/v1/migrations/{}/undo", path_segment(command.name));
-}
-
 Exit change_undo_log(Session& session) {
     const auto& command = session.command();
     auto& out = session.out();
     const bool restores = command.verb == Verb::undo_restore;
-    Request request{Method::post, undo_path(command) + (restores ? "/restore" : "/drop"), {{"all", command.all}}};
+    Request request{
+        Method::post, fmt::format("{}/undo/{}", migration_path(command.name), command.action), {{"all", command.all}}};
     if (!command.all) request.body["entries"] = boost::json::array(command.entries.begin(), command.entries.end());
     if (command.dry_run) return preview(session, request);
     std::uint64_t done = 0, kept = 0;
     for (bool more = true; more;) {
-        const auto reply = session.ask(request);
-        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
-        const auto& outcome = std::get<Reply>(reply).document;
+        REPLY_OR_EXIT(const auto reply, session.ask(request));
+        const auto& outcome = reply.document;
         done += count(outcome, "done");
         kept += count(outcome, "kept");
         const auto next = count(outcome, "next");
@@ -70,10 +65,10 @@ Exit run_undo(Session& session) {
     boost::json::array all;
     std::uint64_t after = 0;
     for (bool more = true; more;) {
-        const auto reply = session.ask({Method::get, fmt::format("{}?after={}", undo_path(command), after)});
-        if (const auto* end = std::get_if<Exit>(&reply)) return *end;
+        REPLY_OR_EXIT(const auto reply,
+                      session.ask({Method::get, fmt::format("{}/undo?after={}", migration_path(command.name), after)}));
         const auto before = after;
-        for (const auto& entry : list(std::get<Reply>(reply).document, "entries")) {
+        for (const auto& entry : list(reply.document, "entries")) {
             after = count(entry, "entry");
             if (command.format == Format::json) {
                 all.push_back(entry);
