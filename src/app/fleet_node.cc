@@ -82,6 +82,7 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
     options.address.is_worker = settings.worker();
     options.tls = tls_.proxies;
     options.is_forced = settings.force();
+    options.wall_clock = &Shard::here().clock();
     return options;
 }
 

@@ -44,15 +44,17 @@ std::optional<cql::Consistency> consistency_named(std::string_view name) {
 
 }  // namespace
 
-Server::Server(const Settings& settings, Shard& control, Build build, std::size_t open_files)
+Server::Server(const Settings& settings, OwnClock& clock, Shard& control, Build build, std::size_t open_files)
     : settings_(settings),
       build_(std::move(build)),
       client_files_(std::make_shared<ClientFiles>(open_files)),
+      clock_(clock),
       control_(control) {
     auto count = settings.shards();
     if (count == 0) count = settings.worker() ? 1 : machine_.processors;
     memory_ = memory_of(settings, count, machine_.memory);
-    for (std::size_t i = 0; i < count; ++i) shards_.push_back(std::make_unique<Shard>(fmt::format("shard-{}", i)));
+    for (std::size_t i = 0; i < count; ++i)
+        shards_.push_back(std::make_unique<Shard>(fmt::format("shard-{}", i), clock));
     for (auto& shard : shards_) {
         shard->memory().set_limit(memory_.per_shard);
         shard->start();
@@ -61,7 +63,7 @@ Server::Server(const Settings& settings, Shard& control, Build build, std::size_
     auto background = settings.background_shards();
     if (background == 0) background = std::max<std::size_t>(machine_.processors / (settings.worker() ? 1 : 4), 1);
     for (std::size_t i = 0; i < background; ++i) {
-        background_.push_back(std::make_unique<Shard>(i == 0 ? "background" : fmt::format("background-{}", i)));
+        background_.push_back(std::make_unique<Shard>(i == 0 ? "background" : fmt::format("background-{}", i), clock));
         background_.back()->start();
     }
 }
@@ -78,7 +80,7 @@ Status Server::open_state() {
     if (settings_.worker() && settings_.fleet_address().empty())
         return fail(Errc::invalid_argument, "--worker requires --fleet-address, and the fleet's --state in etcd");
     place_.journal_is_lost = settings_.force();
-    place_.retention = {settings_.job_retention(), settings_.audit_retention()};
+    place_.retention = {settings_.job_retention(), settings_.audit_retention(), &clock_};
     directory_ = place_.directory;
     if (!settings_.fleet_address().empty()) {
         TRY(fleet_, FleetNode::open(settings_, tls_, place_));
@@ -91,7 +93,7 @@ Status Server::open_state() {
     }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
     const auto undo_bytes = std::min<std::uint64_t>(settings_.undo_quota().bytes, capacities().undo_bytes);
-    TRY(undo_log_, sync::UndoLog::open(directory_, {undo_bytes, settings_.undo_retention()}));
+    TRY(undo_log_, sync::UndoLog::open(directory_, {undo_bytes, settings_.undo_retention(), &clock_}));
     evidence_.undo = undo_log_.get();
     evidence_.probes_ttls = settings_.probe_ttls();
     TRY(auto known, control::KnownClusters::load(directory_));
@@ -106,7 +108,7 @@ Status Server::open_state() {
     options.quota_bytes = quota + orders_room;
     // The smallest quota that the setting takes is less than one segment of the usual size.
     options.segment_bytes = std::min(capacities().journal_segment_bytes, quota / 4);
-    TRY(auto journal, journal::Journal::open(std::move(options), Clock::system()));
+    TRY(auto journal, journal::Journal::open(std::move(options), clock_));
     journal_ = std::move(journal);
     const auto pending = journal_->owed_total();
     Log("journal").info("journal open",
@@ -115,12 +117,12 @@ Status Server::open_state() {
     range_orders_ = std::make_unique<sync::RangeOrders>(*journal_, quota + orders_room / 2);
     TRY(failover_records_,
         journal::Journal::open({.directory = directory_ / "failover", .segment_bytes = 4 << 20, .quota_bytes = 1 << 30},
-                               Clock::system()));
+                               clock_));
     coverage_ = std::make_unique<sync::Coverage>(*journal_, *failover_records_);
     at_risk_ = std::make_unique<sync::AtRiskLog>(*failover_records_);
     evidence_.coverage = coverage_.get();
     evidence_.at_risk = at_risk_.get();
-    login_verifiers_ = std::make_unique<proxy::LoginVerifiers>(directory_);
+    login_verifiers_ = std::make_unique<proxy::LoginVerifiers>(directory_, clock_);
     return ok();
 }
 
@@ -396,12 +398,11 @@ Task<Status> Server::start_workers() {
     collectors_.add([reads = context_->reads](metrics::MetricWriter& out) { reads->collect(out); });
     collectors_.add([this](metrics::MetricWriter& out) { collect_process(out, build_); });
     make_roles();
+    make_clock_watch();
+    // The replay begins with the routes, and a wrong clock would shorten its TTLs.
+    if (source_->is_connected() && target_->is_connected()) co_await clocks_->set_own_clock();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
     AWAIT_OK(start_routing());
-    control::ClockWatch::Options watching;
-    watching.allowed_skew = settings_.allowed_skew();
-    if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
-    clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
     // Once before anybody is served: the first timestamp must not lie behind either.
     co_await clocks_->measure();
     clocks_->start();
@@ -423,6 +424,14 @@ Task<Status> Server::start_workers() {
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await schema_loaded();
     co_return ok();
+}
+
+void Server::make_clock_watch() {
+    control::ClockWatch::Options watching;
+    watching.allowed_skew = settings_.allowed_skew();
+    watching.own_clock = &clock_;
+    if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
+    clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
 }
 
 void Server::make_roles() {
@@ -659,12 +668,13 @@ int run_server(Settings& settings, const Build& build, Purpose purpose) {
     const auto open_files = raise_open_files();
     tune_allocator();
 
-    Shard control("control");
+    OwnClock clock;
+    Shard control("control", clock);
     StopSignal stop;
     std::atomic<bool> over{false};
     int exit_status = 0;
     {
-        Server server(settings, control, build, open_files);
+        Server server(settings, clock, control, build, open_files);
         server.when_state_is_lost([&exit_status] {
             exit_status = 1;
             ::kill(::getpid(), SIGTERM);  // the one way to end, with its deadline

@@ -16,6 +16,7 @@
 #include "app/settings/memory.h"
 #include "app/settings/settings.h"
 #include "app/settings/tls_legs.h"
+#include "base/own_clock.h"
 #include "cluster/cluster.h"
 #include "control/monitors/clock_watch.h"
 #include "control/store/identity.h"
@@ -37,8 +38,8 @@ namespace penumbra::app {
 /// the thread that calls run_server().
 class Server {
   public:
-    /// `open_files`: how many the process may have.
-    Server(const Settings& settings, Shard& control, Build build, std::size_t open_files);
+    /// `clock` is that of `control`. `open_files`: how many the process may have.
+    Server(const Settings& settings, OwnClock& clock, Shard& control, Build build, std::size_t open_files);
     ~Server();
 
     /// An error says what could not be had and what to do; what was started before it must be stopped all the same.
@@ -70,6 +71,7 @@ class Server {
     /// Whether stored migrations make the other cluster worth starting with. Also loads `cluster_records_`.
     Result<bool> can_start_with_either();
     void make_roles();
+    void make_clock_watch();
 
     Task<Status> start_workers();
     Task<Result<proxy::ProxyRingPtr>> look_up_ring(Endpoint listen);
@@ -105,6 +107,7 @@ class Server {
     const Machine machine_ = Machine::look();
     Memory memory_;
     std::shared_ptr<ClientFiles> client_files_;
+    OwnClock& clock_;
     Shard& control_;
     std::vector<std::unique_ptr<Shard>> background_;
     std::vector<std::unique_ptr<Shard>> shards_;

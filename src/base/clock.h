@@ -20,6 +20,8 @@ class Clock {
     virtual SteadyTime now() const = 0;
     /// Microseconds since 1970-01-01 UTC: the unit of CQL write timestamps. May jump when the host's clock is set.
     virtual std::int64_t wall_micros() const = 0;
+    /// The host's wall clock, for reports about it. It differs from wall_micros() only in an OwnClock.
+    virtual std::int64_t host_micros() const { return wall_micros(); }
 
     static const Clock& system();
 };

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
+
 namespace penumbra::control {
 
 using routing::Side;
@@ -17,9 +19,11 @@ constexpr Nanos kSharp = Millis(5);
 /// What leaves more open than this, and twice as much as the reading before, is not believed over that for a while.
 constexpr Nanos kBlurred = Millis(20);
 constexpr Nanos kTrusted = Seconds(60);
-/// How often it is looked whether our clock was set, and what counts as that.
-constexpr Nanos kLook = Seconds(1);
+/// How often it is looked whether the host's clock was set, and what counts as that.
+constexpr Nanos kLook = Millis(250);
 constexpr Nanos kSet = Millis(2);
+/// Writes may get a wrong time while a step is judged, so a silent cluster must not delay that for long.
+constexpr Nanos kStepTimeout = Millis(750);
 
 double seconds(Nanos duration) {
     return std::chrono::duration<double>(duration).count();
@@ -33,10 +37,11 @@ Task<Result<ClockReading>> read_clock(ClusterView* cluster, Deadline by) {
     auto answer = co_await cluster->clock(by);
     // The way there and back by the clock that nobody sets.
     const auto answered = clock.now();
-    const Nanos wall = Micros(clock.wall_micros());
+    const auto offset = host_offset(clock);
+    const Nanos wall = answered.time_since_epoch() + offset;
     CO_TRY(const auto told, std::move(answer));
     const auto half = (answered - asked) / 2;
-    co_return ClockReading{Micros(told) - (wall - half), half + kResolution, answered};
+    co_return ClockReading{Micros(told) - (wall - half), half + kResolution, answered, offset};
 }
 
 Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by) {
@@ -50,12 +55,16 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by) {
 
 namespace {
 
-Nanos wall_over_steady() {
-    const auto& clock = Shard::here().clock();
-    return Micros(clock.wall_micros()) - clock.now().time_since_epoch();
+void refer_to(Nanos offset, std::optional<ClockReading>& reading) {
+    if (!reading) return;
+    reading->ahead -= offset - reading->host_offset;
+    reading->host_offset = offset;
 }
 
-bool is_worse(const ClockReading& reading, const ClockReading& before) {
+bool is_worse(const ClockReading& reading, const ClockReading& before, Nanos allowed_skew) {
+    // A slow answer cannot explain such a difference, so the earlier reading is outdated.
+    if (std::chrono::abs(reading.ahead - before.ahead) > allowed_skew + reading.uncertainty + before.uncertainty)
+        return false;
     return reading.uncertainty > std::max(kBlurred, before.uncertainty * 2) && reading.at - before.at < kTrusted;
 }
 
@@ -65,26 +74,84 @@ ClockWatch::ClockWatch(ClusterView& source, ClusterView& target, proxy::DataPlan
     : clusters_{&source, &target}, data_plane_(data_plane), options_(options) {}
 
 Task<void> ClockWatch::measure() {
-    const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+    co_await set_own_clock();
+    co_await lead_on();
+}
+
+Task<void> ClockWatch::read_and_steer(Nanos timeout) {
+    const auto by = Deadline::in(Shard::here().clock(), timeout);
     std::vector<Task<Result<ClockReading>>> both;
     for (auto* cluster : clusters_) both.push_back(read_sharply(cluster, by));
     const auto read = co_await when_all(std::move(both));
     shift_readings();
+    Readings fresh;
     for (const auto side : kSides) {
         const auto at = static_cast<std::size_t>(side);
-        if (!read[at] || (readings_[at] && is_worse(read[at].value(), *readings_[at]))) continue;
-        readings_[at] = read[at].value();
+        if (!read[at]) continue;
+        fresh[at] = read[at].value();
+        refer_to(host_offset_, fresh[at]);
+        if (readings_[at] && is_worse(*fresh[at], *readings_[at], options_.allowed_skew)) continue;
+        readings_[at] = fresh[at];
         judge(side);
     }
-    co_await lead_on();
+    if (!follow_host(readings_) && (fresh[0] || fresh[1])) {
+        if (follow_host(fresh)) {
+            // The steady clock of a paused machine has lost time, so the earlier readings are wrong.
+            readings_ = fresh;
+        } else {
+            refused_offset_ = host_offset_;
+        }
+    }
+    take_clusters_time(fresh);
+    warn_of_host();
+}
+
+Nanos ClockWatch::host_ahead() const {
+    const auto ahead = options_.own_clock ? host_offset_ - options_.own_clock->offset() : Nanos(0);
+    return std::chrono::abs(ahead) < kSet ? Nanos(0) : ahead;
+}
+
+bool ClockWatch::follow_host(const Readings& readings) {
+    const auto step = host_ahead();
+    if (step == Nanos(0)) return true;
+    const auto allows = [&](const std::optional<ClockReading>& reading) {
+        return !reading || std::chrono::abs(reading->ahead) <=
+                               std::max(std::chrono::abs(reading->ahead + step), options_.allowed_skew);
+    };
+    if (!std::ranges::all_of(readings, allows) && !INJECT("control.follow_any_clock")) return false;
+    options_.own_clock->set_offset(host_offset_);
+    refused_offset_.reset();
+    if (std::chrono::abs(step) > options_.allowed_skew)
+        log_.info("Penumbra follows a step of this host's clock", {kv("step_seconds", seconds(step))});
+    return true;
+}
+
+void ClockWatch::take_clusters_time(const Readings& fresh) {
+    if (!options_.own_clock || !fresh[0] || !fresh[1] || INJECT("control.follow_any_clock")) return;
+    const auto earlier = std::min(fresh[0]->ahead, fresh[1]->ahead);
+    const auto later = std::max(fresh[0]->ahead, fresh[1]->ahead);
+    const auto step = earlier + host_ahead();
+    if (later - earlier > options_.allowed_skew || std::chrono::abs(step) <= kMostLead) return;
+    // The lead covers the later one.
+    options_.own_clock->set_offset(host_offset_ + earlier);
+    refused_offset_ = host_offset_;
+    log_.warn("both clusters agree on another time, so Penumbra takes theirs", {kv("step_seconds", seconds(step))});
+}
+
+void ClockWatch::warn_of_host() {
+    std::uint64_t dropped = 0;
+    if (host_ahead() == Nanos(0) || !host_limit_.pass(Shard::here().clock().now(), dropped)) return;
+    log_.warn("this host's clock disagrees with the clusters, so Penumbra does not follow it; check chrony or NTP",
+              {kv("host_ahead_seconds", seconds(host_ahead()))});
 }
 
 Task<void> ClockWatch::lead_on() {
     Nanos lead{0};
     for (const auto& reading : readings_) {
+        if (!reading) continue;
         // As far as it surely is: what one measurement leaves open must not push our clock to and fro.
-        if (reading && reading->ahead > reading->uncertainty && reading->ahead <= kMostLead)
-            lead = std::max(lead, reading->ahead + reading->uncertainty);
+        const auto ahead = reading->ahead + host_ahead();
+        if (ahead > reading->uncertainty && ahead <= kMostLead) lead = std::max(lead, ahead + reading->uncertainty);
     }
     const auto proxies = options_.proxies_ahead ? options_.proxies_ahead() : Nanos(0);
     if (proxies <= kMostLead) lead = std::max(lead, proxies);
@@ -94,19 +161,18 @@ Task<void> ClockWatch::lead_on() {
 }
 
 void ClockWatch::shift_readings() {
-    const auto now = wall_over_steady();
-    const auto set_by = now - wall_over_steady_.value_or(now);
-    wall_over_steady_ = now;
-    for (auto& reading : readings_) {
-        if (reading) reading->ahead -= set_by;
-    }
+    host_offset_ = host_offset(Shard::here().clock());
+    for (auto& reading : readings_) refer_to(host_offset_, reading);
 }
 
 Task<void> ClockWatch::follow_own_clock() {
-    if (!wall_over_steady_) co_return;
-    const bool was_set = std::chrono::abs(wall_over_steady() - *wall_over_steady_) >= kSet;
+    const bool was_set = std::chrono::abs(host_offset(Shard::here().clock()) - host_offset_) >= kSet;
     if (was_set) shift_readings();
-    if (was_set || options_.proxies_ahead) co_await lead_on();
+    const bool is_refused = refused_offset_ && std::chrono::abs(*refused_offset_ - host_offset_) < kSet;
+    const bool is_undecided = host_ahead() != Nanos(0) && !is_refused;
+    if (is_undecided && !follow_host(readings_))
+        co_await read_and_steer(std::min(kStepTimeout, options_.probe_timeout));
+    if (was_set || is_undecided || options_.proxies_ahead) co_await lead_on();
 }
 
 void ClockWatch::judge(Side side) {

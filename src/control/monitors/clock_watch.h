@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/log.h"
+#include "base/own_clock.h"
 #include "control/model/surroundings.h"
 #include "metrics/exposition.h"
 #include "proxy/data_plane.h"
@@ -13,11 +14,12 @@
 
 namespace penumbra::control {
 
-/// A cluster's wall clock against ours.
+/// A cluster's wall clock against the host's.
 struct ClockReading {
     Nanos ahead{0};        ///< negative: behind
     Nanos uncertainty{0};  ///< half of the round trip, and what the server's answer leaves open
     SteadyTime at{};
+    Nanos host_offset{0};  ///< of the host's clock that `ahead` refers to: see penumbra::host_offset()
 };
 
 /// Asks once. One node's word: the others are its peers, and a cluster whose nodes disagree has troubles of its own.
@@ -27,9 +29,13 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 
 /// Keeps the timestamps that we put into writes from lying behind those that a cluster gave out by itself: measures
 /// both clocks for as long as the process runs, lets the data plane run ahead as far as a cluster surely does, and
-/// tells of clocks that are too far apart. When our own clock is set, what was measured is set with it: the clusters'
-/// are where they were. An answer that was long on its way says little, and is not believed over a sharper one from
-/// shortly before. Lives on the control shard.
+/// tells of clocks that are too far apart. When the host's clock is set, what was measured is set with it: the
+/// clusters' are where they were. An answer that was long on its way says little, and is not believed over a sharper
+/// one from shortly before. Lives on the control shard.
+///
+/// Only this class sets the server's OwnClock. It follows a step of the host's clock if that leaves us no further from
+/// each cluster than we are, or than `allowed_skew`. It takes the clusters' time if they agree and we are more than
+/// kMostLead off. Readings and metrics always refer to the host's clock.
 class ClockWatch {
   public:
     struct Options {
@@ -38,6 +44,7 @@ class ClockWatch {
         Nanos allowed_skew = Millis(500);
         /// How far the clocks of other proxies are ahead of ours. Empty: there are none.
         std::function<Nanos()> proxies_ahead = {};
+        OwnClock* own_clock = nullptr;  ///< null: the process uses the host's clock
     };
     /// A clock that is further ahead than that is wrong, and not followed: cells from the future would win for as long.
     static constexpr Nanos kMostLead = Seconds(60);
@@ -46,7 +53,9 @@ class ClockWatch {
 
     /// Both, once; a cluster that does not answer keeps its last reading.
     Task<void> measure();
-    /// Where our own clock was set since, or another proxy's: readings and lead as they are by it.
+    /// The part of measure() that sets our clock. It does not require a data plane with routes.
+    Task<void> set_own_clock() { return read_and_steer(options_.probe_timeout); }
+    /// Judges a step of the host's clock, and adapts the lead to it and to the other proxies' clocks.
     Task<void> follow_own_clock();
     void start();
     Task<void> stop();
@@ -56,8 +65,18 @@ class ClockWatch {
     void collect(metrics::MetricWriter& out) const;
 
   private:
+    using Readings = std::array<std::optional<ClockReading>, 2>;
+
     static Task<void> run(ClockWatch* self);
+    Task<void> read_and_steer(Nanos timeout);
+    /// Refers the stored readings to the host's clock as it is now.
     void shift_readings();
+    /// How far the host's clock is ahead of ours.
+    Nanos host_ahead() const;
+    /// Returns true if our clock is the host's afterwards.
+    bool follow_host(const Readings& readings);
+    void take_clusters_time(const Readings& fresh);
+    void warn_of_host();
     Task<void> lead_on();
     void judge(routing::Side side);
 
@@ -65,10 +84,12 @@ class ClockWatch {
     proxy::DataPlane& data_plane_;
     Options options_;
     Log log_{"control"};
-    std::array<std::optional<ClockReading>, 2> readings_;
+    Readings readings_;
     std::array<bool, 2> warned_{};
     Nanos lead_{0};
-    std::optional<Nanos> wall_over_steady_;  // as of the readings
+    Nanos host_offset_{0};                 ///< as of the last shift_readings()
+    std::optional<Nanos> refused_offset_;  ///< of the host's clock, if fresh readings have spoken against it
+    LogLimit host_limit_{Seconds(60)};
     Gate gate_;
     StopSignal stop_;
 };

@@ -150,8 +150,8 @@ Status StateStore::State::update_progress(Batch& batch, const JobRecord& job) {
 /// Returns true if it removed something.
 Result<bool> StateStore::State::prune() {
     constexpr std::size_t kLimit = 500;  // the caller waits
-    const auto cutoff = [](Nanos age) {
-        return Clock::system().wall_micros() - std::chrono::duration_cast<std::chrono::microseconds>(age).count();
+    const auto cutoff = [this](Nanos age) {
+        return retention.clock->wall_micros() - std::chrono::duration_cast<std::chrono::microseconds>(age).count();
     };
     const auto exists = [this](ScopeId id) { return migrations.contains(id); };
     Batch batch;

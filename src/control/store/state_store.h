@@ -31,6 +31,7 @@ namespace penumbra::control {
 struct Retention {
     Nanos jobs{0};
     Nanos audit{0};
+    const Clock* clock = &Clock::system();
 };
 
 /// Where a state is: in the file state.db of a directory, or in etcd beside a directory that has the journal.

@@ -153,7 +153,7 @@ class FakeCluster final : public ClusterView {
         if (slow > Nanos(0)) co_await sleep(slow);
         co_await yield();
         if (down) co_return fail(Errc::unavailable, "no node answers");
-        co_return Shard::here().clock().wall_micros() + ahead.count();
+        co_return Shard::here().clock().host_micros() + ahead.count();
     }
     cql::SchemaPtr schema() const override { return tables; }
     Task<Status> see_schema(Deadline) override {

@@ -39,14 +39,14 @@ constexpr const char* kHashesFile = "verifiers";
 constexpr const char* kConfirmationsFile = "confirmed";
 constexpr std::string_view kNoFingerprint = "-";
 
-std::int64_t wall_minutes() {
-    return Micros(Clock::system().wall_micros()) / std::chrono::minutes(1);
+std::int64_t wall_minutes(const Clock& clock) {
+    return Micros(clock.wall_micros()) / std::chrono::minutes(1);
 }
 
-bool was_watched(const std::string& state) {
+bool was_watched(const std::string& state, const Clock& clock) {
     if (state == "outage") return true;
     for (std::int64_t ago = 0; ago < LoginVerifiers::kCrashGap / std::chrono::minutes(1); ++ago) {
-        if (state == std::to_string(wall_minutes() - ago)) return true;
+        if (state == std::to_string(wall_minutes(clock) - ago)) return true;
     }
     return false;
 }
@@ -57,7 +57,8 @@ std::string hex_of(const std::string& user) {
 
 }  // namespace
 
-LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory) : directory_(directory / "logins") {
+LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory, const Clock& clock)
+    : directory_(directory / "logins"), clock_(clock) {
     std::ifstream in(directory_ / kHashesFile);
     std::string user;
     Verifier verifier;
@@ -73,7 +74,7 @@ void LoginVerifiers::load_confirmations() {
     for (std::string user, fingerprint; in >> user >> fingerprint;) {
         const auto found = verifiers_.find(user);
         if (found == verifiers_.end()) continue;
-        found->second.is_confirmed = was_watched(state) || INJECT("proxy.trust_unwatched_logins");
+        found->second.is_confirmed = was_watched(state, clock_) || INJECT("proxy.trust_unwatched_logins");
         if (fingerprint != kNoFingerprint) found->second.fingerprint = fingerprint;
     }
 }
@@ -110,7 +111,7 @@ Status LoginVerifiers::write(const char* name, std::string text) {
 }
 
 void LoginVerifiers::save() {
-    auto confirmed = watch_ == Watch::running ? std::to_string(wall_minutes()) : "stopped";
+    auto confirmed = watch_ == Watch::running ? std::to_string(wall_minutes(clock_)) : "stopped";
     if (watch_ == Watch::outage) confirmed = "outage";
     confirmed += '\n';
     std::string hashes;

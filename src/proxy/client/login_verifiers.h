@@ -27,7 +27,7 @@ class LoginVerifiers {
     enum class Dropped : std::uint8_t { no, yes };
     enum class Watch : std::uint8_t { running, outage, stopped };
 
-    explicit LoginVerifiers(const std::filesystem::path& directory);
+    explicit LoginVerifiers(const std::filesystem::path& directory, const Clock& clock = Clock::system());
 
     /// The cluster has accepted this login.
     void remember(cluster::LoginPtr login);
@@ -78,6 +78,7 @@ class LoginVerifiers {
     Status write(const char* name, std::string text);
 
     const std::filesystem::path directory_;
+    const Clock& clock_;
     DroppedUsers dropped_;
     // The worker owns these five.
     std::map<std::string, Listing> users_;       ///< that may have clients, also with a password that has changed since

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "proxy/shard/timestamps.h"
 
 namespace penumbra::proxy {
 
@@ -33,11 +34,20 @@ void PartitionOrder::release(const Key& key) {
 }
 
 std::int64_t PartitionOrder::raise(cql::Token token, std::int64_t timestamp) {
+    // A right floor is ahead of the clock by at most the timestamps' lead and the skew of a ballot.
+    constexpr auto kMostAhead = Timestamps::kMostAhead + Micros(Seconds(2)).count();
+    const auto above = [timestamp](std::int64_t before) {
+        if (before > timestamp + kMostAhead) [[unlikely]] {
+            const auto now = Shard::here().clock().wall_micros();
+            if (before > now + kMostAhead) return std::max(now, timestamp);
+        }
+        return std::max(before + 1, timestamp);
+    };
     auto& floor = floors_[slot(token)];
     auto before = floor.load();
-    while (!floor.compare_exchange_weak(before, std::max(before + 1, timestamp))) {
-    }
-    return std::max(before + 1, timestamp);
+    auto raised = above(before);
+    while (!floor.compare_exchange_weak(before, raised)) raised = above(before);
+    return raised;
 }
 
 }  // namespace penumbra::proxy

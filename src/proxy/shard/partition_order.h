@@ -31,7 +31,8 @@ class PartitionOrder {
 
     /// No effect and no repair has used a later timestamp in this partition. Partitions may share a floor.
     std::int64_t floor(cql::Token token) const { return floors_[slot(token)].load(); }
-    /// Raises the floor by at least 1 and to at least `timestamp`, and returns it.
+    /// Raises the floor by at least 1 and to at least `timestamp`, and returns it. A floor from before the clock was
+    /// set back by more than a minute falls to the present instead.
     std::int64_t raise(cql::Token token, std::int64_t timestamp);
 
   private:

@@ -61,14 +61,14 @@ Result<std::unique_ptr<UndoLog>> UndoLog::open(const std::filesystem::path& dire
 
 Status UndoLog::expire() {
     const std::int64_t oldest =
-        Clock::system().wall_micros() - std::chrono::duration_cast<Micros>(limits_.retention).count();
+        limits_.clock->wall_micros() - std::chrono::duration_cast<Micros>(limits_.retention).count();
     return db_.query("DELETE FROM entries WHERE saved_at < ?").bind(oldest).run();
 }
 
 Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need) {
     TRY(auto transaction, db_.begin());
     TRY(expire());
-    const auto now = Clock::system().wall_micros();
+    const auto now = limits_.clock->wall_micros();
     for (const auto& entry : entries) {
         auto query = db_.query("INSERT INTO entries VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
         query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));

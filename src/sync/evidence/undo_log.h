@@ -43,6 +43,7 @@ class UndoLog {
     struct Limits {
         std::uint64_t bytes = 0;
         Nanos retention{};
+        const Clock* clock = &Clock::system();
     };
     static Result<std::unique_ptr<UndoLog>> open(const std::filesystem::path& directory, Limits limits);
 

@@ -279,6 +279,7 @@ TEST(Authority, ABallotBelowTheProxysClockIsNoDifferenceAfterASwitch) {
         auto& world = scenario.world();
         scenario.begin("acme", Phase::shadow_sync);
         scenario.deployment().proxies().front().host.set_clock_offset(Millis(50));
+        std::this_thread::sleep_for(Seconds(1));  // until the proxy has followed the step
         Client client(scenario.deployment().contact_points());
         int id = 100;
         for (const auto* verb : {"run", "reverse"}) {

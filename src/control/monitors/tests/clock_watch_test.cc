@@ -110,5 +110,102 @@ TEST(ClockWatch, AClockThatIsWrongIsNotFollowed) {
     EXPECT_NE(out.text().find("penumbra_timestamp_lead_seconds 0"), std::string::npos);
 }
 
+/// The fake clusters tell the host's time plus their `ahead`.
+struct Steered {
+    ManualClock host;
+    OwnClock own{host};
+    Shard shard{"control", own};
+    testing::FakeCluster source{"4.1.9"}, target{"5.0.5"};
+    testing::FakeDataPlane data_plane;
+    ClockWatch watch{source, target, data_plane, {.own_clock = &own}};
+    const std::int64_t began = host.wall_micros();
+
+    void measure() { run_here(shard, watch.measure()); }
+    void look() { run_here(shard, watch.follow_own_clock()); }
+    void step_all(Micros by) { host.set_wall(host.wall_micros() + by.count()); }
+    void step_host(Micros by) {
+        step_all(by);
+        source.ahead -= by;
+        target.ahead -= by;
+    }
+    Micros moved() const { return Micros(own.wall_micros() - began); }
+};
+
+TEST(ClockWatch, AStepAwayFromTheClustersIsReportedAndNotFollowed) {
+    for (const Micros step : {Micros(1h), Micros(20s), Micros(-20s)}) {
+        Steered world;
+        world.measure();
+        world.step_host(step);
+        world.look();
+        world.measure();
+        EXPECT_EQ(world.moved(), 0us);
+        EXPECT_EQ(world.data_plane.lead, 0ns);
+        EXPECT_EQ(world.watch.of(Side::source)->ahead, -step) << "the alert is about the host";
+        world.step_host(-step);
+        world.look();
+        EXPECT_EQ(world.moved(), 0us);
+        EXPECT_EQ(world.watch.of(Side::source)->ahead, 0ns);
+    }
+}
+
+TEST(ClockWatch, AStepWithinTheAllowedSkewIsFollowedWithoutAQuestion) {
+    Steered world;
+    world.measure();
+    world.source.down = world.target.down = true;
+    world.step_host(-300ms);
+    world.look();
+    EXPECT_EQ(world.moved(), -300ms);
+    EXPECT_GE(world.data_plane.lead, 300ms);
+}
+
+TEST(ClockWatch, AStepTowardsTheClustersIsFollowed) {
+    Steered world;
+    world.source.ahead = world.target.ahead = 30s;
+    world.measure();
+    EXPECT_EQ(world.moved(), 0us);
+    world.step_host(20s);
+    world.look();
+    EXPECT_EQ(world.moved(), 20s);
+    EXPECT_LT(world.data_plane.lead, 11s);
+}
+
+TEST(ClockWatch, TheStepAfterAPauseOfTheMachineRequiresOneFreshReading) {
+    Steered world;
+    world.measure();
+    world.source.down = world.target.down = true;
+    world.step_all(20s);
+    world.look();
+    EXPECT_EQ(world.moved(), 0us);
+    world.target.down = false;
+    world.look();
+    EXPECT_EQ(world.moved(), 20s);
+    EXPECT_FALSE(world.watch.of(Side::source)) << "it was measured before the pause";
+}
+
+TEST(ClockWatch, WithoutReadingsEveryStepIsFollowed) {
+    Steered world;
+    world.source.down = world.target.down = true;
+    world.measure();
+    world.step_host(1h);
+    world.look();
+    EXPECT_EQ(world.moved(), 1h);
+}
+
+TEST(ClockWatch, TheTimeOfTwoClustersThatAgreeReplacesAWrongOne) {
+    Steered world;
+    world.source.ahead = -1h;
+    world.measure();
+    EXPECT_EQ(world.moved(), 0us) << "one cluster may be wrong itself";
+    world.target.ahead = -1h + 100ms;
+    world.measure();
+    world.look();
+    EXPECT_EQ(world.moved(), -1h);
+    EXPECT_GE(world.data_plane.lead, 100ms);
+    EXPECT_EQ(world.watch.of(Side::source)->ahead, -1h);
+    world.step_host(-1h + 50ms);
+    world.look();
+    EXPECT_EQ(world.own.wall_micros(), world.host.wall_micros());
+}
+
 }  // namespace
 }  // namespace penumbra::control

@@ -17,5 +17,16 @@ TEST(ShardTimestamps, IncreaseWhileTheClockStandsOrGoesBack) {
     EXPECT_EQ(timestamps.next(), first + 4000);
 }
 
+TEST(ShardTimestamps, FollowAClockThatIsSetBackByMoreThanAMinute) {
+    ManualClock clock;
+    Timestamps timestamps(clock);
+    const auto first = timestamps.next();
+    clock.set_wall(first - 59'000'000);
+    EXPECT_EQ(timestamps.next(), first + 1);
+    clock.set_wall(first - 61'000'000);
+    EXPECT_EQ(timestamps.next(), clock.wall_micros());
+    EXPECT_EQ(timestamps.next(), clock.wall_micros() + 1);
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing
