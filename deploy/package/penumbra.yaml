@@ -14,12 +14,14 @@ target: [10.0.2.1:9042,10.0.2.2:9042]
 #source-user: ''
 
 # Password of that user. Keep it in a file: other users of this host can see a flag.
+# A reload applies a change.
 #source-password-file: /etc/penumbra/source-password
 
 # User for Penumbra's own connections to the target. Empty if the target requires no login.
 #target-user: ''
 
 # Password of that user. Keep it in a file: other users of this host can see a flag.
+# A reload applies a change.
 #target-password-file: /etc/penumbra/target-password
 
 # Let every application use the role that the source assigns to source-tls.cert. Otherwise Penumbra refuses to

@@ -83,6 +83,11 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
         return;
     }
     const auto changes = current.registry.adopt(next.value()->registry);
+    // The password of another user waits for the restart that this user requires.
+    if (source_ && next.value()->source_user() == current.source_user())
+        source_->set_password(current.source_password());
+    if (target_ && next.value()->target_user() == current.target_user())
+        target_->set_password(current.target_password());
     if (!changes.need_restart.empty())
         log_.warn("some changed settings require a restart",
                   {kv("settings", fmt::format("{}", fmt::join(changes.need_restart, ",")))});

@@ -89,6 +89,13 @@ Task<Status> Cluster::start(Deadline by) {
     co_return loaded;
 }
 
+void Cluster::set_password(const std::string& password) {
+    ASSERT(control_.is_here());
+    if (std::exchange(options_.pool.credentials.password, password) == password) return;
+    tell_pools([password](Pool& pool) { pool.set_password(password); });
+    password_changed_.notify();
+}
+
 std::unique_ptr<Session> Cluster::session(LoginPtr login) {
     auto& mine = here();
     return make_pool_session(*this, *mine.pool, mine.statements, std::move(login));
@@ -144,6 +151,7 @@ Task<void> Cluster::watch(Cluster* self) {
     LogLimit limit(std::chrono::minutes(1));
     std::optional<SteadyTime> away_since;
     while (!self->stop_.requested()) {
+        const auto password = self->password_changed_.version();
         auto loaded = co_await self->connect_and_load();
         if (!loaded) {
             if (self->stop_.requested()) break;
@@ -157,8 +165,9 @@ Task<void> Cluster::watch(Cluster* self) {
             }
             self->why_not_ = loaded.error().what;
             if (is_lasting(loaded.error())) self->first_load_.set(fail(loaded.error()));
-            co_await sleep(pause, &self->stop_);
+            co_await self->password_changed_.wait(password, Deadline::in(self->control_.clock(), pause), &self->stop_);
             pause = std::min<Nanos>(pause * 2, is_lasting(loaded.error()) ? 5s : 1s);
+            if (self->password_changed_.version() != password) pause = 200ms;
             continue;
         }
         pause = 200ms;

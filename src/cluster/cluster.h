@@ -20,6 +20,7 @@
 #include "cluster/topology.h"
 #include "cql/schema/schema.h"
 #include "runtime/async.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::cluster {
 
@@ -72,6 +73,9 @@ class Cluster final : Connection::Owner {
     Task<Status> start(Deadline by);
     /// On the control shard.
     Task<void> stop();
+
+    /// On the control shard: all new connections of the configured user log in with this password. Open ones stay.
+    void set_password(const std::string& password);
 
     /// Of the calling shard.
     Pool& pool();
@@ -181,6 +185,7 @@ class Cluster final : Connection::Owner {
     Log log_{"cluster"};
     Gate gate_;
     StopSignal stop_;
+    Notifier password_changed_;
     Worker resolver_{"resolver"};
     FailureDetector detector_{options_.probe_interval,
                               [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }};

@@ -182,7 +182,9 @@ Task<void> NodeGroup::open_one(NodeGroup* group, std::shared_ptr<bool> alive, st
     if (*opened) {
         group->keep(std::move(*opened).value(), shard);
     } else {
+        const bool has_new_password = !group->key_.login && options.login != pool.service_login();
         group->attempt_failed(opened->error(), shard);
+        if (has_new_password) group->try_now();
     }
 }
 

@@ -150,6 +150,18 @@ void Pool::forget_what_was_said() {
     }
 }
 
+void Pool::set_password(std::string password) {
+    options_.credentials.password = std::move(password);
+    if (options_.credentials.empty()) return;
+    service_login_ = plain_login(options_.credentials);
+    for (const auto& group : std::vector(open_groups_)) {
+        if (group->key_.login) continue;
+        for (auto& one : group->nodes_) {
+            if (one) one->try_now();
+        }
+    }
+}
+
 TableRoutePtr Pool::table(std::string_view keyspace, std::string_view table) {
     auto& slot = tables_[{std::string(keyspace), std::string(table)}];
     auto route = slot.lock();

@@ -87,6 +87,9 @@ class Pool {
     /// The cluster answers after events were missed: nodes may be up again, and none waits to be tried.
     void forget_what_was_said();
 
+    /// New connections of the service user log in with this password. Open ones stay, and no pause lasts.
+    void set_password(std::string password);
+
     /// The one group of this key; made when it is new.
     GroupPtr group(const GroupKey& key);
     TableRoutePtr table(std::string_view keyspace, std::string_view table);
@@ -134,6 +137,7 @@ class Pool {
     // For NodeGroup and LoginAttempt:
     Gate& gate() { return gate_; }
     ConnectionOptions connection_options(const GroupKey& key) const;
+    const LoginPtr& service_login() const { return service_login_; }
     /// The next one to wait after so many failures in a row, with jitter.
     Nanos pause_after(unsigned failures);
     std::uint64_t random();

@@ -42,7 +42,7 @@ struct Settings {
                                                  "Password of that user. Keep it in a file: other users of this host "
                                                  "can see a flag.",
                                                  "",
-                                                 {.secret = true}};
+                                                 {.secret = true, .live = true}};
     config::Setting<std::string> target_user{
         registry, "target-user", "User for Penumbra's own connections to the target. Empty if the target requires no "
                                  "login.", ""};
@@ -51,7 +51,7 @@ struct Settings {
                                                  "Password of that user. Keep it in a file: other users of this host "
                                                  "can see a flag.",
                                                  "",
-                                                 {.secret = true}};
+                                                 {.secret = true, .live = true}};
     config::Setting<bool> source_shared_role{
         registry, "source-shared-role",
         "Let every application use the role that the source assigns to source-tls.cert. Otherwise Penumbra refuses to "

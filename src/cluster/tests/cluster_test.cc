@@ -420,6 +420,29 @@ TEST_F(ClusterTest, AWrongPasswordEndsTheStartAtOnce) {
     EXPECT_NE(started.error().what.find("incorrect"), std::string::npos) << started.error().what;
 }
 
+TEST_F(ClusterTest, ANewPasswordServesNewConnectionsAtOnce) {
+    const auto require = [this](const char* password) {
+        for (auto& node : nodes) {
+            node->authenticator = "org.apache.cassandra.auth.PasswordAuthenticator";
+            node->users = {{"penumbra", password}};
+        }
+    };
+    require("old");
+    options.pool.credentials = {"penumbra", "old"};
+    options.pool.reconnect_after = options.pool.reconnect_at_most = 1min;
+    ASSERT_TRUE(start());
+    ASSERT_TRUE(execute("SELECT 1"));
+    require("new");
+    loop.on([this] {
+        for (auto& node : nodes) node->hang_up_all();
+    });
+    loop.until([this] { return cluster->why_not_connected().find("incorrect") != std::string::npos; });
+    EXPECT_FALSE(execute("SELECT 1"));
+    loop.on([this] { cluster->set_password("new"); });
+    loop.until([this] { return cluster->is_connected() && cluster->pool().nodes_up() > 0; });
+    EXPECT_TRUE(execute("SELECT 1"));
+}
+
 TEST_F(ClusterTest, ARoleTakenFromOurCertificateEndsTheStartUnlessItIsWanted) {
     const auto ask_for_roles = [this](bool logged_in) {
         for (auto& node : nodes) {

@@ -20,9 +20,18 @@ bool is_server_error(const Error& error, std::initializer_list<cql::ErrorCode> c
            std::ranges::find(codes, static_cast<cql::ErrorCode>(error.detail)) != codes.end();
 }
 
+/// The server has not looked at the request. Cassandra cannot check rights while its auth tables lack a quorum.
+bool is_auth_outage(const Error& error) {
+    const auto says = [&](std::string_view text) { return error.what.find(text) != std::string::npos; };
+    return is_refused_login(error) ||
+           (is_server_error(error, {cql::ErrorCode::unauthorized, cql::ErrorCode::server_error}) &&
+            (says("Unable to perform authorization") || says("Unable to perform authentication")));
+}
+
 /// Nobody there who could do it. That ends, and says nothing about the request.
 bool is_outage(const Error& error) {
     return error.code == Errc::unavailable || error.code == Errc::closed || error.code == Errc::overloaded ||
+           is_auth_outage(error) ||
            is_server_error(error,
                            {cql::ErrorCode::unavailable, cql::ErrorCode::overloaded, cql::ErrorCode::is_bootstrapping});
 }
@@ -44,6 +53,10 @@ cql::Consistency level_below_all(const GuardedSession& session) {
 
 std::int64_t wall_seconds() {
     return Shard::here().clock().wall_micros() / 1'000'000;
+}
+
+bool is_refused_login(const Error& error) {
+    return is_server_error(error, {cql::ErrorCode::bad_credentials});
 }
 
 bool replicas_fail(const Error& error) {
@@ -68,6 +81,7 @@ bool is_too_old_for_cdc(const Error& error) {
 }
 
 Failure classify(const Error& error) {
+    if (is_auth_outage(error)) return Failure::passing;
     if (is_too_old_for_cdc(error)) return Failure::refused;
     // Cassandra reports this limit of a filtered read as an overload, and it would never pass.
     if (error.code == Errc::server && error.what.find("Replica filtering protection") != std::string::npos)
@@ -108,7 +122,7 @@ Failure classify(const Error& error) {
 }
 
 bool surely_not_done(const Error& error, cql::WriteKind kind, const GuardedSession& by) {
-    if (is_withheld(error)) return true;
+    if (is_withheld(error) || is_auth_outage(error)) return true;
     if (error.code != Errc::server) return false;
     const auto server = by.is_scylla() ? cql::ServerKind::scylla : cql::ServerKind::cassandra;
     const auto meaning = cql::meaning_of(static_cast<cql::ErrorCode>(error.detail), kind, server);

@@ -25,6 +25,9 @@ enum class Failure : std::uint8_t {
     fatal,    ///< nothing of the kind will do: no right, no such table, our own mistake, or time to stop
 };
 Failure classify(const Error& error);
+/// The cluster refuses the login. That counts as an outage: it says nothing about the request, and a new password or a
+/// quorum of the role table ends it.
+bool is_refused_login(const Error& error);
 /// Replicas answer, and fail at what was asked: too many tombstones, too large a value.
 bool replicas_fail(const Error& error);
 /// Nothing came in time: the cluster may be away, or this request too much for it.

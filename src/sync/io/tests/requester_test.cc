@@ -206,5 +206,18 @@ TEST_F(RequesterTest, AReadNeverSettlesForTheLocalDataCentreIfOthersHaveWriters)
     EXPECT_EQ(levels_tried({}), (std::vector{all, quorum}));
 }
 
+TEST_F(RequesterTest, ARefusedLoginAndAuthTablesWithoutAQuorumAreOutages) {
+    const auto login = server_says(ErrorCode::bad_credentials);
+    auto no_quorum = server_says(ErrorCode::unauthorized);
+    no_quorum.what = "Unable to perform authorization of permissions: Cannot achieve consistency level QUORUM";
+    EXPECT_TRUE(is_refused_login(login));
+    EXPECT_FALSE(is_refused_login(no_quorum));
+    for (const auto& error : {login, no_quorum}) {
+        EXPECT_EQ(classify(error), Failure::passing);
+        EXPECT_EQ(write_once({error}), std::pair(std::size_t{2}, true)) << "nothing was done";
+    }
+    EXPECT_EQ(classify(server_says(ErrorCode::unauthorized)), Failure::fatal);
+}
+
 }  // namespace
 }  // namespace penumbra::sync
