@@ -89,9 +89,12 @@ Task<void> ClusterRoles::update() {
 }
 
 Task<void> ClusterRoles::run() {
+    // Both clusters notify this. The cluster records and the pending schema changes have no notifier.
+    const auto& changed = with_.clusters.front()->changed();
     while (!stop_.requested()) {
+        const auto seen = changed.version();
         co_await update();
-        co_await sleep(Millis(100), &stop_);  // only the loss of a cluster is signalled
+        co_await changed.wait(seen, Deadline::in(Shard::here().clock(), Millis(100)), &stop_);
     }
 }
 

@@ -227,6 +227,7 @@ Task<Status> Server::start_clusters() {
     auto target_options = cluster_options(routing::Side::target, target, settings_.target_user(),
                                           settings_.target_password(), tls_.target);
     target_options.local_datacenter = settings_.target_datacenter();
+    evidence_.clusters_changed = target_options.changed = source_options.changed;
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);
     clusters_started_ = true;
@@ -255,7 +256,7 @@ Task<Status> Server::start_clusters() {
             if (!cluster_records_[static_cast<std::size_t>(side)].is_retired)
                 log_.warn("a cluster is not reachable; retrying", {kv("error", status.error().what)});
         }
-        while (!any_is_up() && !by.passed(control_.clock().now())) co_await sleep(kLookUpAgain);
+        co_await source_->changed().wait_until(by, any_is_up);
         if (any_is_up()) co_return ok();
     }
     const auto& needed = started[source_needed ? 0 : 1];

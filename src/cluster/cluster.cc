@@ -178,6 +178,7 @@ Task<void> Cluster::watch(Cluster* self) {
             away_since.reset();
         }
         self->connected_ = true;
+        self->changed().notify();
         self->first_load_.set(ok());
         // Up: sleep until the connection is lost or something changed, and settle for a moment, as changes come in
         // flocks.
@@ -210,6 +211,7 @@ Task<void> Cluster::watch(Cluster* self) {
             }
         }
         self->connected_ = false;
+        self->changed().notify();
         away_since = self->control_.now();
         if (self->connection_) Shard::here().dispose(std::move(self->connection_));
     }
@@ -578,6 +580,7 @@ Task<void> Cluster::publish_topology(TopologyPtr topology) {
         topology_ = topology;
     }
     newest_version_ = topology->newest_version;
+    changed().notify();
     for (auto& one : shards_) {
         auto* slot = &one;
         auto set = [slot, topology] {
@@ -728,6 +731,7 @@ Task<void> Cluster::refresh_loop(Cluster* self) {
             self->schema_version_ = loaded.value().version;
             // Its listeners may have waited for the cluster rather than for its schema.
             if (self->connection_ && self->connection_->is_open()) self->connected_ = true;
+            self->changed().notify();
             if (self->on_schema_) co_await self->on_schema_(loaded.value().schema);
         } else {
             status = fail(loaded.error());

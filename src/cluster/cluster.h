@@ -48,6 +48,8 @@ struct ClusterOptions {
     bool expects_remote_writers = false;
     std::vector<Shard*> background_shards = {};
     cql::Compression far_compression = cql::Compression::none;  ///< of these shards: see PoolOptions::background
+    /// See Cluster::changed(). Clusters that share one allow a wait for either of them.
+    std::shared_ptr<const Notifier> changed = std::make_shared<Notifier>();
 };
 
 /// One CQL cluster: knows its nodes and schema through a control connection, and gives each shard its Pool and
@@ -116,7 +118,9 @@ class Cluster final : Connection::Owner {
     bool is_connected() const { return connected_ && !is_down(); }
     /// True if nodes are known and none of the local data centre answers. Any thread.
     bool is_down() const { return detector_.is_down(); }
-    /// Called on the control shard when that becomes true.
+    /// Notified when is_connected(), is_down(), the topology or the schema may have changed. Any thread.
+    const Notifier& changed() const { return *options_.changed; }
+    /// Called on the control shard when is_down() becomes true.
     void on_down(std::function<void()> listener) { detector_.on_down(std::move(listener)); }
     Error why_down() const { return {Errc::unavailable, "the " + name() + " cluster is down: no node responds"}; }
     /// On the control shard: see FailureDetector::check().
@@ -188,7 +192,7 @@ class Cluster final : Connection::Owner {
     Notifier password_changed_;
     Worker resolver_{"resolver"};
     FailureDetector detector_{options_.probe_interval,
-                              [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }};
+                              [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }, *options_.changed};
     TopologyPtr stranger_;
     bool is_retired_ = false;
     std::unique_ptr<Connection> connection_;

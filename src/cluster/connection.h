@@ -106,6 +106,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     const std::optional<std::string>& authenticator() const { return authenticator_; }
     /// Whether the node takes the role from our certificate, and accepts any password.
     bool ignores_password() const;
+    /// The owner gets on_capacity() after the next response, as if the connection had been full.
+    void report_next_response() { was_full_ = true; }
     void set_owner(Owner* owner) { owner_ = owner; }
 
     /// Sends one request (stream id 0 in `frame`) and awaits its reply as an owned frame.

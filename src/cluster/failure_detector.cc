@@ -88,7 +88,7 @@ void FailureDetector::update(Probe& probe, bool is_up) {
         return;
     }
     probe.silent_intervals = 0;
-    is_down_ = false;
+    if (is_down_.exchange(false)) changed_.notify();
     for (const auto& check : std::exchange(checks_, {})) check.set(true);
     if (!was_up) on_node_(probe.endpoint, true);
 }
@@ -114,7 +114,9 @@ bool FailureDetector::has_answered(const Endpoint& node, Nanos recently) const {
 }
 
 void FailureDetector::mark_down() {
-    if (!is_down_.exchange(true) && on_down_) on_down_();
+    if (is_down_.exchange(true)) return;
+    changed_.notify();
+    if (on_down_) on_down_();
 }
 
 }  // namespace penumbra::cluster

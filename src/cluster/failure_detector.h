@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/pool.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::cluster {
 
@@ -16,7 +17,9 @@ class FailureDetector {
   public:
     using OnNode = std::function<void(const Endpoint& node, bool is_up)>;
 
-    FailureDetector(Nanos interval, OnNode on_node) : interval_(interval), on_node_(std::move(on_node)) {}
+    /// `changed` is notified when is_down() changes.
+    FailureDetector(Nanos interval, OnNode on_node, const Notifier& changed)
+        : interval_(interval), on_node_(std::move(on_node)), changed_(changed) {}
 
     void on_down(std::function<void()> listener) { on_down_ = std::move(listener); }
     void start(Pool& pool);
@@ -38,6 +41,7 @@ class FailureDetector {
 
     const Nanos interval_;
     const OnNode on_node_;
+    const Notifier& changed_;
     std::function<void()> on_down_;
     Pool* pool_ = nullptr;
     TimerId timer_ = 0;

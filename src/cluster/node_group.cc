@@ -101,6 +101,14 @@ void NodeGroup::stop_opening() {
                   fmt::format("{} is no longer a node of the {} cluster", to_string(node_), pool_.options().cluster)});
 }
 
+Task<void> NodeGroup::drain(Deadline by, StopSignal* stop) {
+    const auto is_idle = [this] {
+        for (const auto& connection : connections_) connection->report_next_response();
+        return in_flight() == 0;
+    };
+    co_await fewer_in_flight_.wait_until(by, is_idle, stop);
+}
+
 std::size_t NodeGroup::in_flight() const {
     std::size_t sum = 0;
     for (const auto& connection : connections_) sum += connection->in_flight();
@@ -352,6 +360,7 @@ void NodeGroup::on_connection_lost(Connection& connection, const Error& why) {
     if (found == connections_.end()) return;
     Shard::here().dispose(std::move(*found));
     connections_.erase(found);
+    fewer_in_flight_.notify();
     last_error_ = why;
     std::uint64_t dropped = 0;
     if (lost_limit_.pass(Shard::here().now(), dropped)) {
@@ -400,6 +409,7 @@ Task<void> NodeGroup::replace_silent(NodeGroup* group, std::shared_ptr<bool> ali
 }
 
 void NodeGroup::on_capacity(Connection&) {
+    if (closed_to_new_) fewer_in_flight_.notify();
     drain_waiting();
 }
 

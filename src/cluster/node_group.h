@@ -9,6 +9,7 @@
 #include "cluster/connection.h"
 #include "cql/types/token.h"
 #include "runtime/async.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::cluster {
 
@@ -39,6 +40,8 @@ class NodeGroup final : Connection::Owner {
     void try_now();
     /// From now on nothing new: those that wait look for another node, what is in flight may end.
     void stop_opening();
+    /// After stop_opening(): returns when nothing is in flight, at the deadline, or on `stop`.
+    Task<void> drain(Deadline by, StopSignal* stop);
     /// Adds a connection that somebody else made.
     void adopt(std::unique_ptr<Connection> connection);
 
@@ -95,6 +98,7 @@ class NodeGroup final : Connection::Owner {
     bool closed_ = false;
     bool closed_to_new_ = false;
     bool is_replacing_ = false;
+    Notifier fewer_in_flight_;  ///< for drain()
 
     // ScyllaDB: one connection per shard of the node.
     std::optional<Sharding> sharding_;

@@ -12,7 +12,6 @@ using namespace std::chrono_literals;
 
 namespace {
 constexpr Nanos kRetireWithin = 30s;  // longer than any request waits
-constexpr Nanos kRetireLook = 20ms;   // nobody waits for it, so the hot path need not tell
 }  // namespace
 
 bool Group::is_busy() const {
@@ -113,8 +112,7 @@ void Pool::set_topology(TopologyPtr topology) {
 Task<void> Pool::retire(Pool* self, std::unique_ptr<NodeGroup> group) {
     // A node that leaves the ring, or is known by another address from now on, answers what it was asked before.
     const auto by = Deadline::in(Shard::here().clock(), kRetireWithin);
-    while (group->in_flight() > 0 && !self->stop_.requested() && !by.passed(Shard::here().now()))
-        co_await sleep(kRetireLook, &self->stop_);
+    co_await group->drain(by, &self->stop_);
     group->close({Errc::shutting_down, fmt::format("Penumbra closed the connection to {}", to_string(group->node()))});
 }
 

@@ -208,7 +208,7 @@ Task<bool> Coordinator::confirm_proof(routing::ScopeId scope, WallMicros read_at
     co_await restarts_.check(Side::source, options_.probe_timeout);
     const auto seen = co_await surroundings_.source.see_schema(Deadline::in(Shard::here().clock(), options_.probe_timeout));
     const auto* migration = book_.find(scope);
-    if (!seen || !migration || !restarts_.is_checked(Side::source) || book_.changing == scope) co_return false;
+    if (!seen || !migration || !restarts_.is_checked(Side::source) || book_.changing() == scope) co_return false;
     co_return source_known_until(*migration) && migration->sync.proven_at <= read_at &&
         health_.of(*migration).sync == SyncState::in_step;
 }

@@ -132,6 +132,8 @@ class Coordinator {
     /// For replayers; any thread.
     std::optional<sync::ReplayScope> replay_scope(routing::ScopeId scope) const { return replay_scopes_.find(scope); }
     std::map<routing::ScopeId, sync::ReplayScope> replay_scopes() const { return replay_scopes_.all(); }
+    /// See ReplayScopes::changed().
+    const Notifier& replay_scopes_changed() const { return replay_scopes_.changed(); }
     /// The scope, if only a sampled write itself can explain a difference in its row. For sync::WriteAudit; any thread.
     std::optional<sync::ReplayScope> auditable_scope(routing::ScopeId scope) const;
     /// Told by sync::RowWatch; any thread.

@@ -230,6 +230,7 @@ void Membership::see_lead() {
     resyncable_ = {routing::kDefaultScope};
     for (const auto& [id, scope] : member_.record().scopes) resyncable_.insert(resyncable_.end(), id);
     std::erase_if(resyncable_, [&](ScopeId id) { return !member_.may_resync(id, now); });
+    may_resync_changed().notify();
 }
 
 bool Membership::may_resync(ScopeId scope) const {

@@ -23,9 +23,6 @@ Task<Result<Endpoint>> Proxy::listen() {
 }
 
 namespace {
-/// Holds last milliseconds, and one that has to wait for another may be on any shard: it looks again after this.
-constexpr Nanos kHoldLook = std::chrono::milliseconds(1);
-
 Task<Unit> drain_shard(std::unique_ptr<ProxyShard>* proxy, Deadline by) {
     if (*proxy) co_await (*proxy)->drain(by);
     co_return Unit{};
@@ -138,6 +135,7 @@ void Proxy::allow_writes(const std::vector<routing::ScopeId>& scopes) {
         one.shard->post([slot = &one, scopes] {
             if (!slot->proxy) return;
             slot->proxy->services().written_scopes().allow(scopes);
+            slot->proxy->services().fleet_changed().notify();
             slot->proxy->services().leader().look_again(slot->shard->now());
         });
     }
@@ -147,7 +145,10 @@ Task<std::set<routing::ScopeId>> Proxy::sweep_writes() {
     std::set<routing::ScopeId> written;
     for (auto& one : shards_) {
         auto sweep = [slot = &one] {
-            return slot->proxy ? slot->proxy->services().written_scopes().sweep() : std::vector<routing::ScopeId>();
+            if (!slot->proxy) return std::vector<routing::ScopeId>();
+            // The sweep forgets the announcements that were asked for, so their waiters have to ask again.
+            slot->proxy->services().fleet_changed().notify();
+            return slot->proxy->services().written_scopes().sweep();
         };
         const auto there = co_await call_on(*one.shard, sweep);
         written.insert(there.begin(), there.end());
@@ -239,7 +240,9 @@ Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lo
 Task<void> Proxy::resume(routing::ScopeId scope) {
     for (auto& one : shards_) {
         one.shard->post([slot = &one, scope] {
-            if (slot->proxy) slot->proxy->services().gate(scope).resume();
+            if (!slot->proxy) return;
+            slot->proxy->services().gate(scope).resume();
+            slot->proxy->services().progress().note();
         });
     }
     co_await traffic();  // behind them in every shard's queue
@@ -297,17 +300,21 @@ void Proxy::end_loans(routing::ScopeId scope) {
         place->expire();
         places_[scope].push_back(place);
     }
+    holds_changed_.notify();
 }
 
 bool Proxy::return_hold(routing::ScopeId scope, const sync::PlacePtr& place) {
     const std::lock_guard lock(mutex_);
     const auto hold = holds_.find(scope);
-    return hold != holds_.end() && std::erase(hold->second.borrowers, place) > 0;
+    if (hold == holds_.end() || std::erase(hold->second.borrowers, place) == 0) return false;
+    holds_changed_.notify();
+    return true;
 }
 
 void Proxy::share_hold(routing::ScopeId scope) {
     const std::lock_guard lock(mutex_);
     if (const auto hold = holds_.find(scope); hold != holds_.end()) hold->second.shared = true;
+    holds_changed_.notify();
 }
 
 bool Proxy::unshare_hold(routing::ScopeId scope) {
@@ -316,6 +323,14 @@ bool Proxy::unshare_hold(routing::ScopeId scope) {
     if (hold == holds_.end()) return true;
     hold->second.shared = false;
     return hold->second.borrowers.empty();
+}
+
+Task<bool> Proxy::await_places(routing::ScopeId scope, Deadline by) {
+    return holds_changed_.wait_until(by, [this, scope] {
+        const std::lock_guard lock(mutex_);
+        const auto hold = holds_.find(scope);
+        return hold == holds_.end() || hold->second.borrowers.empty();
+    });
 }
 
 Proxy::Taken Proxy::take_place(routing::ScopeId scope, const sync::PlacePtr& place) {
@@ -336,14 +351,11 @@ bool Proxy::has_places(routing::ScopeId scope) {
 }
 
 Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
-    for (;;) {
-        const auto taken = take_place(scope, place);
-        if (taken == Taken::shared) co_return ok();
-        if (taken == Taken::alone) break;
-        if (by.passed(Clock::system().now()))
-            co_return fail(Errc::timeout, "timed out waiting for another operation to release the rows");
-        co_await sleep(kHoldLook);
-    }
+    auto taken = Taken::no;
+    const auto take = [&] { return (taken = take_place(scope, place)) != Taken::no; };
+    const bool in_time = co_await holds_changed_.wait_until(by, take);
+    if (!in_time) co_return fail(Errc::timeout, "timed out waiting for another operation to release the rows");
+    if (taken == Taken::shared) co_return ok();
     std::vector<Task<Status>> holds;
     for (auto& one : shards_) {
         auto* proxy = &one.proxy;
@@ -373,21 +385,19 @@ Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
     const auto held = places_.find(scope);
     std::erase(held->second, place);
     if (held->second.empty()) places_.erase(held);
+    holds_changed_.notify();
 }
 
 Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
-    while (!take_hold(scope)) {
-        if (by.passed(Clock::system().now()))
-            co_return fail(Errc::timeout, "timed out waiting for another operation to release the migration");
-        co_await sleep(kHoldLook);
-    }
+    const auto take = [&] { return take_hold(scope); };
+    const bool is_taken = co_await holds_changed_.wait_until(by, take);
+    if (!is_taken) co_return fail(Errc::timeout, "timed out waiting for another operation to release the migration");
     // No new place is held from here on; those that are end within milliseconds.
-    while (has_places(scope)) {
-        if (by.passed(Clock::system().now())) {
-            co_await release(scope);
-            co_return fail(Errc::timeout, "timed out waiting for a repair to release the migration's rows");
-        }
-        co_await sleep(kHoldLook);
+    const auto has_none = [&] { return !has_places(scope); };
+    const bool is_alone = co_await holds_changed_.wait_until(by, has_none);
+    if (!is_alone) {
+        co_await release(scope);
+        co_return fail(Errc::timeout, "timed out waiting for a repair to release the migration's rows");
     }
     std::vector<Task<Status>> holds;
     for (auto& one : shards_) {
@@ -419,6 +429,7 @@ Task<void> Proxy::release(routing::ScopeId scope) {
         report.waited = Clock::system().now() - hold->second.since;
         holds_.erase(hold);
         reports_[scope] = report;
+        holds_changed_.notify();
     }
 }
 

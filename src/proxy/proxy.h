@@ -7,6 +7,7 @@
 
 #include "proxy/data_plane.h"
 #include "proxy/proxy_shard.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::proxy {
 
@@ -35,6 +36,7 @@ class Proxy final : public DataPlane {
     Task<std::vector<ScopeOutcomes>> outcomes(std::vector<routing::ScopeId> scopes, Nanos slow_after) override;
     void share_hold(routing::ScopeId scope) override;
     bool unshare_hold(routing::ScopeId scope) override;
+    Task<bool> await_places(routing::ScopeId scope, Deadline by) override;
     Task<HoldReport> last_hold(routing::ScopeId scope) override;
     std::vector<RefusedText> refused_texts(routing::ScopeId scope) const override {
         return context_.refused_texts->of(scope);
@@ -85,6 +87,7 @@ class Proxy final : public DataPlane {
 
     ProxyContext& context_;
     std::vector<PerShard> shards_;
+    Notifier holds_changed_;            ///< a hold or a place has ended, or a hold is shared
     std::atomic<bool> stopped_{false};  ///< before any shard is: none may be made again
     mutable std::mutex mutex_;          // guards the rest: holds come from any background shard
     routing::RouterPtr router_;

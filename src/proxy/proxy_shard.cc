@@ -1,5 +1,6 @@
 #include "proxy/proxy_shard.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "base/assert.h"
@@ -49,14 +50,11 @@ bool ProxyShard::begin_request(ClientConnection& client, const cql::FrameView& f
 Task<void> ProxyShard::wait_for_quiet(Deadline by) {
     constexpr Nanos kQuiet = 50ms;
     const auto& counters = services_.counters();
-    auto seen = counters.requests;
-    auto since = shard_.now();
-    while (!clients_.empty() && !by.passed(shard_.now())) {
-        const bool is_busy = counters.requests != seen || !exchanges_.is_idle();
-        if (!is_busy && shard_.now() - since >= kQuiet) co_return;
-        if (is_busy) since = shard_.now();
-        seen = counters.requests;
-        co_await sleep(5ms);
+    while (!clients_.empty() && !by.passed(shard_.clock().now())) {
+        co_await exchanges_.await_idle(by);
+        const auto seen = counters.requests;
+        co_await sleep(std::min(kQuiet, by.left(shard_.clock().now())));
+        if (counters.requests == seen && exchanges_.is_idle()) co_return;
     }
 }
 
@@ -67,7 +65,7 @@ Task<void> ProxyShard::drain(Deadline by) {
         if (!client->tells_of_fleet()) client->take_no_more();
     }
     exchanges_.shadow_reads().stop();
-    while (!exchanges_.is_idle() && !by.passed(shard_.now())) co_await sleep(5ms);
+    co_await exchanges_.await_idle(by);
     for (auto* client : std::vector(clients_.begin(), clients_.end())) {
         if (!client->tells_of_fleet()) client->close();
     }
@@ -77,7 +75,7 @@ Task<void> ProxyShard::stop() {
     hang_up();
     exchanges_.time_out_all();
     // The remaining requests wait for the journal.
-    while (!exchanges_.is_idle()) co_await sleep(5ms);
+    co_await exchanges_.await_idle(Deadline::never());
     services_.tasks().close();
     co_await services_.tasks().drained();
     if (services_.has_leader_link()) co_await services_.leader().stop();
@@ -85,6 +83,7 @@ Task<void> ProxyShard::stop() {
 
 void ProxyShard::publish(routing::RouterPtr router) {
     services_.set_router(std::move(router));
+    services_.fleet_changed().notify();
     follow_authenticators();
     // The plans are dropped later, because clients wait for this call during a switch.
     if (!drop_old_plans_at_) drop_old_plans_at_ = shard_.now() + 500ms;
@@ -113,6 +112,7 @@ void ProxyShard::take_part(FleetPart part) {
     const auto& fleet = services_.fleet();
     const bool begins_to_lead = part.leads && !(fleet && fleet->leads);
     services_.set_fleet(std::move(part));
+    services_.fleet_changed().notify();
     // The requests at the former leader now belong to this proxy or to the next leader.
     if (services_.leader().lead_by(fleet->leader) || begins_to_lead) exchanges_.on_new_leader();
     services_.leader().look_again(shard_.now());

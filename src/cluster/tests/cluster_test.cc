@@ -410,6 +410,20 @@ TEST_F(ClusterTest, AStartThatIsEarlyWaitsForTheCluster) {
     EXPECT_TRUE(loop.run<Status>([this] { return cluster->start(Deadline::in(Clock::system(), 10s)); }));
 }
 
+TEST_F(ClusterTest, WaitersHearOfASchemaAndOfALostConnection) {
+    ASSERT_TRUE(start());
+    const auto seen = cluster->changed().version();
+    ASSERT_TRUE(loop.run<Status>([this] { return cluster->refresh_schema(); }));
+    EXPECT_NE(cluster->changed().version(), seen);
+    loop.on([this] {
+        for (auto& node : nodes) node->stop();
+    });
+    const auto by = Deadline::in(Clock::system(), 10s);
+    const auto is_lost = [this] { return !cluster->is_connected(); };
+    EXPECT_TRUE(loop.run<bool>([&] { return cluster->changed().wait_until(by, is_lost); }));
+    EXPECT_FALSE(by.passed(Clock::system().now()));
+}
+
 TEST_F(ClusterTest, AWrongPasswordEndsTheStartAtOnce) {
     nodes[0]->authenticator = "org.apache.cassandra.auth.PasswordAuthenticator";
     nodes[0]->users = {{"penumbra", "right"}};

@@ -41,9 +41,9 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
     if (book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope))
         co_return fail(Errc::conflict,
                        "a failover of the migration is in progress; repeat the command when it has finished");
-    book_.changing = scope;
+    book_.set_changing(scope);
     auto done = co_await carry_out(scope, move, force, report);
-    book_.changing.reset();
+    book_.set_changing(std::nullopt);
     if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
     co_return done;
 }

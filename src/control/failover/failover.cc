@@ -76,6 +76,7 @@ Task<Status> Failover::start(routing::Phase default_phase, std::set<ScopeId> arr
 Task<void> Failover::stop() {
     gate_.close();
     for (const auto& [scope, is_wanted] : promoting_) *is_wanted = false;
+    replay_.changed().notify();
     co_await gate_.drained();
 }
 
@@ -220,7 +221,8 @@ Task<Status> Failover::force(ScopeId scope, Side to) {
 Task<void> Failover::wait_until_served(Scopes scopes) {
     const auto by = Deadline::in(Shard::here().clock(), Seconds(5));
     for (const auto scope : scopes) {
-        while (promoting_.contains(scope) && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(2));
+        const auto is_served = [this, scope] { return !promoting_.contains(scope); };
+        co_await replay_.changed().wait_until(by, is_served);
     }
 }
 
@@ -277,7 +279,7 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
     while (!scopes.empty()) {
         FailoverRecord record{to, std::exchange(scopes, {}), Shard::here().clock().wall_micros()};
         // A migration in the middle of an ordinary change follows when that has ended.
-        if (const auto changing = book_.changing; changing && std::erase(record.scopes, *changing) > 0)
+        if (const auto changing = book_.changing(); changing && std::erase(record.scopes, *changing) > 0)
             scopes.push_back(*changing);
         std::erase_if(record.scopes, [&](ScopeId id) {
             const auto* migration = book_.find(id);
@@ -285,7 +287,8 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
                    routing::primary_of(migration->phase) == to || !may_move(*migration);
         });
         if (record.scopes.empty()) {
-            co_await sleep(Millis(10));
+            const auto has_ended = [&] { return scopes.empty() || book_.changing() != scopes.front(); };
+            co_await book_.changed().wait_until(Deadline::never(), has_ended);
             continue;
         }
         AWAIT_VALUE(const bool is_decided, decide(&record, may_move));
@@ -313,6 +316,7 @@ Task<Result<bool>> Failover::decide(FailoverRecord* record, MayMove may_move) {
         jobs_.request_stop(id);
         if (const auto earlier = promoting_.extract(id)) {
             *earlier.mapped() = false;
+            replay_.changed().notify();
             interrupted.push_back(id);
         }
     }

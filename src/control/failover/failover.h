@@ -114,7 +114,8 @@ class Failover {
     Log log_{"control"};
     Gate gate_;
     Turnstile turns_;  ///< not the one of ordinary commands, which may be waiting for the lost cluster
-    std::map<routing::ScopeId, std::shared_ptr<std::atomic<bool>>> promoting_;  ///< false cancels it
+    /// False cancels a promotion. Notify ReplayScopes::changed() after that, and after removing an entry.
+    std::map<routing::ScopeId, std::shared_ptr<std::atomic<bool>>> promoting_;
     std::array<std::optional<SteadyTime>, 2> down_since_;
 
     std::uint64_t by_operator_ = 0;

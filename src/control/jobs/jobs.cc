@@ -111,6 +111,7 @@ struct Jobs::Running {
     bool is_abandoned = false;
     bool over = false;
     bool resumes = false;
+    StopSignal stop_waiting;  // requested with `stop_requested`
     StopSignal wake_flusher;
     OneShot<Unit> flusher_ended;
     std::vector<OneShot<Unit>> waiting_for_end;
@@ -358,29 +359,38 @@ Task<Result<sync::Report>> Jobs::drive(RunningPtr job, MakeMover make, MoverOrde
     co_return report;
 }
 
-std::string_view Jobs::awaited_writes(const MoverOrder& order) const {
+std::optional<Jobs::AwaitedWrites> Jobs::awaited_writes(const MoverOrder& order) const {
     const auto scope = order.migration.id;
+    const auto& clock = Shard::here().clock();
     // The scope of a cleanup is not shadowed, so no former leader has writes for it.
     if (others_ && order.kind != JobKind::cleanup && !others_->may_resync(scope))
-        return "for the requests and the journal of the former leader";
+        return AwaitedWrites{"for the requests and the journal of the former leader", &others_->may_resync_changed(),
+                             Deadline::never()};
     // A repair would add the same difference again, and a verify would not see that write coming.
-    if (unsettled_until_.contains(scope) && Shard::here().now() < unsettled_until_.at(scope))
-        return "for writes of the previous job that the shadow did not confirm";
+    if (unsettled_until_.contains(scope) && clock.now() < unsettled_until_.at(scope))
+        return AwaitedWrites{"for writes of the previous job that the shadow did not confirm", &book_.changed(),
+                             Deadline{unsettled_until_.at(scope)}};
+    // This wait ends by the clock, at a time that sync::LateWrites does not tell.
     if (routing::is_shadowed(order.migration.phase) && awaits_unshadowed_write(order.migration, owed_))
-        return "for writes that timed out before shadowing began";
+        return AwaitedWrites{"for writes that timed out before shadowing began", &book_.changed(),
+                             Deadline::in(clock, Millis(50))};
     // A new leader notes the loss of its predecessor after it has resumed the jobs.
     const auto* present = book_.find(scope);
-    if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_))
-        return "for writes that were in flight when a proxy stopped";
-    return {};
+    if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_)) {
+        const Micros age(clock.wall_micros() - present->sync.writer_died_at);
+        return AwaitedWrites{"for writes that were in flight when a proxy stopped", &book_.changed(),
+                             Deadline::in(clock, owed_.late_window() - age)};
+    }
+    return std::nullopt;
 }
 
 Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     const auto scope = job->record.scope;
-    for (auto awaited = awaited_writes(*order); !awaited.empty(); awaited = awaited_writes(*order)) {
+    for (auto awaited = awaited_writes(*order); awaited; awaited = awaited_writes(*order)) {
         if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
-        job->last.waits = awaited;
-        co_await sleep(Millis(50));  // these waits mostly end by the clock
+        job->last.waits = awaited->name;
+        // Both notifiers are notified on this shard, so nothing has changed since the look.
+        co_await awaited->changed->wait(awaited->changed->version(), awaited->until, &job->stop_waiting);
     }
     unsettled_until_.erase(scope);
     // A pending write can restore a row whose DELETE the shadow has lost. Before that, neither cluster shows the row.
@@ -619,6 +629,7 @@ JobView Jobs::view_of(JobRecord ended) {
 
 void Jobs::request_stop(const RunningPtr& job) {
     job->stop_requested = true;
+    job->stop_waiting.request();
     background_.post([job] { job->stop.request(); });
 }
 

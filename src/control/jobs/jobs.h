@@ -100,8 +100,13 @@ class Jobs {
     Task<Result<JobView>> begin(RunningPtr job, std::optional<Event> event);
     /// Waits until the job may write, and loads the checkpoints of one that resumes.
     Task<Status> prepare(RunningPtr job, MoverOrder* order);
-    /// Names the writes outside the journal that could still change the job's rows. Empty if there are none.
-    std::string_view awaited_writes(const MoverOrder& order) const;
+    /// Writes outside the journal that could still change a job's rows.
+    struct AwaitedWrites {
+        std::string_view name;
+        const Notifier* changed = nullptr;  ///< the wait may end when this is notified, or at `until`
+        Deadline until;
+    };
+    std::optional<AwaitedWrites> awaited_writes(const MoverOrder& order) const;
     /// A copy or verify selects rows by the tenant column of the present schema. It would skip a disputed table, and
     /// then prove the shadow whole.
     Status check_no_dispute(const JobRecord& job) const;

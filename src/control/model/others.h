@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 #include "runtime/task.h"
 
 namespace penumbra::control {
@@ -35,8 +36,13 @@ class Others {
     virtual bool leads() const = 0;
     /// Whether replay and jobs may work on the scope. Any thread.
     virtual bool may_resync(routing::ScopeId scope) const = 0;
+    /// Notified when may_resync() may have changed.
+    const Notifier& may_resync_changed() const { return may_resync_changed_; }
     /// Where the fleet knows the scope to be. What is stored follows it.
     virtual std::optional<routing::Phase> phase_of(routing::ScopeId scope) const = 0;
+
+  private:
+    Notifier may_resync_changed_;
 };
 
 }  // namespace penumbra::control

@@ -75,10 +75,13 @@ Task<void> RightsWatch::run() {
     constexpr Nanos kTimeout = Seconds(4);
     // With thousands of roles, the reads take at most a twentieth of the time.
     constexpr int kPausePerRead = 20;
+    // An update covers all migrations. It must not run during the hold of a switch, or for each change of a rollout.
+    constexpr Nanos kGather = Millis(500);
     const auto is_shadowed = [](const auto& one) { return routing::is_shadowed(one.second.phase); };
     const auto& clock = Shard::here().clock();
     auto epoch = book_.epoch;
     for (auto due_at = clock.now(); !stop_.requested();) {
+        const auto seen = book_.changed().version();
         if (clock.now() >= due_at && std::ranges::any_of(book_.all(), is_shadowed)) {
             const auto began = clock.now();
             const auto read = co_await check_.read_both(Deadline::in(clock, kTimeout));
@@ -92,8 +95,9 @@ Task<void> RightsWatch::run() {
             for (const auto side : routing::kSides) update(side);
             co_await save();
         }
-        // This pause is shorter than kInterval, so that the findings follow a change of phase soon.
-        co_await sleep(Seconds(1), &stop_);
+        const auto by = std::ranges::any_of(book_.all(), is_shadowed) ? Deadline{due_at} : Deadline::never();
+        co_await book_.changed().wait(seen, by, &stop_);
+        if (book_.changed().version() != seen) co_await sleep(kGather, &stop_);
     }
 }
 

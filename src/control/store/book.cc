@@ -60,6 +60,7 @@ void Book::load(std::vector<Migration> migrations) {
         migrations_.emplace(migration.id, std::move(migration));
     }
     resolve_overlaps(migrations_);
+    changed_.notify();
 }
 
 bool Book::put(const Migration& migration) {
@@ -72,6 +73,7 @@ bool Book::put(const Migration& migration) {
     kept.follows = migration.follows;
     kept.epoch = migration.epoch;
     index_.add(kept);
+    changed_.notify();
     // A new migration of named tenants comes with its own Scope::except, and no rest can overlap it.
     if (is_new && !was_wide) return false;
     resolve_overlaps(migrations_);
@@ -82,6 +84,7 @@ void Book::erase(routing::ScopeId id) {
     assert_on_shard();
     if (const auto removed = migrations_.extract(id)) index_.remove(removed.mapped());
     resolve_overlaps(migrations_);
+    changed_.notify();
 }
 
 void Book::set_cleaned(routing::ScopeId id, std::vector<routing::Scope> cleaned) {
@@ -133,6 +136,7 @@ void Book::change(Migration& migration, const Event& event, WallMicros at) {
     };
     const auto before = proof();
     control::apply(migration, event, at);
+    changed_.notify();
     if (proof() != before && on_proof_change_) on_proof_change_(migration.id);
 }
 
@@ -169,6 +173,7 @@ Task<Status> Book::store(routing::ScopeId id, Write write) {
     auto& own = migrations_.at(id).epoch;
     own = std::max(own, stored.value());
     epoch = std::max(epoch, own);
+    changed_.notify();
     co_return ok();
 }
 
@@ -255,16 +260,18 @@ void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migration
         follow_phase(migration, known++->second);
     }
     scopes_.erase(known, scopes_.end());
+    changed_.notify();
 }
 
 void ReplayScopes::update(const Migration& migration, const routing::TenantColumns& tenant_column) {
     const std::lock_guard lock(mutex_);
-    if (!routing::is_shadowed(migration.phase)) {
+    if (routing::is_shadowed(migration.phase)) {
+        const auto known = scopes_.try_emplace(migration.id, sync::ReplayScope{migration.scope, tenant_column}).first;
+        follow_phase(migration, known->second);
+    } else {
         scopes_.erase(migration.id);
-        return;
     }
-    const auto known = scopes_.try_emplace(migration.id, sync::ReplayScope{migration.scope, tenant_column}).first;
-    follow_phase(migration, known->second);
+    changed_.notify();
 }
 
 }  // namespace penumbra::control

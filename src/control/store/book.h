@@ -18,6 +18,7 @@
 #include "control/store/migration_index.h"
 #include "control/store/state_store.h"
 #include "runtime/async.h"
+#include "runtime/notifier.h"
 #include "runtime/turnstile.h"
 #include "sync/replay/replayer.h"
 
@@ -82,6 +83,9 @@ class Book {
     /// Called when the phase, the proof or the confirmation of a migration has changed.
     void on_proof_change(std::function<void(routing::ScopeId)> listener) { on_proof_change_ = std::move(listener); }
 
+    /// Notified when a migration, its epoch or `changing` has changed.
+    const Notifier& changed() const { return changed_; }
+
     const TableRecords& tables() const {
         assert_on_shard();
         return tables_;
@@ -95,7 +99,12 @@ class Book {
     ClusterRecords clusters;
     ServiceRecord service;
     bool is_service_stored() const { return service == stored_service_; }
-    std::optional<routing::ScopeId> changing;  ///< an ordinary change of its phase is being carried out
+    /// The migration whose phase an ordinary command is changing.
+    std::optional<routing::ScopeId> changing() const { return changing_; }
+    void set_changing(std::optional<routing::ScopeId> id) {
+        changing_ = id;
+        changed_.notify();
+    }
 
   private:
     void assert_on_shard() const { ASSERT(std::this_thread::get_id() == shard_thread_); }
@@ -111,6 +120,8 @@ class Book {
     Turnstile writes_;  ///< a write takes its migration from memory when its turn has come
     std::function<void(routing::ScopeId)> on_proof_change_;
     MigrationIndex index_;
+    std::optional<routing::ScopeId> changing_;
+    Notifier changed_;
     // Last, so that its thread has ended before the rest goes.
     Worker worker_{"state"};
 };
@@ -141,16 +152,20 @@ class ReplayScopes {
         } else {
             failing_over_.erase(id);
         }
+        changed_.notify();
     }
     bool is_failing_over(routing::ScopeId id) const {
         const std::lock_guard lock(mutex_);
         return failing_over_.contains(id);
     }
+    /// Notified by every update() and set_failing_over(), and when Failover cancels a promotion.
+    const Notifier& changed() const { return changed_; }
 
   private:
     mutable std::mutex mutex_;
     std::set<routing::ScopeId> failing_over_;
     std::map<routing::ScopeId, sync::ReplayScope> scopes_;
+    Notifier changed_;
 };
 
 }  // namespace penumbra::control

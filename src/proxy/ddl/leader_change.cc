@@ -11,7 +11,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr Nanos kLook = 20ms;
+/// Between two attempts at a leader that is unreachable or does not serve yet.
+constexpr Nanos kAskLeaderAgain = 20ms;
 
 bool is_elsewhere(const Result<Bytes>& reply) {
     const auto frame = reply ? cql::view_frame(reply.value(), cql::Direction::response)
@@ -50,13 +51,16 @@ Task<void> ask_leader_to_change(ShardServices* shard, ClientPtr client, std::int
     const auto by = Deadline::in(Shard::here().clock(), options.request_timeout + 2 * options.schema_timeout);
     const auto patience = Deadline::in(Shard::here().clock(), kLeaderPatience);
     for (;;) {
+        const auto version = shard->fleet_changed().version();
         auto frame = cluster::text_request(client->version(), text, traced);
         add_mark(frame, 0, shard->fleet()->standing->mark());
         auto asked = co_await ask_once(shard, client, keyspace, std::move(frame), by);
         const bool refused = !asked.frame && asked.frame.error().code == Errc::server;
         const bool nothing_done = asked.frame ? is_elsewhere(asked.frame) : asked.applied == cluster::Applied::no;
         if (nothing_done && !refused && !patience.passed(Shard::here().now())) {
-            co_await sleep(kLook);
+            const auto soon = Deadline::in(Shard::here().clock(), kAskLeaderAgain);
+            const auto until = shard->leader().pool() != nullptr ? soon : patience;
+            co_await shard->fleet_changed().wait(version, until);
             continue;
         }
         if (nothing_done && !refused) {

@@ -35,6 +35,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
     // It goes through the fences of its scopes like any write: in flight over a change of phase, it would take away on
     // the new shadow what the new primary has acknowledged since.
     for (;;) {
+        const auto seen = shard->fleet_changed().version();
         plan = make_plan(statement, keyspace, shard->router());
         phases.clear();
         scopes.clear();
@@ -45,7 +46,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
                                     "this proxy is not the leader of the fleet; the statement was not executed");
                 co_return;
             }
-            co_await sleep(Millis(2));  // only exchanges are woken by an announcement
+            co_await shard->fleet_changed().wait(seen, by);
             continue;
         }
         const auto held =

@@ -211,6 +211,7 @@ Task<void> Exchange::run_split(Exchange* self) {
     if (request.starts_over && !self->response_.is_answered()) {
         self->flags_.is_split = false;
         self->gates_.leave();
+        self->shard_.progress().note();
         self->start();
         co_return;
     }
@@ -350,6 +351,7 @@ void Exchange::on_grace_end() {
 }
 
 void Exchange::advance() {
+    shard_.progress().note();  // a step may begin the copy of a row, which has no leg
     if (flags_.is_advancing || is_free() || primary_.is_in_flight()) return;
     if (request_.flags.is_mirrored) {
         // What a step starts may end at once and call this again. The next step sees its result.

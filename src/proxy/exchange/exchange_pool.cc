@@ -80,6 +80,11 @@ void ExchangePool::give_back(Exchange& exchange) {
         }
     }
     free_.push_back(&exchange);
+    shard_.progress().note();
+}
+
+Task<bool> ExchangePool::await_idle(Deadline by) {
+    return shard_.progress().wait_until(by, [this] { return is_idle(); });
 }
 
 void ExchangePool::trim() {
@@ -137,18 +142,20 @@ void ExchangePool::on_awaited_end(Exchange& exchange) {
 Task<Status> ExchangePool::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
     for (const auto scope : scopes) shard_.gate(scope).pause();
     const auto is_paused = [](const std::unique_ptr<Exchange>& one) { return one->gates().is_inside_paused_gate(); };
-    const auto& clock = Shard::here().clock();
-    const auto began = clock.now();
-    // A split request sends its parts one after another, so one round may not be enough.
-    while (std::ranges::any_of(exchanges_, is_paused)) {
-        const auto waited = clock.now() - began;
-        if (waited > shard_.options().request_timeout + shard_.options().shadow_timeout)
-            co_return fail(Errc::timeout, "requests in flight are still waiting for the journal's disk");
-        for (std::size_t i = 0; i < exchanges_.size() && waited >= grace; ++i) {
+    const auto have_ended = [&] { return std::ranges::none_of(exchanges_, is_paused); };
+    // A request may turn to the lost cluster at any step, and a split one sends its parts one after another.
+    const auto abandon_all = [&] {
+        if (have_ended()) return true;
+        for (std::size_t i = 0; i < exchanges_.size(); ++i) {
             if (is_paused(exchanges_[i]) || exchanges_[i]->request().subrequest) exchanges_[i]->abandon(lost);
         }
-        co_await sleep(Millis(2));
-    }
+        return have_ended();
+    };
+    const auto& clock = Shard::here().clock();
+    const auto by = Deadline::in(clock, shard_.options().request_timeout + shard_.options().shadow_timeout);
+    bool ended = co_await shard_.progress().wait_until(by.or_sooner(Deadline::in(clock, grace)), have_ended);
+    if (!ended) ended = co_await shard_.progress().wait_until(by, abandon_all);
+    if (!ended) co_return fail(Errc::timeout, "requests in flight are still waiting for the journal's disk");
     co_return ok();
 }
 

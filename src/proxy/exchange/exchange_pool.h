@@ -23,6 +23,8 @@ class ExchangePool final : public SubrequestRunner {
     Exchange* take(std::size_t frame_bytes, Stream::Refusal refusal = Stream::Refusal::allowed);
     void run(ClientPtr client, SubrequestPtr part) override;
     bool is_idle() const { return free_.size() == exchanges_.size(); }
+    /// False if requests are still in flight at the deadline.
+    Task<bool> await_idle(Deadline by);
     /// Destroys some of the free exchanges, if they take more than a sixteenth of the budget. Call it from a timer,
     /// where no exchange is on the stack.
     void trim();

@@ -16,6 +16,7 @@ namespace penumbra::proxy {
 void Leg::send(routing::Side to) {
     side_ = to;
     state_.outcome = LegOutcome::pending;
+    shard_.progress().note();
     if (state_.retries == 0) sent_at_ = Shard::here().now();
     send_next(nullptr);
 }

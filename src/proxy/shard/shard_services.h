@@ -11,6 +11,7 @@
 #include "proxy/shard/deadlines.h"
 #include "proxy/shard/login_generations.h"
 #include "proxy/shard/proxy_context.h"
+#include "proxy/shard/request_progress.h"
 #include "proxy/shard/scope_gates.h"
 #include "proxy/shard/throttled_log.h"
 #include "proxy/shard/timestamps.h"
@@ -72,6 +73,8 @@ class ShardServices {
     /// Nothing without a fleet.
     const std::optional<FleetPart>& fleet() const { return fleet_; }
     void set_fleet(FleetPart part);
+    /// Notified when the routes, the part in the fleet or the written scopes have changed.
+    const Notifier& fleet_changed() const { return fleet_changed_; }
     /// Created at the first call.
     LeaderLink& leader();
     bool has_leader_link() const { return leader_ != nullptr; }
@@ -85,6 +88,7 @@ class ShardServices {
     ScopeGate& gate(routing::ScopeId scope) { return gates_.of(scope); }
     const ScopeGates& gates() const { return gates_; }
     Deadlines& deadlines() { return deadlines_; }
+    RequestProgress& progress() { return progress_; }
     Timestamps& timestamps() { return timestamps_; }
     /// Distinguishes the timeuuids of this shard from all others.
     std::uint64_t uuid_node() const { return uuid_node_; }
@@ -103,6 +107,7 @@ class ShardServices {
   private:
     ProxyContext& context_;
     MemoryBudget& memory_;
+    RequestProgress progress_;
     Log log_{"proxy"};
     ThrottledLog throttled_log_{log_};
     routing::RouterPtr router_;
@@ -124,6 +129,7 @@ class ShardServices {
     ShadowBreaker breakers_[2];
     std::uint64_t uuid_node_ = 0;
     LoginGenerations login_generations_;
+    Notifier fleet_changed_;
 };
 
 }  // namespace penumbra::proxy

@@ -161,5 +161,41 @@ TEST_F(PlaceHoldTest, AChangeOfPhaseThatGivesUpEndsTheHoldOfItsBorrower) {
     release_all();
 }
 
+Task<void> note_success(Task<Status> task, bool* succeeded) {
+    const auto done = co_await std::move(task);
+    *succeeded = done.has_value();
+}
+
+Task<void> note_truth(Task<bool> task, bool* is_true) {
+    *is_true = co_await std::move(task);
+}
+
+TEST_F(PlaceHoldTest, EachEndOfAHoldWakesItsWaiters) {
+    Gate waiters;
+    bool woke = false;
+    const auto by = Deadline::in(Clock::system(), 20s);
+    const auto expect_woken_by = [&](const auto& waiter, const auto& change) {
+        woke = false;
+        world.loop.on([&] { waiters.spawn(waiter()); });
+        world.loop.turn();
+        EXPECT_FALSE(woke);
+        change();
+        world.loop.until([&] { return woke && waiters.holders() == 0; });
+    };
+    const auto same = place({partition_of("acme")});
+    const auto for_place = [&] { return note_success(world.proxy->hold(kAcme, same, by), &woke); };
+    const auto for_scope = [&] { return note_success(world.proxy->hold(kAcme, by), &woke); };
+    const auto for_borrowers = [&] { return note_truth(world.proxy->await_places(kAcme, by), &woke); };
+    ASSERT_TRUE(hold(acme));
+    expect_woken_by(for_place, [&] { release(acme); });
+    expect_woken_by(for_scope, [&] { release(same); });
+    expect_woken_by(for_scope, [&] { release_all(); });
+    expect_woken_by(for_place, [&] { world.loop.on([&] { world.proxy->share_hold(kAcme); }); });
+    EXPECT_FALSE(
+        world.loop.run<bool>([&] { return world.proxy->await_places(kAcme, Deadline::in(Clock::system(), 5ms)); }));
+    expect_woken_by(for_borrowers, [&] { release(same); });
+    release_all();
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "runtime/notifier.h"
 #include "sync/evidence/observations.h"
 #include "sync/evidence/ttl_rules.h"
 #include "sync/guard/write_guard.h"
@@ -22,6 +23,8 @@ struct Evidence {
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;
     AtRiskLog* at_risk = nullptr;
+    /// cluster::Cluster::changed() of both clusters. Without it, a run that waits for a schema looks periodically.
+    std::shared_ptr<const Notifier> clusters_changed = nullptr;
 };
 
 }  // namespace penumbra::sync

@@ -8,6 +8,7 @@ namespace penumbra::sync {
 
 namespace {
 
+/// Before a cluster that did not answer is asked again.
 constexpr Nanos kLook = Millis(200);
 
 const cql::Table* table_of(const cql::SchemaPtr& schema, const cql::Table& known) {
@@ -54,6 +55,7 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
     for (;;) {
         if (work_.stop.requested()) co_return fail(Errc::cancelled, "stopped");
         const auto now = Shard::here().clock().now();
+        const auto seen = work_.schemas_version();
         auto from = co_await work_.pair.from.schema_as_of(now, work_.soon());
         auto to = co_await work_.pair.to.schema_as_of(now, work_.soon());
         std::string why;
@@ -74,7 +76,11 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
             if (give_up.passed(now)) co_return fail(Errc::conflict, "the schemas differ: " + why);
         }
         wait.say("a schema change has not reached both clusters: " + why);
-        co_await sleep(kLook, &work_.stop);
+        if (from && to) {
+            co_await work_.await_schemas(seen, give_up);
+        } else {
+            co_await sleep(kLook, &work_.stop);
+        }
     }
 }
 

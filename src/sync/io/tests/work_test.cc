@@ -46,5 +46,29 @@ TEST(BackgroundWork, ItWaitsForRequestsOnlyAsOftenAsItsOptionsSay) {
     }
 }
 
+Task<Status> know_a_late_schema() {
+    const auto changed = std::make_shared<Notifier>();
+    testing::FakeSession cluster;
+    cql::SchemaPtr loaded;
+    cluster.schema_now = [&loaded] { return loaded; };
+    Shard::here().call_in(Millis(1), [&] {
+        loaded = std::make_shared<cql::Schema>();
+        changed->notify();
+    });
+    BusyTraffic traffic;
+    RangeLock range_lock;
+    StopSignal stop;
+    WorkOptions options;
+    options.evidence.clusters_changed = changed;
+    Work work(Pair{cluster, cluster, traffic, range_lock}, options, stop);
+    auto known = co_await work.know_schemas();
+    co_return known;
+}
+
+TEST(BackgroundWork, ALoadedSchemaWakesIt) {
+    cluster::testing::Loop loop;
+    EXPECT_TRUE(loop.run<Status>(know_a_late_schema));
+}
+
 }  // namespace
 }  // namespace penumbra::sync
