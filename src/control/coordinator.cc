@@ -48,6 +48,7 @@ Task<Status> Coordinator::start() {
         if (!resumed) log_.error("cannot resume a job", {kv("job", job.id), kv("error", resumed.error())});
     }
     co_await state_watch_.see_disk();
+    state_watch_.see_journal_demand();
     const auto journal = surroundings_.owed.bytes();
     if (state_watch_.disk().free + journal < options_.journal_quota) {
         log_.warn(
@@ -261,6 +262,7 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->failover_.poll(self->options_.failover_after);
         co_await self->lifecycle_.poll();
         self->state_watch_.see_pending();
+        self->state_watch_.see_journal_demand();
         self->state_watch_.see_copied();
         self->state_watch_.see_proofs();
         if (self->closer_.see_pending_changes()) co_await self->routes_.publish();
@@ -297,7 +299,8 @@ void Coordinator::collect(metrics::MetricWriter& out) const {
     collect_migrations(book_, surroundings_.owed, out);
     health_.collect(out);
     failover_.collect(out);
-    collect_journal(surroundings_.owed, options_.journal_quota, state_watch_.disk(), out);
+    collect_journal(surroundings_.owed, options_.journal_quota, state_watch_.disk(), state_watch_.covers_seconds(),
+                    out);
     changer_.collect(out);
 }
 

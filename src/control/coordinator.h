@@ -105,6 +105,7 @@ class Coordinator {
     journal::Owed owed(const Migration& migration) const;
     Book& book() { return book_; }
     const HealthMonitor& health() const { return health_; }
+    const StateWatch& state_watch() const { return state_watch_; }
     void watch_soaks(HealthMonitor::SoakOf soak_of) { health_.watch_soaks(std::move(soak_of)); }
     SchemaAdjuster& schema_adjuster() { return adjuster_; }
     CleanupCommand& cleanup() { return cleanup_; }

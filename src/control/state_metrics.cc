@@ -53,7 +53,7 @@ void collect_migrations(const Book& book, const OwedWrites& pending, metrics::Me
 }
 
 void collect_journal(const OwedWrites& pending, std::uint64_t quota, const storage::DiskRoom::Look& disk,
-                     metrics::MetricWriter& out) {
+                     std::optional<double> covers_seconds, metrics::MetricWriter& out) {
     const auto now = Shard::here().clock().wall_micros();
     const auto total = pending.total();
     out.gauge("penumbra_journal_owed", "Pending writes: shadow writes that are not acknowledged yet.",
@@ -66,6 +66,10 @@ void collect_journal(const OwedWrites& pending, std::uint64_t quota, const stora
         out.gauge("penumbra_journal_quota_bytes",
                   "Journal size above which token ranges are resynced instead of replaying single writes.",
                   static_cast<double>(quota));
+    if (covers_seconds)
+        out.gauge("penumbra_journal_covers_seconds",
+                  "Length of a shadow outage that the journal has room for, at the write rate of the last minute.",
+                  *covers_seconds);
     out.gauge("penumbra_state_disk_free_bytes", "Free space on the disk of the state directory.",
               static_cast<double>(disk.free));
     out.gauge("penumbra_state_disk_low",

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "control/model/surroundings.h"
 #include "control/store/book.h"
@@ -13,6 +14,6 @@ namespace penumbra::control {
 void collect_migrations(const Book& book, const OwedWrites& pending, metrics::MetricWriter& out);
 /// `quota` is 0 if it is not known.
 void collect_journal(const OwedWrites& pending, std::uint64_t quota, const storage::DiskRoom::Look& disk,
-                     metrics::MetricWriter& out);
+                     std::optional<double> covers_seconds, metrics::MetricWriter& out);
 
 }  // namespace penumbra::control

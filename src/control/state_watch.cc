@@ -68,6 +68,14 @@ Task<void> StateWatch::see_disk() {
     if (options_.disk_is_low) options_.disk_is_low(now.low);
 }
 
+void StateWatch::see_journal_demand() {
+    cover_.see(surroundings_.data_plane.journal_demand(), Shard::here().now());
+}
+
+std::optional<double> StateWatch::covers_seconds() const {
+    return cover_.seconds(options_.journal_quota, surroundings_.owed.bytes(), disk_);
+}
+
 void StateWatch::see_pending() {
     if (surroundings_.owed.total().entries == 0 && !pending_watch_.has_lags()) return;
     const auto now = Shard::here().clock().wall_micros();

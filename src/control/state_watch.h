@@ -1,12 +1,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 
 #include "base/log.h"
 #include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
 #include "control/failover/health_monitor.h"
+#include "control/monitors/journal_cover.h"
 #include "control/monitors/pending_watch.h"
 #include "control/monitors/restart_watch.h"
 #include "control/store/book.h"
@@ -23,6 +25,7 @@ class StateWatch {
 
     Task<void> see_disk();
     void see_pending();
+    void see_journal_demand();
     void see_copied();
     /// Tells the proxy which shadows may answer reads.
     void see_proofs();
@@ -30,6 +33,8 @@ class StateWatch {
     /// After a failure it waits before it tries again, unless `is_last`.
     Task<void> store_observations(bool is_last);
     const storage::DiskRoom::Look& disk() const { return disk_; }
+    /// How long an outage of the shadows the journal can cover from now on. Nothing without shadowed writes.
+    std::optional<double> covers_seconds() const;
 
   private:
     bool may_answer_reads(const Migration& migration) const;
@@ -41,6 +46,7 @@ class StateWatch {
     Log log_{"control"};
     storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;
+    JournalCover cover_;
     std::uint64_t stored_observations_ = 0;  ///< Observations::version()
     SteadyTime store_observations_at_{};
     std::set<routing::ScopeId> copied_;  ///< as last told

@@ -28,6 +28,8 @@ class DataPlane : public sync::LiveTraffic {
     /// Every shard serves by `router` when this returns. Requests under way finish under the snapshot they took.
     virtual Task<void> publish(routing::RouterPtr router) = 0;
     virtual Task<Traffic> traffic() = 0;
+    /// See JournalDemand. It waits for no shard.
+    virtual std::uint64_t journal_demand() const { return 0; }
     /// Timestamps that are given out run so far ahead of our clock from now on.
     virtual Task<void> lead_timestamps(Nanos lead) = 0;
     /// Of a scope that the caller holds: repairs get their places under that hold. A switch waits until nothing is

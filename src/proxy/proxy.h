@@ -28,6 +28,7 @@ class Proxy final : public DataPlane {
     /// The one published last. Any thread.
     routing::RouterPtr router() const;
     Task<Traffic> traffic() override;
+    std::uint64_t journal_demand() const override { return context_.journal_demand->sum(); }
     Task<void> lead_timestamps(Nanos lead) override;
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) override;
     Task<void> resume(routing::ScopeId scope) override;

@@ -54,6 +54,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="PenumbraSyncUnknown"}', value: 1}
           - {labels: '{alertname="PenumbraWritesOwed"}', value: 1}
+  - name: a journal that covers less than ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_journal_covers_seconds{job="small"}', values: 599+0x15}
+      - {series: 'penumbra_journal_covers_seconds{job="enough"}', values: 600+0x15}
+      - {series: 'penumbra_journal_covers_seconds{job="burst"}', values: 9000+0x7 100+0x7}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraJournalTooSmall"}', value: 1}
   - name: writes at risk
     interval: 1m
     input_series:

@@ -287,6 +287,7 @@ Task<json::object> Api::status_without_migrations() {
     journal["oldest_owed_seconds"] = seconds_since(owed.oldest_appended_at, now);
     journal["bytes"] = surroundings.owed.bytes();
     journal["set_aside"] = owed.set_aside;
+    if (const auto covers = coordinator_.state_watch().covers_seconds()) journal["covers_seconds"] = *covers;
     out["journal"] = std::move(journal);
     out["fleet"] = fleet_ ? json::value(fleet_json(fleet_())) : json::value();
     out["migrations"].emplace_array();

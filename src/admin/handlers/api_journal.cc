@@ -140,6 +140,7 @@ Task<Result<http::Response>> Api::journal() {
     const auto total = surroundings.owed.total();
     auto out = owed_json(total, now);
     out["bytes"] = surroundings.owed.bytes();
+    if (const auto covers = coordinator_.state_watch().covers_seconds()) out["covers_seconds"] = *covers;
     if (options_.journal_quota > 0) out["quota_bytes"] = options_.journal_quota;
     if (options_.journal_most_entries > 0) out["most_entries"] = options_.journal_most_entries;
     json::array clusters, migrations;

@@ -235,6 +235,8 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
         {"pending",
          unknown_pending(status).value_or(pending(journal ? *journal : none)) +
              (rejected ? fmt::format("; {} rejected: `penumbra rejected list`", counted(rejected, "write")) : "")});
+    if (find(status, "journal/covers_seconds"))
+        numbers.add({"journal", journal_cover(number(status, "journal/covers_seconds"))});
     const auto rest = said(status, "rest_migration");
     numbers.add({"all others", fmt::format("{} (tenants by column {})",
                                            rest.empty() ? text(status, "default_phase") : "in the migration " + rest,

@@ -31,6 +31,8 @@ std::string render_schema_report(const boost::json::value& document);
 std::string render_schema_diff(const boost::json::value& document);
 std::string render_schema_copy(const boost::json::value& document);
 std::string render_change(const boost::json::value& change, bool forced, const Glyphs& glyphs);
+/// What follows "journal" in a status.
+std::string journal_cover(double seconds);
 std::string render_journal(const boost::json::value& document);
 std::string render_set_aside(const boost::json::value& document);
 /// CQL, with a comment of entry, cluster and reason before each.

@@ -52,10 +52,18 @@ std::string safe_script(std::string_view script) {
 
 }  // namespace
 
+std::string journal_cover(double seconds) {
+    if (seconds < 1) return "covers no outage at the current write rate";
+    return fmt::format("covers an outage of {} at the current write rate", duration(seconds));
+}
+
 std::string render_journal(const json::value& document) {
     const auto quota = number(document, "quota_bytes");
-    std::string out = fmt::format("journal  {} on disk{}\n\n", mebibytes(number(document, "bytes")),
+    std::string out = fmt::format("journal  {} on disk{}\n", mebibytes(number(document, "bytes")),
                                   quota > 0 ? fmt::format(" of {}", mebibytes(quota)) : "");
+    if (find(document, "covers_seconds"))
+        out += fmt::format("         {}\n", journal_cover(number(document, "covers_seconds")));
+    out += "\n";
     Table clusters({{"FOR"},
                     {"PENDING", Align::right},
                     {"OLDEST", Align::right},

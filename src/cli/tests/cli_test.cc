@@ -99,6 +99,14 @@ constexpr const char* kSetAside =
  "reason": "server: unconfigured table orders", "kind": "statement", "where": "shop.orders id=1",
  "places": [{"table": "shop.orders", "key": "id=1"}], "statements": [], "cql": "INSERT INTO shop.orders (id) VALUES (1) USING TIMESTAMP 5;\n"}]})";
 
+TEST(Cli, JournalStatusSaysHowLongAnOutageTheJournalCovers) {
+    FakeServer roomy(always(R"({"bytes": 0, "covers_seconds": 7500, "clusters": [], "migrations": []})"));
+    EXPECT_THAT(run_at(roomy, {"journal", "status"}).out,
+                HasSubstr(" on disk\n         covers an outage of 2 h 5 min at the current write rate\n\n"));
+    FakeServer full(always(R"({"bytes": 0, "covers_seconds": 0, "clusters": [], "migrations": []})"));
+    EXPECT_THAT(run_at(full, {"journal", "status"}).out, HasSubstr("covers no outage"));
+}
+
 TEST(Cli, JournalStatusShowsPendingWritesAndHowFastTheyAreReplayed) {
     FakeServer server(always(kJournal));
     const auto ran = run_at(server, {"journal", "status"});

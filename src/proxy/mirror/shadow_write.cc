@@ -9,6 +9,7 @@
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/mirror/journal_entries.h"
+#include "proxy/mirror/journal_size.h"
 #include "proxy/mirror/pending_entries.h"
 #include "proxy/mirror/write_reports.h"
 #include "proxy/request/request_rules.h"
@@ -44,6 +45,7 @@ void ShadowWrite::begin() {
     const bool is_old = is_backdated(request_, *shard_.router()) && !INJECT("proxy.trust_old_timestamps");
     if (is_old || is_postdated(request_, Shard::here().clock())) [[unlikely]]
         mirroring = std::max(mirroring, Mirroring::once);
+    shard_.stats().journal_demand += estimate_journal_size(request_, shard_.options().durability);
     if (mirroring == Mirroring::exact) [[likely]] {
         state_.follows_primary = !is_authorized() || deletes_copied_rows();
         return;

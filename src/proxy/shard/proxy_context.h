@@ -16,6 +16,7 @@
 #include "proxy/shard/whole_shadows.h"
 #include "proxy/stats/answer_times.h"
 #include "proxy/stats/condition_use.h"
+#include "proxy/stats/journal_demand.h"
 #include "proxy/stats/read_reports.h"
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/served.h"
@@ -60,6 +61,7 @@ struct ProxyContext {
     std::shared_ptr<schema::SchemaChanges> schema_changes = std::make_shared<schema::SchemaChanges>();
     std::shared_ptr<AnswerTimes> answer_times = std::make_shared<AnswerTimes>();
     std::shared_ptr<Served> served = std::make_shared<Served>();
+    std::shared_ptr<JournalDemand> journal_demand = std::make_shared<JournalDemand>();
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
     std::shared_ptr<schema::OwedSchema> owed_schema = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<ConditionUse> condition_use = std::make_shared<ConditionUse>();

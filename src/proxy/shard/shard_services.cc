@@ -31,7 +31,9 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
       virtual_tables_(ring_of(context.options), context.options.datacenter, context.options.cluster_name,
                       context.options.rack),
       deadlines_(Shard::here()),
-      stats_{.answer_times = context.answer_times->add_shard(), .served = context.served->add_shard()},
+      stats_{.answer_times = context.answer_times->add_shard(),
+             .served = context.served->add_shard(),
+             .journal_demand = context.journal_demand->add_shard()},
       timestamps_(Shard::here().clock()) {
     for (std::size_t side = 0; side < 2; ++side) {
         pools_[side] = &context.clusters[side]->pool();

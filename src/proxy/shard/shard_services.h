@@ -28,6 +28,7 @@ struct ShardStats {
     Traffic counters = {};
     AnswerTimes::OfShard& answer_times;
     Served::OfShard& served;
+    metrics::Counter& journal_demand;
     UsageFilter usage_filter = {};
     WriteSampler write_sampler = {};
     TenantTraffic tenant_traffic = {};

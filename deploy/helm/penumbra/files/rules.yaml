@@ -156,6 +156,14 @@ groups:
           summary: The disk of the state directory is nearly full
           description: Pending writes are recorded as token ranges to resync, which is slower than a replay. Free some space, or enlarge the volume.
           runbook: docs/operating.md#when-an-alert-fires
+      - alert: PenumbraJournalTooSmall
+        expr: penumbra_journal_covers_seconds < 600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal covers an outage of only {{ $value | humanizeDuration }}
+          description: After that, pending writes become token ranges, which a failover cannot apply. Raise `journal.quota`, or enlarge the volume.
+          runbook: docs/operating.md#the-journal
       - alert: PenumbraClockOff
         expr: abs(penumbra_cluster_clock_ahead_seconds) > 0.25 unless on (namespace, job, cluster) penumbra_cluster_retired == 1
         for: 10m
