@@ -74,8 +74,10 @@ Task<Result<Measured>> Generator::run(Generator* self) {
     }
     auto begun = self->begin_sending();
     CO_TRY(std::move(begun));
-    auto warmed_up = co_await self->pass(self->options_.warmup);
-    CO_TRY(std::move(warmed_up));
+    if (self->options_.count == 0) {
+        auto warmed_up = co_await self->pass(self->options_.warmup);
+        CO_TRY(std::move(warmed_up));
+    }
 
     auto& clock = Shard::here().clock();
     auto cpu_before = cpu_time_of(self->options_.pids);
@@ -150,7 +152,7 @@ Status Generator::begin_sending() {
     const auto now = Shard::here().clock().now();
     if (options_.rate == 0) {
         for (auto& conversation : conversations_) {
-            for (std::size_t stream = 0; stream < options_.in_flight; ++stream)
+            for (std::size_t stream = 0; stream < options_.in_flight && sending_; ++stream)
                 send(*conversation, static_cast<std::int16_t>(stream), now);
         }
         return ok();
@@ -187,7 +189,7 @@ void Generator::send(Conversation& conversation, std::int16_t stream, SteadyTime
         std::max(timestamp_ + 1, std::chrono::duration_cast<Micros>(since.time_since_epoch()).count() + wall_offset_);
     conversation.send(stream,
                       {reads ? Conversation::Kind::read : Conversation::Kind::write, tenant, row, timestamp_, since});
-    ++sent_;
+    if (++sent_ == options_.count) sending_ = false;
     ++under_way_;
 }
 

@@ -122,6 +122,8 @@ int main(int argc, char** argv) {
         ->capture_default_str();
     app.add_option("--warmup", warmup, "Seconds before measuring")->capture_default_str();
     app.add_option("--duration", duration, "Seconds of measuring")->capture_default_str();
+    app.add_option("--count", options.count, "Ends after so many requests, or after --duration; there is no warm-up")
+        ->excludes("--rate");
     app.add_option("--seed", options.seed, "Of which rows and tenants are asked for")->capture_default_str();
     app.add_option("--pid", options.pids,
                    "Process whose CPU time to take over the measured time; several are added up");

@@ -48,6 +48,7 @@ struct LoadOptions {
     std::uint64_t burst = 1;  ///< so many are due at once, with a rate
     Nanos warmup = std::chrono::seconds(1);
     Nanos duration = std::chrono::seconds(5);
+    std::uint64_t count = 0;  ///< requests after which a closed loop ends, without a warm-up; 0: no limit
     std::uint64_t seed = 1;
     std::vector<int> watched_cores;  ///< whose stalls are told apart; with a rate
     std::vector<int> pids;           ///< whose CPU time to take over the measured time

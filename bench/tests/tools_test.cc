@@ -107,6 +107,19 @@ Result<Measured> run(LoadOptions options) {
     return std::move(*measured);
 }
 
+TEST(LoadTest, EndsAfterItsCount) {
+    for (const std::uint64_t count : {3U, 1000U}) {
+        LoadOptions options;
+        options.connections = 2;
+        options.in_flight = 4;
+        options.count = count;
+        options.duration = 60s;
+        const auto measured = run(options);
+        ASSERT_TRUE(measured) << measured.error().what;
+        EXPECT_EQ(measured.value().requests(), count);
+    }
+}
+
 using Wire = std::tuple<cql::ProtocolVersion, cql::Compression, Style>;
 class LoadOnNullServer : public ::testing::TestWithParam<Wire> {};
 
