@@ -1,7 +1,7 @@
-"""Measures whether shadow_sync keeps up with bursts of plain writes, conditional writes and INSERTs with a list.
+"""Measures whether the shadow stays in step: in bursts of writes, and through a long outage.
 
-Both clusters are healthy: a Cassandra 4.1 and a 5.0. Each burst runs as fast as its answers come. bench/README.md
-explains the figures.
+The bursts are of plain writes, conditional writes and INSERTs with a list, between a healthy Cassandra 4.1 and a 5.0.
+The other parts cut off the shadow, and need `tools/build release bench`. bench/README.md explains the figures.
 """
 
 from __future__ import annotations
@@ -9,8 +9,11 @@ from __future__ import annotations
 import argparse
 import sys
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
+from dataclasses import dataclass, field
 
+import long_outage
 from cassandra.concurrent import execute_concurrent_with_args
 from pair_stand import Figures, Stand, connected, cpu_seconds, new_parser, new_stand, positive, run, show
 from support import eventually
@@ -57,7 +60,7 @@ def burst(stand: Stand, kind: str, ids: range, in_flight: int) -> Figures:
     }
 
 
-def measure(options: argparse.Namespace) -> Figures:
+def bursts(options: argparse.Namespace) -> Figures:
     kinds: dict[str, Figures] = {}
     with new_stand(options, "in_step") as stand:
         for kind in KINDS:
@@ -72,11 +75,57 @@ def measure(options: argparse.Namespace) -> Figures:
     return worst | {"writes": options.writes, "in_flight": options.in_flight, "kinds": kinds}
 
 
+@dataclass(frozen=True)
+class Part:
+    measure: Callable[[argparse.Namespace], Figures]
+    most: dict[str, float]
+    least: dict[str, float] = field(default_factory=dict)
+
+
+PARTS = {
+    "bursts": Part(bursts, GOALS),
+    "backlog": Part(
+        long_outage.backlog, {"memory_ratio": 1.2, "restart_seconds": 5, "not_pending": 0, "cover_error": 0.25}
+    ),
+    "catch-up": Part(
+        long_outage.catch_up, {"catch_up_rows_read": 0, "catch_up_missing": 0}, {"catch_up_to_direct": 0.7}
+    ),
+    "large": Part(long_outage.large, {"large_to_budget": 1, "large_missing": 0}),
+    "rejected": Part(long_outage.rejected, {"rejected_to_quota": 0.5}),
+}
+
+
+def part_names(text: str) -> list[str]:
+    names = text.split(",")
+    if unknown := [name for name in names if name not in PARTS]:
+        raise argparse.ArgumentTypeError(f"no part is named '{unknown[0]}'; the parts are {','.join(PARTS)}")
+    return [name for name in PARTS if name in names]
+
+
+def measure(options: argparse.Namespace) -> Figures:
+    if options.only != ["bursts"]:
+        long_outage.program("bench_load")  # Fails before the first part has taken its minutes.
+    figures: Figures = {}
+    for name in options.only:
+        measured = PARTS[name].measure(options)
+        show(name, measured)
+        figures |= measured
+    return figures
+
+
 def main() -> None:
     parser = new_parser("bench/in-step", __doc__)
-    parser.add_argument("--writes", type=positive, default=10_000, metavar="N", help="in a burst; default: 10000")
-    parser.add_argument("--in-flight", type=positive, default=32, metavar="N", help="default: 32")
-    sys.exit(run(parser.parse_args(), measure, GOALS))
+    add = parser.add_argument
+    add("--only", type=part_names, default=list(PARTS), metavar="PARTS", help=f"default: {','.join(PARTS)}")
+    add("--writes", type=positive, default=10_000, metavar="N", help="in a burst; default: 10000")
+    add("--in-flight", type=positive, default=32, metavar="N", help="in a burst; default: 32")
+    add("--backlog", type=positive, default=20_000_000, metavar="N", help="pending writes; default: 20000000")
+    add("--catch-up", type=positive, default=300_000, metavar="N", help="writes to replay; default: 300000")
+    add("--large", type=positive, default=250, metavar="N", help="values of 4 MB to replay; default: 250")
+    options = parser.parse_args()
+    most = {name: goal for part in options.only for name, goal in PARTS[part].most.items()}
+    least = {name: goal for part in options.only for name, goal in PARTS[part].least.items()}
+    sys.exit(run(options, measure, most, least))
 
 
 if __name__ == "__main__":

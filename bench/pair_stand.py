@@ -78,10 +78,8 @@ def _cluster_name(options: argparse.Namespace, side: str) -> str:
     return f"bench-{side}-{options.network}"
 
 
-@contextlib.contextmanager
-def new_stand(options: argparse.Namespace, name: str) -> Iterator[Stand]:
-    """A new keyspace and a new proxy with default settings. Starts the clusters that are not running."""
-    keyspace = f"{name}_{uuid.uuid4().hex[:6]}"
+def start_clusters(options: argparse.Namespace, keyspace: str) -> dict[str, CassandraCluster]:
+    """Starts the clusters that are not running, and creates the keyspace on both."""
 
     def start(side: str, number: int) -> CassandraCluster:
         address = f"{options.network}.{number}"
@@ -91,7 +89,20 @@ def new_stand(options: argparse.Namespace, name: str) -> Iterator[Stand]:
         return cluster
 
     with ThreadPoolExecutor() as pool:
-        clusters = dict(zip(VERSIONS, pool.map(start, VERSIONS, (1, 2)), strict=True))
+        return dict(zip(VERSIONS, pool.map(start, VERSIONS, (1, 2)), strict=True))
+
+
+def keep_log(options: argparse.Namespace, proxy: Penumbra, name: str) -> None:
+    if options.logs:
+        options.logs.mkdir(parents=True, exist_ok=True)
+        shutil.copy(proxy.log, options.logs / f"{name}.log")
+
+
+@contextlib.contextmanager
+def new_stand(options: argparse.Namespace, name: str) -> Iterator[Stand]:
+    """A new keyspace and a new proxy with default settings. Starts the clusters that are not running."""
+    keyspace = f"{name}_{uuid.uuid4().hex[:6]}"
+    clusters = start_clusters(options, keyspace)
     source, target = (cluster.contact_point for cluster in clusters.values())
     with tempfile.TemporaryDirectory(prefix="penumbra-bench-") as home:
         proxy = Penumbra(Path(home), source, target, ("--tenant-column", "tenant"), f"{options.network}.9")
@@ -100,9 +111,7 @@ def new_stand(options: argparse.Namespace, name: str) -> Iterator[Stand]:
                 yield Stand(clusters, proxy, session, keyspace)
         finally:
             proxy.kill9()
-            if options.logs:
-                options.logs.mkdir(parents=True, exist_ok=True)
-                shutil.copy(proxy.log, options.logs / f"{name}.log")
+            keep_log(options, proxy, name)
 
 
 def positive(text: str) -> int:
