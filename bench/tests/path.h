@@ -69,8 +69,10 @@ class Path {
         journal_ = journal::Journal::open({.directory = directory_}, Clock::system()).value();
         context_.options.listen = Endpoint::parse("127.0.0.1:0").value();
         range_orders_ = std::make_unique<sync::RangeOrders>(*journal_, ~std::uint64_t{0});
+        follow_ups_ = std::make_unique<sync::FollowUps>(*journal_);
         context_.journal = journal_.get();
         context_.range_orders = range_orders_.get();
+        context_.follow_ups = follow_ups_.get();
         context_.prepared = &prepared_;
         for (const auto side : {Side::source, Side::target}) start_cluster(side);
         proxy_ = std::make_unique<proxy::Proxy>(context_, std::vector<Shard*>{&proxy_shard_});
@@ -91,6 +93,7 @@ class Path {
             return true;
         });
         range_orders_->stop();
+        follow_ups_->stop();
         journal_.reset();
         proxy_shard_.stop();
         servers_shard_.stop();
@@ -203,6 +206,7 @@ class Path {
     Gate gate_;
     std::unique_ptr<NullServer> servers_[2];
     std::unique_ptr<sync::RangeOrders> range_orders_;
+    std::unique_ptr<sync::FollowUps> follow_ups_;
     std::unique_ptr<journal::Journal> journal_;
     std::unique_ptr<cluster::Cluster> clusters_[2];
     proxy::PreparedRegistry prepared_{1000};

@@ -88,7 +88,7 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
 
 Task<Status> FleetNode::join(Services services, journal::Journal* records, std::string version) {
     auto& context = with_.emplace(std::move(services)).context;
-    backlog_.emplace(member::Backlog::Stores{*context.journal, *records, *context.range_orders, *context.late_writes,
+    backlog_.emplace(member::Backlog::Stores{*context.journal, *records, *context.range_orders, *context.follow_ups,
                                              *context.owed_schema});
     const bool is_worker = with_->settings.worker();
     if (is_worker && !backlog_->is_empty()) {
@@ -117,7 +117,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     process.pending = [this] { return pending(); };
     process.called = [this](fleet::MemberId from, Bytes call) { return answer(from, std::move(call)); };
     process.collect_late_writes = [this] {
-        return member::collect_late_writes(membership_.get(), with_->context.late_writes.get());
+        return member::collect_late_writes(membership_.get(), with_->context.follow_ups);
     };
     membership_ = std::make_unique<member::Membership>(std::move(of_member), store_, with_->proxy, std::move(process));
     sender_.emplace(*membership_, *backlog_);
@@ -149,7 +149,7 @@ void FleetNode::collect(metrics::MetricWriter& out) const {
 
 Task<Status> FleetNode::receive(fleet::MemberId from, Bytes part) {
     if (member::is_usage_call(part)) co_return member::receive_usage(part, *with_->context.usage);
-    if (member::is_late_write_call(part)) co_return member::answer_late_write_call(*with_->context.late_writes);
+    if (member::is_late_write_call(part)) co_return member::answer_late_write_call(*with_->context.follow_ups);
     if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
     auto received = co_await receiver_->receive(from, std::move(part));
     co_return received;
@@ -553,8 +553,7 @@ Task<void> FleetNode::leave(Deadline by) {
 Task<void> FleetNode::stop() {
     if (leases_) co_await leases_->stop();
     if (!membership_) co_return;
-    // Late writes are known in memory only, so the next leader has to doubt their scopes.
-    if (!backlog_->has_late_writes()) co_await membership_->resign(Deadline::in(Shard::here().clock(), fleet::kLease));
+    co_await membership_->resign(Deadline::in(Shard::here().clock(), fleet::kLease));
     co_await membership_->stop();
 }
 

@@ -102,6 +102,7 @@ Status Server::open_state() {
     journal::Options options;
     options.directory = directory_ / "journal";
     sync::tag_entries(options);
+    options.window = capacities().pending_window;
     // Beyond the quota there is room for orders to resync ranges and tables, which are few and small.
     const auto quota = settings_.journal_quota().bytes;
     const auto orders_room = std::max(quota / 8, kOrdersRoom);
@@ -115,6 +116,7 @@ Status Server::open_state() {
                         {kv("directory", (directory_ / "journal").native()), kv("owed", pending.entries),
                          kv("set_aside", pending.set_aside), kv("bytes", journal_->bytes_on_disk())});
     range_orders_ = std::make_unique<sync::RangeOrders>(*journal_, quota + orders_room / 2);
+    follow_ups_ = std::make_unique<sync::FollowUps>(*journal_, settings_.late_writes(), quota + orders_room / 2);
     TRY(failover_records_,
         journal::Journal::open({.directory = directory_ / "failover", .segment_bytes = 4 << 20, .quota_bytes = 1 << 30},
                                clock_));
@@ -233,11 +235,11 @@ Task<Status> Server::start_clusters() {
     clusters_started_ = true;
     const bool source_needed = &primary() == source_.get();
     // The cluster that answers must be there, and is waited for; the other one may be down, as it may be at any moment
-    // later: it has the time of one attempt, and of a second one.
+    // later: applications wait for it only briefly.
     const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
     // After the last tenant the source may be switched off, and nothing is asked of it any more.
     const bool needed_once = default_phase_ == routing::Phase::target_only && !either_will_do;
-    const auto patience = needed_once ? Nanos(0) : settings_.connect_timeout() + 1s;
+    const auto patience = needed_once ? Nanos(0) : std::min<Nanos>(settings_.connect_timeout() + 1s, 3s);
     const auto soon = by.or_sooner(Deadline::in(control_.clock(), patience));
     std::vector<Task<Status>> starting;
     starting.push_back(source_->start(source_needed && !either_will_do ? by : soon));
@@ -329,8 +331,7 @@ Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring(Endpoint listen) {
 Task<Status> Server::start_workers() {
     source_view_ = std::make_unique<LiveClusterView>(*source_, routing::Side::source, *known_clusters_);
     target_view_ = std::make_unique<LiveClusterView>(*target_, routing::Side::target, *known_clusters_);
-    const auto late_writes = std::make_shared<sync::LateWrites>(settings_.late_writes());
-    owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, late_writes);
+    owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, *follow_ups_);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
     prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();
@@ -366,10 +367,11 @@ Task<Status> Server::start_workers() {
     context_->journal = journal_.get();
     context_->open_writes = open_writes_.get();
     context_->range_orders = range_orders_.get();
-    context_->late_writes = late_writes;
+    context_->follow_ups = follow_ups_.get();
     context_->observations = evidence_.observations;
     CO_TRY(apply_choices());
     context_->options.journal_quota = settings_.journal_quota().bytes;
+    context_->options.replay_bytes = memory_.journal;
     context_->options.journal_most_entries =
         std::min<std::uint64_t>(memory_.journal / journal::kMemoryPerOwed, capacities().pending_entries);
     context_->tls = tls_.listen;
@@ -573,6 +575,7 @@ Task<void> Server::stop() {
     proxy_.reset();
     prepared_store_.reset();
     if (range_orders_) range_orders_->stop();
+    if (follow_ups_) follow_ups_->stop();
     failover_records_.reset();
     journal_.reset();
     store_.reset();

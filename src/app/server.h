@@ -134,6 +134,7 @@ class Server {
     control::ClusterRecords cluster_records_;  ///< as of the start
     std::unique_ptr<ClusterRoles> roles_;
     std::unique_ptr<sync::RangeOrders> range_orders_;  ///< goes when the shards have: they are told what it wrote
+    std::unique_ptr<sync::FollowUps> follow_ups_;      ///< likewise
     std::unique_ptr<cluster::Cluster> source_, target_;
     std::unique_ptr<LiveClusterView> source_view_, target_view_;
     std::unique_ptr<control::JournalOwed> owed_;

@@ -8,16 +8,6 @@
 
 namespace penumbra::app {
 
-namespace {
-
-auto was_emptied_since(const auto& changes) {
-    return [changes](const std::string& keyspace, const std::string& table, control::WallMicros since) {
-        return changes->was_emptied_since(keyspace, table, since);
-    };
-}
-
-}  // namespace
-
 Workflow::Workflow(Services services, control::StateStore store, member::Membership* fleet)
     : with_(std::move(services)), fleet_(fleet), store_(std::move(store)), sessions_(with_.background.size()) {
     sync::WriteGuard::Options guard;
@@ -32,10 +22,6 @@ std::unique_ptr<cluster::Session> Workflow::open_session(routing::Side side, clu
     auto session = context_.cluster(side).session(std::move(login));
     if (fleet_) return member::leased_session(std::move(session), fleet_->standing());
     return session;
-}
-
-sync::ClientRetries Workflow::client_retries() const {
-    return {context_.senders, std::bind_front(&Workflow::open_session, this)};
 }
 
 Task<void> Workflow::open_background() {
@@ -54,24 +40,10 @@ Task<void> Workflow::open_background() {
         made->scanner = std::make_shared<sync::Scanner>(std::make_shared<sync::Pacer>(std::move(measured)), budget_);
         if (fleet_) {
             leasing.pacer = made->scanner->pacer();
-            leasing.late_writes = context_.late_writes;
+            leasing.follow_ups = context_.follow_ups;
             made->leases = std::make_unique<sync::LeaseTable>(std::move(leasing));
             made->leases->start();
         }
-        const auto awaits_schema = [pending = context_.owed_schema](routing::Side side) {
-            const auto changes = pending->list(side);
-            return !changes.empty() && changes.front().state == schema::OwedSchemaChange::State::owed;
-        };
-        made->promoter =
-            std::make_unique<sync::Promoter>(sync::Promoter::Dependencies{*context_.journal,
-                                                                          *context_.range_orders,
-                                                                          *with_.evidence.coverage,
-                                                                          *with_.evidence.at_risk,
-                                                                          {*sessions_[0].source, *sessions_[0].target},
-                                                                          awaits_schema,
-                                                                          evidence_.guard,
-                                                                          was_emptied_since(context_.owed_schema),
-                                                                          client_retries()});
         return made;
     };
     work_ = co_await call_on(*with_.background[0], make_work);
@@ -118,19 +90,11 @@ std::vector<std::string> Workflow::schema_problems(const routing::Scope& scope) 
     return problems;
 }
 
-/// On the background shard.
-Task<Result<sync::Promotion>> Workflow::promote(routing::ScopeId scope, routing::Side primary,
-                                                std::function<bool()> is_wanted) {
-    if (const auto& replayer = primary == routing::Side::target ? work_->to_target : work_->to_source)
-        co_await replayer->interrupt(scope);
-    auto promoted = co_await work_->promoter->run(scope, primary, std::move(is_wanted));
-    co_return promoted;
-}
-
 Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
     // The control connection accepts an adopted cluster at its next attempt.
     const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
-    while (!context_.cluster(to).is_connected() && !by.passed(Shard::here().clock().now())) co_await sleep(Millis(250));
+    const auto is_connected = [&] { return context_.cluster(to).is_connected(); };
+    co_await context_.cluster(to).changed().wait_until(by, is_connected);
     schema::SchemaCopy copy(context_.schema_context(), routing::other(to), [this] { return with_.proxy.router(); });
     AWAIT_VALUE(auto report, copy.copy(schema::SchemaCopy::DryRun::no));
     co_return std::move(report.left);
@@ -149,7 +113,7 @@ control::MakeMover Workflow::movers() {
     return [this](control::MoverOrder order) {
         sync::WorkOptions options;
         options.evidence = evidence_;
-        options.replayed = work_->replayed;
+        options.replayed = &with_.owed.changed();
         const sync::ScanOptions scan{.scanner = work_->scanner,
                                      .parallelism = copy_parallelism_,
                                      .lessor = work_->leases ? work_->leases->new_lessor() : nullptr};
@@ -186,9 +150,10 @@ Task<Status> Workflow::start() {
         movers(),        [this](const routing::Scope& scope) { return schema_problems(scope); },
         fleet_,          evidence_};
     surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
-        return run_on<Result<sync::Promotion>>(
-            *with_.background[0],
-            [this, scope, primary, is_wanted = std::move(is_wanted)] { return promote(scope, primary, is_wanted); });
+        return run_on<Result<sync::Promotion>>(*with_.background[0],
+                                               [this, scope, primary, is_wanted = std::move(is_wanted)] {
+                                                   return replayer(primary).promote(scope, is_wanted);
+                                               });
     };
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
@@ -209,6 +174,12 @@ Task<Status> Workflow::start() {
     surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
+    replay_link_.emplace(*coordinator_, fleet_, *context_.owed_schema, std::bind_front(&Workflow::open_session, this));
+    const auto create = [this] {
+        create_replayers();
+        return Unit{};
+    };
+    co_await call_on(*with_.background[0], create);
     rights_watch_ = std::make_unique<control::RightsWatch>(readiness_->rights(), coordinator_->book());
     coordinator_->failover().set_rights(*rights_watch_);
     apply_settings();
@@ -231,13 +202,19 @@ Task<Status> Workflow::start_upkeep() {
     schema::SchemaKeeper::Options keeping;
     keeping.continues = fleet_ == nullptr;
     keeping.router = [this] { return with_.proxy.router(); };
+    keeping.await_writes = [this](routing::Side side, const schema::SchemaObject& table, std::int64_t before) {
+        return run_on<bool>(*with_.background[0], [this, side, table, before] {
+            return replayer(side).await_writes({table.keyspace, table.name}, before,
+                                               Deadline::in(Shard::here().clock(), Seconds(1)));
+        });
+    };
     schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(keeping));
     AWAIT_OK(schema_keeper_->start());
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await on_schema();
 
     const auto start = [this] {
-        start_replay();
+        for (const auto side : routing::kSides) replayer(side).start();
         start_watch();
         start_audit();
         return Unit{};
@@ -259,36 +236,19 @@ Task<void> Workflow::stop_rollouts() {
     if (rollouts_) co_await rollouts_->stop();
 }
 
-void Workflow::start_replay() {
-    sync::ReplayOptions replay;
-    replay.schema_patience = 2 * context_.options.schema_timeout + Seconds(30);
-    replay.per_second = settings_.replay_rate();
-    replay.scope_of = [this](routing::ScopeId scope) { return coordinator_->replay_scope(scope); };
-    replay.is_failing_over = [this](routing::ScopeId scope) { return coordinator_->is_failing_over(scope); };
-    if (fleet_) replay.is_suspended = [this](routing::ScopeId scope) { return !fleet_->may_resync(scope); };
-    replay.range_orders = context_.range_orders;
-    replay.late = context_.late_writes.get();
-    replay.evidence = evidence_;
-    replay.retries = client_retries();
-    replay.records = &with_.records;
-    replay.scanner = work_->scanner;
-    replay.replayed = work_->replayed;
-    replay.owes_schema = [owed = context_.owed_schema](routing::Side to, const std::string& keyspace,
-                                                       const std::string& table) {
-        return owed->concerns(to, keyspace, table);
-    };
-    replay.was_emptied_since = was_emptied_since(context_.owed_schema);
-    replay.delay_removals = [owed = context_.owed_schema](const sync::OwedResync& rows, std::int64_t appended_at) {
-        return owed->delay_removals({rows.keyspace, rows.table}, appended_at);
-    };
-    replay.stream = control::stream_of(routing::Side::target);
-    work_->to_target = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].target, *sessions_[0].source,
-                                                        with_.proxy, work_->range_lock, replay);
-    replay.stream = control::stream_of(routing::Side::source);
-    work_->to_source = std::make_unique<sync::Replayer>(*context_.journal, *sessions_[0].source, *sessions_[0].target,
-                                                        with_.proxy, work_->range_lock, replay);
-    work_->to_target->start();
-    work_->to_source->start();
+void Workflow::create_replayers() {
+    sync::ReplayOptions options;
+    options.per_second = settings_.replay_rate();
+    options.max_bytes = context_.options.replay_bytes;
+    options.schema_patience = 2 * context_.options.schema_timeout + Seconds(30);
+    const std::array sessions{sessions_[0].source.get(), sessions_[0].target.get()};
+    for (const auto side : routing::kSides) {
+        const auto own = static_cast<std::size_t>(side);
+        work_->replayers[own] = std::make_unique<sync::Replayer>(
+            sync::ReplayContext{side, *sessions[own], *sessions[1 - own], *context_.journal, with_.records,
+                                *context_.range_orders, *context_.follow_ups, *context_.senders, with_.proxy,
+                                work_->range_lock, *replay_link_, evidence_, work_->scanner, options});
+    }
 }
 
 void Workflow::start_watch() {
@@ -298,10 +258,7 @@ void Workflow::start_watch() {
         if (fleet_) std::erase_if(scopes, [this](const auto& one) { return !fleet_->may_resync(one.first); });
         return scopes;
     };
-    watch.ask_journal = [this](routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
-        control::ask_journal(with_.owed, scope, shadow, options);
-        options.replayed = work_->replayed;
-    };
+    watch.ask_journal = std::bind_front(control::ask_journal, std::cref(with_.owed));
     watch.requests = [times = context_.answer_times] { return times->sum(routing::Side::target).count; };
     watch.ended = [this](routing::ScopeId scope, const std::string& table) {
         coordinator_->ended_rows().note(scope, table, Shard::here().clock().wall_micros());
@@ -327,10 +284,7 @@ void Workflow::start_audit() {
     sync::WriteAuditOptions audit;
     audit.samples = context_.write_samples;
     audit.whole_scope = [this](routing::ScopeId scope) { return coordinator_->auditable_scope(scope); };
-    audit.ask_journal = [this](routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
-        control::ask_journal(with_.owed, scope, shadow, options);
-        options.replayed = work_->replayed;
-    };
+    audit.ask_journal = std::bind_front(control::ask_journal, std::cref(with_.owed));
     audit.differs = [this](const sync::WriteSample& sample, const std::string& example) {
         // The way back stays open, because the application is used to the source's result.
         context_.usage->add_incident({proxy::Incident::Kind::differs,
@@ -386,7 +340,7 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
 }
 
 sync::ReplayCounts Workflow::replay_counts(routing::Side owed) const {
-    return (owed == routing::Side::target ? work_->to_target : work_->to_source)->counts();
+    return replayer(owed).counts();
 }
 
 void Workflow::collect(metrics::MetricWriter& out) const {
@@ -452,8 +406,8 @@ Task<Unit> Workflow::stop_replay() {
     if (work_->leases) co_await work_->leases->stop();
     if (work_->audit) co_await work_->audit->stop();
     if (work_->watch) co_await work_->watch->stop();
-    for (auto* replayer : {work_->to_target.get(), work_->to_source.get()}) {
-        if (replayer) co_await replayer->stop();
+    for (const auto& one : work_->replayers) {
+        if (one) co_await one->stop();
     }
     work_.reset();
     co_return Unit{};

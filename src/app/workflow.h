@@ -7,6 +7,7 @@
 
 #include "admin/server.h"
 #include "app/cluster_roles.h"
+#include "app/replay_link.h"
 #include "app/settings/settings.h"
 #include "app/webhook.h"
 #include "control/coordinator.h"
@@ -35,7 +36,7 @@ struct Services {
     std::array<control::ClusterView*, 2> views;  ///< by Side
     ClusterRoles& roles;
     sync::Evidence evidence;
-    journal::Journal& records;  ///< see sync::ReplayOptions
+    journal::Journal& records;  ///< see sync::ReplayContext
     routing::Phase phase;       ///< of everything outside migrations
 
     /// The server has checked the settings.
@@ -84,26 +85,22 @@ class Workflow {
     struct Background {
         sync::RangeLock range_lock;
         std::shared_ptr<sync::Scanner> scanner;
-        std::shared_ptr<Notifier> replayed = std::make_shared<Notifier>();
-        std::unique_ptr<sync::Replayer> to_source, to_target;
+        std::array<std::unique_ptr<sync::Replayer>, 2> replayers;  ///< by Side
         std::unique_ptr<sync::RowWatch> watch;
         std::unique_ptr<sync::WriteAudit> audit;
-        std::unique_ptr<sync::Promoter> promoter;
         std::unique_ptr<sync::LeaseTable> leases;  ///< null for a single process
     };
 
     /// For the calling shard. A null `login` is Penumbra's own user.
     std::unique_ptr<cluster::Session> open_session(routing::Side side, cluster::LoginPtr login) const;
-    sync::ClientRetries client_retries() const;
     Task<void> open_background();
-    void start_replay();
+    void create_replayers();
+    sync::Replayer& replayer(routing::Side side) const { return *work_->replayers[static_cast<std::size_t>(side)]; }
     void start_watch();
     void start_audit();
     Task<Unit> stop_replay();
     control::MakeMover movers();
     /// See control::Surroundings.
-    Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
-                                          std::function<bool()> is_wanted);
     Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);
     Task<Status> alter_schema(routing::Side side, std::string statement);
     /// What no comparison of the schemas shows, a sentence each.
@@ -120,6 +117,7 @@ class Workflow {
     std::unique_ptr<Background> work_;
     std::unique_ptr<control::Readiness> readiness_;
     std::unique_ptr<control::Coordinator> coordinator_;
+    std::optional<ReplayLink> replay_link_;
     std::unique_ptr<control::RightsWatch> rights_watch_;
     std::unique_ptr<control::UsageKeeper> usage_keeper_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;

@@ -22,15 +22,13 @@ struct Capacities {
     /// Combinations of statement shape, migration and primary that the write sampler of a shard tracks. At least 1.
     std::size_t sampled_write_keys = 16384;
 
-    /// Pending entries that one lookup of rows reads. At least 1.
-    std::size_t pending_lookup_entries = 4096;
-    /// Entries in one batch of the replay, besides those that wait. Below this bound a batch has eight entries for each
-    /// request that the pacer allows. At least 1.
-    std::size_t replay_batch_entries = kUnbounded;
-    /// Statements of a request whose resyncs name single rows. A larger request resyncs whole partitions. At least 1.
-    std::size_t resync_named_rows = 8;
-    /// Pending entries of the process. Past it token ranges stand for writes. Below this bound `memory-budget` decides,
-    /// whose default allows 524,288 for each shard. At least 1.
+    /// Pending entries of a cluster that the replay has in memory. Younger ones are only on disk. At least 1.
+    std::size_t pending_window = 16'384;
+    /// Finished resyncs that are remembered while their scope has younger entries on disk. At least 1.
+    std::size_t remembered_resyncs = 65'536;
+    /// Entries that cannot leave memory: those in flight, the rejected ones, ranges and logged batches. Past it token
+    /// ranges stand for writes. Below this bound `memory-budget` decides, whose default allows 262,144 for each shard.
+    /// At least 1.
     std::size_t pending_entries = kUnbounded;
     /// Bytes of a journal segment. A quarter of `journal.quota` also bounds it. At least 512.
     std::uint64_t journal_segment_bytes = 64 << 20;

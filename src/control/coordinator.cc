@@ -157,11 +157,7 @@ Task<void> Coordinator::stop() {
     co_await queue_.gate.drained();
     book_.on_proof_change({});
     surroundings_.whole_shadows->set({});
-    // What may still come is known in memory only. The next process would not look for it. A fleet hands it over.
-    for (const auto& [id, migration] : book_.all()) {
-        if (!surroundings_.others && surroundings_.owed.uncertain_for(id))
-            book_.note(id, event::WriterDied{"penumbra stopped while an unacknowledged write could still be applied"});
-    }
+    state_watch_.see_lost_follow_ups();
     co_await flush();
 }
 
@@ -262,6 +258,7 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->failover_.poll(self->options_.failover_after);
         co_await self->lifecycle_.poll();
         self->state_watch_.see_pending();
+        self->state_watch_.see_lost_follow_ups();
         self->state_watch_.see_journal_demand();
         self->state_watch_.see_copied();
         self->state_watch_.see_proofs();

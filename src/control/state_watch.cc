@@ -76,6 +76,13 @@ std::optional<double> StateWatch::covers_seconds() const {
     return cover_.seconds(options_.journal_quota, surroundings_.owed.bytes(), disk_);
 }
 
+void StateWatch::see_lost_follow_ups() {
+    for (const auto scope : surroundings_.owed.take_lost_follow_ups()) {
+        if (book_.find(scope) != nullptr)
+            book_.note(scope, event::WriterDied{"a write timed out while the journal could not store its rows"});
+    }
+}
+
 void StateWatch::see_pending() {
     if (surroundings_.owed.total().entries == 0 && !pending_watch_.has_lags()) return;
     const auto now = Shard::here().clock().wall_micros();

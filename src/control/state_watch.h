@@ -25,6 +25,8 @@ class StateWatch {
 
     Task<void> see_disk();
     void see_pending();
+    /// Puts a migration in doubt for which sync::FollowUps could not append an entry.
+    void see_lost_follow_ups();
     void see_journal_demand();
     void see_copied();
     /// Tells the proxy which shadows may answer reads.

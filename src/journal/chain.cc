@@ -15,16 +15,6 @@ namespace {
 
 constexpr std::string_view kNewSuffix = ".segment.new";
 
-Error damaged(const std::filesystem::path& path, Error error) {
-    error.what = fmt::format("{}: {}", path.native(), error.what);
-    if (error.code == Errc::corrupt) {
-        error.what +=
-            "; the pending writes in this file are lost. Restore the file from a backup. Otherwise move it out of the "
-            "directory, restart, then copy and verify every migration that was shadowed";
-    }
-    return error;
-}
-
 }  // namespace
 
 Chain::Chain(storage::FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory,
@@ -34,15 +24,18 @@ Chain::Chain(storage::FileSystem& files, const Clock& clock, Index& index, std::
       index_(&index),
       directory_(std::move(directory)),
       stream_(stream),
-      limits_(limits) {}
+      limits_(limits),
+      checkpoint_(files, index, directory_, stream) {}
 
 Status Chain::recover(std::uint64_t& next_sequence) {
     // What a killed process deleted is gone from here on, before we delete what was kept because of it.
     TRY(files_->sync_directory(directory_));
     TRY(auto names, files_->list(directory_));
     for (const auto& name : names) {
-        if (name.ends_with(kNewSuffix)) {
+        if (name.ends_with(kNewSuffix) || name == kNewCheckpointName) {
             TRY(files_->remove(directory_ / name));
+        } else if (name == kCheckpointName) {
+            checkpoint_.found();
         } else if (segment_of(name)) {
             TRY(recover_segment(name, next_sequence));
         } else {
@@ -50,14 +43,22 @@ Status Chain::recover(std::uint64_t& next_sequence) {
                       {kv("file", (directory_ / name).native())});
         }
     }
+    const auto position = limits_.checkpoint_interval ? checkpoint_.restore(segments_) : Checkpoint::Position{};
+    Recovery recovery(*index_, stream_);
     std::uint64_t above = 0;  // all sequences of the segments before
     for (auto at = segments_.begin(); at != segments_.end(); ++at) {
-        const auto after = std::next(at);
+        auto& segment = *at->second;
+        const auto* const next = std::next(at) == segments_.end() ? nullptr : std::next(at)->second.get();
         if (at->second->header.first_sequence < above) {
-            return fail(
-                damaged(at->second->path, {Errc::corrupt, "its records are older than those of the previous segment"}));
+            return fail(damaged_segment(at->second->path,
+                                        {Errc::corrupt, "its records are older than those of the previous segment"}));
         }
-        TRY(read_records(*at->second, after == segments_.end() ? nullptr : after->second.get(), above));
+        if (at->first >= position.segment) {
+            TRY(read_records(segment, next, at->first == position.segment ? position.offset : 0, recovery, above));
+        }
+        segment.clean = segment.end == segment.size;
+        const auto before = segments_.find(segment.header.previous);
+        segment.clean_before = before == segments_.end() || before->second->clean;
     }
     next_sequence = std::max(next_sequence, above);
     return ok();
@@ -71,40 +72,41 @@ Status Chain::recover_segment(const std::string& name, std::uint64_t& next_seque
     std::array<Byte, kSegmentHeaderBytes> bytes{};
     TRY(const auto got, segment->file->read_at(0, bytes));
     auto header = decode_segment_header(BytesView(bytes).first(got));
-    if (!header) return fail(damaged(segment->path, header.error()));
+    if (!header) return fail(damaged_segment(segment->path, header.error()));
     const auto id = *segment_of(name);
     if (header.value().id != id || header.value().stream != stream_) {
-        return fail(
-            damaged(segment->path,
-                    {Errc::corrupt, fmt::format("the file name does not match its content: segment {} of stream {}",
-                                                header.value().id.value(), header.value().stream)}));
+        return fail(damaged_segment(
+            segment->path,
+            {Errc::corrupt, fmt::format("the file name does not match its content: segment {} of stream {}",
+                                        header.value().id.value(), header.value().stream)}));
     }
     segment->header = header.value();
     segment->opened_at = clock_->now();
-    segment->tell_when_drained = true;
+    segment->tell_when_drained = segment->is_closed = true;
     next_sequence = std::max(next_sequence, segment->header.first_sequence);
     bytes_ += segment->size;
+    index_->lock()->streams[stream_].segments[id] = segment.get();
     segments_.emplace(id, std::move(segment));
     return ok();
 }
 
-Status Chain::read_records(Segment& segment, const Segment* next, std::uint64_t& next_sequence) {
+Status Chain::read_records(Segment& segment, const Segment* next, std::uint64_t from, Recovery& recovery,
+                           std::uint64_t& next_sequence) {
     Bytes bytes(segment.size);
     TRY(const auto got, segment.file->read_at(0, bytes));
     bytes.resize(got);
     std::optional<std::uint64_t> end;
     if (next) end = next->header.previous == segment.header.id ? next->header.previous_end : segment.size;
-    std::optional<Error> unfit;
+    Status applied = ok();
     const auto scanned = scan_segment(bytes, segment.header, end, [&](const Record& record) {
         next_sequence = std::max(next_sequence, record.header.sequence + 1);
-        const auto* wrong = unfit ? nullptr : apply(segment, record);
-        if (wrong) unfit.emplace(Errc::corrupt, fmt::format("damaged at offset {} ({})", record.offset, wrong));
+        if (applied && record.offset >= from) applied = recovery.apply(segment, record);
     });
-    if (!scanned) return fail(damaged(segment.path, scanned.error()));
-    if (unfit) return fail(damaged(segment.path, *std::move(unfit)));
+    if (!scanned) return fail(damaged_segment(segment.path, scanned.error()));
+    TRY(std::move(applied));
     segment.end = scanned.value().end;
-    segment.clean = segment.end == segment.size;
-    if (!next && !segment.clean) {
+    if (segment.end < from) return fail(damaged_record(segment.path, segment.end, "a synced record does not check"));
+    if (!next && segment.end != segment.size) {
         log_.warn(
             "discarding an incomplete, unacknowledged write at the end of a segment",
             {kv("file", segment.path.native()), kv("offset", segment.end), kv("bytes", segment.size - segment.end)});
@@ -116,71 +118,7 @@ Status Chain::read_records(Segment& segment, const Segment* next, std::uint64_t&
         TRY(segment.file->write_at(scanned.value().synced, {&tail, 1}));
         TRY(segment.file->sync_data());
     }
-    const auto before = segments_.find(segment.header.previous);
-    segment.clean_before = before == segments_.end() || before->second->clean;
     return ok();
-}
-
-const char* Chain::apply(Segment& segment, const Record& record) {
-    const auto& header = record.header;
-    if (header.kind != RecordKind::closed) segment.scopes.insert(header.scope);
-    switch (header.kind) {
-        case RecordKind::lasting_entry:
-            segment.stays_behind.insert(header.scope);
-            [[fallthrough]];
-        case RecordKind::entry: {
-            const bool added = index_->recover({.id = EntryId(header.sequence),
-                                                .ledger = &index_->ledger(stream_, header.scope),
-                                                .segment = &segment,
-                                                .appended_at = header.appended_at,
-                                                .offset = static_cast<std::uint32_t>(record.offset),
-                                                .length = header.length,
-                                                .tags = index_->tags_of(record.payload)});
-            if (!added) return "duplicate sequence number";
-            break;
-        }
-        case RecordKind::set_aside: {
-            auto note = decode_set_aside(record.payload);
-            if (!note) return "the note has no entry id";
-            const EntryId id(note.value().sequence);
-            // Without its entry: that was settled, and its segment deleted before this one was.
-            index_->set_aside(id, std::move(note.value().reason), header.appended_at);
-            index_->noted(id, segment);
-            break;
-        }
-        case RecordKind::retry:
-            segment.stays_behind.insert(header.scope);
-            index_->retry(stream_, header.scope);
-            break;
-        case RecordKind::forget:
-            segment.stays_behind.insert(header.scope);
-            index_->forget(stream_, header.scope, EntryId(header.sequence));
-            break;
-        case RecordKind::forget_before: {
-            auto note = decode_set_aside(record.payload);
-            if (!note) return "the note has no entry id";
-            segment.stays_behind.insert(header.scope);
-            index_->forget(stream_, header.scope, EntryId(note.value().sequence));
-            break;
-        }
-        case RecordKind::retry_one:
-        case RecordKind::forget_one: {
-            auto note = decode_set_aside(record.payload);
-            if (!note) return "the note has no entry id";
-            const EntryId id(note.value().sequence);
-            segment.stays_behind.insert(header.scope);
-            // Without the entry, or the note: settled, and its segment deleted before this one was.
-            if (header.kind == RecordKind::retry_one) {
-                index_->retry(id);
-            } else {
-                index_->settle(id);
-            }
-            break;
-        }
-        case RecordKind::closed:
-            break;
-    }
-    return nullptr;
 }
 
 void Chain::failed(Error error) {
@@ -267,12 +205,15 @@ Result<Segment*> Chain::start_segment(std::uint64_t next_sequence) {
     }
     writable_ = true;
     bytes_ += segment->size;
+    const auto entries = index_->lock();
     if (replaces) {
-        ASSERT(index_->live(*last) == 0);
+        ASSERT(last->live == 0);
         bytes_ -= last->size;
     } else if (last) {
-        wants_clean_up_ |= index_->tell_when_drained(*last);
+        last->tell_when_drained = last->is_closed = true;
+        wants_clean_up_ |= last->live == last->rejected;
     }
+    entries->streams[stream_].segments[segment->header.id] = segment.get();
     auto& place = segments_[segment->header.id];
     place = std::move(segment);
     return place.get();
@@ -303,26 +244,49 @@ Status Chain::write(Segment& segment, std::span<const BytesView> parts, std::uin
     return ok();
 }
 
-bool Chain::may_go(Segments::const_iterator at) const {
-    const auto& segment = *at->second;
-    if (&segment == newest() || index_->live(segment) != 0) return false;
-    if (segment.clean_before && segment.stays_behind.empty()) return true;
-    if (deletions_uncertain_) return false;
-    if (!segment.clean_before && segments_.contains(segment.header.previous)) return false;
-    return std::ranges::none_of(segments_.begin(), at, [&](const auto& older) {
-        return std::ranges::any_of(segment.stays_behind,
-                                   [&](auto scope) { return older.second->scopes.contains(scope); });
-    });
+std::vector<const Segment*> Chain::deletable(Deletions which) const {
+    std::vector<const Segment*> older, going;
+    for (const auto& [id, segment] : segments_) {
+        if (segment.get() == newest()) break;
+        const bool depends = !segment->clean_before || !segment->stays_behind.empty();
+        const bool goes =
+            index_->is_drained(*segment) && !(depends && (deletions_uncertain_ || segment->is_pinned_by(older)));
+        if (goes) going.push_back(segment.get());
+        if (!goes || which == Deletions::next) older.push_back(segment.get());
+    }
+    return going;
+}
+
+bool Chain::update_checkpoint(Wants wants) {
+    auto remaining = bytes_;
+    bool is_blocking = false;
+    for (const auto* segment : deletable(Deletions::all)) {
+        remaining -= std::min(remaining, segment->size);
+        is_blocking |= !checkpoint_.allows_deleting(segment->header.id);
+    }
+    const bool is_due = clock_->now() >= checkpoint_due();
+    if (is_due) checkpoint_due_ = clock_->now() + *limits_.checkpoint_interval;
+    const auto has_failed = [&](const Status& done) {
+        std::uint64_t dropped = 0;
+        if (!done && failures_logged_.pass(clock_->now(), dropped)) {
+            log_.warn("cannot update the journal's checkpoint; a restart may take longer",
+                      {kv("why", done.error().what)});
+        }
+        return !done;
+    };
+    if (needs_checkpoint(remaining)) {
+        if (!is_due && !wants.closing && !(wants.small && is_blocking)) return false;
+        if (!has_failed(checkpoint_.write(*newest())) || !is_blocking) return false;
+    }
+    return has_failed(checkpoint_.remove());
 }
 
 bool Chain::delete_settled(bool& deleted) {
-    std::vector<SegmentId> going;
-    for (auto at = segments_.begin(); at != segments_.end(); ++at) {
-        if (may_go(at)) going.push_back(at->first);
-    }
     bool again = false;
-    for (const auto id : going) {
-        const auto& segment = *segments_.at(id);
+    for (const auto* going : deletable(Deletions::next)) {
+        const auto& segment = *going;
+        const auto id = segment.header.id;
+        if (!checkpoint_.allows_deleting(id)) continue;
         auto removed = files_->remove(segment.path);
         if (!removed) {
             std::uint64_t dropped = 0;
@@ -333,6 +297,7 @@ bool Chain::delete_settled(bool& deleted) {
             continue;
         }
         bytes_ -= std::min(bytes_, segment.size);
+        index_->lock()->streams[stream_].segments.erase(id);
         segments_.erase(id);
         deleted = true;
     }
@@ -352,7 +317,7 @@ bool Chain::clean_up(std::uint64_t next_sequence, Wants wants) {
     if (auto* last = newest(); last && last->end > kSegmentHeaderBytes) {
         const bool due =
             wants.small || last->size >= limits_.idle_bytes || clock_->now() - last->opened_at >= limits_.idle_age;
-        if (due && index_->live(*last) == 0) {
+        if (due && index_->is_drained(*last)) {
             if (failures_ > 0 && clock_->now() < retry_at_) {
                 again = true;
             } else {
@@ -361,6 +326,7 @@ bool Chain::clean_up(std::uint64_t next_sequence, Wants wants) {
         }
     }
     wants_clean_up_ = false;
+    again |= update_checkpoint(wants);
     // What goes may be what kept another one: again, with the directory synced in between, until nothing more goes.
     for (bool deleted = true; deleted;) {
         deleted = false;

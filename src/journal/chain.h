@@ -9,8 +9,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/result.h"
+#include "journal/checkpoint.h"
 #include "journal/format.h"
 #include "journal/index.h"
+#include "journal/recovery.h"
 #include "storage/file_system.h"
 
 namespace penumbra::journal {
@@ -24,9 +26,11 @@ class Chain {
         std::uint64_t idle_bytes = 0;  ///< a settled newest segment of this size is replaced by an empty one,
         Nanos idle_age{};              ///< or of this age
         Nanos age = Nanos::max();      ///< see Options::segment_age
+        std::optional<Nanos> checkpoint_interval;  ///< nothing: the chain keeps no checkpoint
     };
     struct Wants {
         bool small = false;  ///< replace the newest segment as soon as all of it is settled
+        bool closing = false;  ///< write the checkpoint now
     };
 
     Chain(storage::FileSystem& files, const Clock& clock, Index& index, std::filesystem::path directory,
@@ -53,20 +57,27 @@ class Chain {
     bool clean_up(std::uint64_t next_sequence, Wants wants);
     /// A segment was left behind that owes nothing: clean_up() has something to do without being told.
     bool wants_clean_up() const { return wants_clean_up_; }
+    /// When clean_up() is to be called for the next checkpoint, and for the deletions that wait for it.
+    SteadyTime checkpoint_due() const { return needs_checkpoint(bytes_) ? checkpoint_due_ : SteadyTime::max(); }
 
   private:
-    using Segments = std::map<SegmentId, std::unique_ptr<Segment>>;
-
     Segment* newest() const { return segments_.empty() ? nullptr : segments_.rbegin()->second.get(); }
     Status recover_segment(const std::string& name, std::uint64_t& next_sequence);
-    Status read_records(Segment& segment, const Segment* next, std::uint64_t& next_sequence);
-    /// What is wrong with it, or null.
-    const char* apply(Segment& segment, const Record& record);
+    /// Checks all records, and applies those from offset `from` on.
+    Status read_records(Segment& segment, const Segment* next, std::uint64_t from, Recovery& recovery,
+                        std::uint64_t& next_sequence);
     Result<Segment*> start_segment(std::uint64_t next_sequence);
     Status make_file(Segment& segment);
     Status ready_directory();
     void failed(Error error);
-    bool may_go(Segments::const_iterator at) const;
+    bool needs_checkpoint(std::uint64_t bytes) const {
+        return limits_.checkpoint_interval && bytes > limits_.segment_bytes / 4;
+    }
+    enum class Deletions : std::uint8_t { next, all };
+    /// The segments that nothing needs. `all` includes those that only the deletion of others sets free.
+    std::vector<const Segment*> deletable(Deletions which) const;
+    /// Writes or removes the checkpoint if that is due. True: a deletion waits for something that failed.
+    bool update_checkpoint(Wants wants);
     /// The segments that may go as things are on disk now; true when one could not be deleted.
     bool delete_settled(bool& deleted);
 
@@ -80,6 +91,8 @@ class Chain {
     LogLimit failures_logged_;
 
     Segments segments_;
+    Checkpoint checkpoint_;
+    SteadyTime checkpoint_due_{};
     bool writable_ = false;  // the newest takes records
     bool wants_clean_up_ = false;
     bool directory_ready_ = false;

@@ -38,7 +38,7 @@ const char* check_record(BytesView file, const SegmentHeader& segment, std::uint
     }
     record.offset = offset;
     record.payload = rest.subspan(kRecordHeaderBytes, record.header.length);
-    if (crc32c(record.payload) != record.header.payload_crc) return "payload checksum mismatch";
+    if (!is_intact(record)) return "payload checksum mismatch";
     return nullptr;
 }
 
@@ -120,7 +120,7 @@ const char* decode_record_header(BytesView bytes, SegmentId id, std::uint64_t of
     if (load_be<std::uint32_t>(at + 44) != record_header_crc(id, offset, bytes)) {
         return "record header checksum mismatch";
     }
-    if (at[4] < static_cast<Byte>(RecordKind::entry) || at[4] > static_cast<Byte>(RecordKind::lasting_entry)) {
+    if (at[4] < static_cast<Byte>(RecordKind::entry) || at[4] > static_cast<Byte>(RecordKind::moved)) {
         return "the record kind is unknown to this version";
     }
     header.kind = static_cast<RecordKind>(at[4]);
@@ -138,7 +138,7 @@ const char* decode_record_header(BytesView bytes, SegmentId id, std::uint64_t of
 }
 
 void encode(const SetAsideNote& note, Bytes& out) {
-    Writer writer(out);
+    penumbra::Writer writer(out);
     writer.u64(note.sequence);
     writer.raw(note.reason);
 }
@@ -147,6 +147,33 @@ Result<SetAsideNote> decode_set_aside(BytesView payload) {
     Reader reader(payload);
     TRY(auto sequence, reader.u64());
     return SetAsideNote{sequence, std::string(text_of(reader.rest()))};
+}
+
+bool is_intact(const Record& record) {
+    return crc32c(record.payload) == record.header.payload_crc;
+}
+
+std::optional<StoredEntry> entry_in(const Record& record) {
+    const auto bytes = record.payload;
+    if (is_entry(record.header.kind)) return StoredEntry{.sequence = record.header.sequence, .payload = bytes};
+    if (record.header.kind != RecordKind::moved || bytes.size() < kMovedPrefixBytes) return std::nullopt;
+    const auto sequence = load_be<std::uint64_t>(bytes.data());
+    const auto reason_bytes = load_be<std::uint16_t>(bytes.data() + 16);
+    if (sequence >= record.header.sequence || bytes.size() < kMovedPrefixBytes + reason_bytes) return std::nullopt;
+    return StoredEntry{.sequence = sequence,
+                       .payload = bytes.subspan(kMovedPrefixBytes + reason_bytes),
+                       .set_aside_at = load_be<std::int64_t>(bytes.data() + 8),
+                       .reason = text_of(bytes.subspan(kMovedPrefixBytes, reason_bytes))};
+}
+
+Bytes moved_prefix(std::uint64_t sequence, std::int64_t set_aside_at, std::string_view reason) {
+    reason = reason.substr(0, UINT16_MAX);
+    Bytes out(kMovedPrefixBytes + reason.size());
+    store_be(out.data(), sequence);
+    store_be(out.data() + 8, set_aside_at);
+    store_be(out.data() + 16, static_cast<std::uint16_t>(reason.size()));
+    std::ranges::copy(reason, out.begin() + kMovedPrefixBytes);
+    return out;
 }
 
 Result<Scanned> scan_segment(BytesView file, const SegmentHeader& header, std::optional<std::uint64_t> end,

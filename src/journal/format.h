@@ -42,7 +42,8 @@ enum class RecordKind : std::uint8_t {
     retry_one = 6,
     forget_one = 7,
     forget_before = 8,
-    lasting_entry = 9
+    lasting_entry = 9,
+    moved = 10
 };
 constexpr bool is_entry(RecordKind kind) {
     return kind == RecordKind::entry || kind == RecordKind::lasting_entry;
@@ -89,6 +90,23 @@ struct Record {
     BytesView payload;
 };
 
+/// Whether the checksum of the payload holds. scan_segment() has checked that already.
+bool is_intact(const Record& record);
+
+/// The entry that a record holds. The views point into the record.
+struct StoredEntry {
+    std::uint64_t sequence = 0;
+    BytesView payload;
+    std::int64_t set_aside_at = 0;  ///< moved only, as `reason`
+    std::string_view reason;
+};
+/// Nothing for a note, and for a malformed moved record.
+std::optional<StoredEntry> entry_in(const Record& record);
+
+/// A moved record has these bytes and the reason before the entry's payload.
+constexpr std::size_t kMovedPrefixBytes = 18;
+Bytes moved_prefix(std::uint64_t sequence, std::int64_t set_aside_at, std::string_view reason);
+
 struct Scanned {
     std::uint64_t end = 0;     ///< of the last record
     std::uint64_t synced = 0;  ///< up to where the writer had seen a sync succeed
@@ -98,6 +116,10 @@ struct Scanned {
 /// offset.
 Result<Scanned> scan_segment(BytesView file, const SegmentHeader& header, std::optional<std::uint64_t> end,
                              const std::function<void(const Record&)>& show);
+
+constexpr std::string_view kStreamPrefix = "stream-";
+constexpr std::string_view kCheckpointName = "checkpoint";
+constexpr std::string_view kNewCheckpointName = "checkpoint.new";
 
 std::string segment_name(SegmentId id);
 std::optional<SegmentId> segment_of(std::string_view name);

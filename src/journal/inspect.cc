@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "journal/spill.h"
 #include "storage/file_system.h"
 
 namespace penumbra::journal {
@@ -17,8 +18,6 @@ namespace penumbra::journal {
 namespace fs = std::filesystem;
 
 namespace {
-
-constexpr std::string_view kStreamPrefix = "stream-";
 
 std::optional<std::uint8_t> stream_named(std::string_view name) {
     if (!name.starts_with(kStreamPrefix)) return std::nullopt;
@@ -53,69 +52,56 @@ Result<Bytes> contents(const fs::path& path, std::size_t limit = SIZE_MAX) {
 /// What the records of one stream leave owed, as recovery reads them.
 class Balance {
   public:
-    Balance(std::uint8_t stream, const fs::path& segment) : stream_(stream), segment_(segment) {}
-
-    void next_segment(const fs::path& segment) { segment_ = segment; }
-
-    void apply(const Record& record) {
+    /// True if the record holds an entry that no earlier record held.
+    bool apply(const Record& record) {
         const auto& header = record.header;
-        switch (header.kind) {
-            case RecordKind::entry:
-            case RecordKind::lasting_entry:
-                owed_[header.sequence] = {{EntryId(header.sequence), stream_, header.scope, header.appended_at},
-                                          RecordKind::entry,
-                                          {},
-                                          0,
-                                          segment_,
-                                          record.offset};
-                return;
-            case RecordKind::set_aside:
-            case RecordKind::retry_one:
-            case RecordKind::forget_one:
-                if (auto note = decode_set_aside(record.payload)) of_one(header, std::move(note.value()));
-                return;
-            case RecordKind::retry:
-                for (auto& [sequence, entry] : owed_) {
-                    if (entry.info.scope == header.scope) entry.kind = RecordKind::entry;
-                }
-                return;
-            case RecordKind::forget:
-                forget(header.scope, header.sequence);
-                return;
-            case RecordKind::forget_before:
-                if (const auto note = decode_set_aside(record.payload)) forget(header.scope, note.value().sequence);
-                return;
-            case RecordKind::closed:
-                return;
-        }
+        if (const auto entry = entry_in(record)) return add(header, *entry);
+        const auto note = decode_set_aside(record.payload);
+        if (header.kind == RecordKind::retry) rejected_.erase(header.scope);
+        if (header.kind == RecordKind::forget) forget(header.scope, EntryId(header.sequence));
+        if (!note) return false;
+        const EntryId id(note.value().sequence);
+        if (header.kind == RecordKind::set_aside) rejected_[header.scope].emplace(id, note.value().reason);
+        if (header.kind == RecordKind::retry_one) rejected_[header.scope].erase(id);
+        if (header.kind == RecordKind::forget_one) dropped_.insert(id);
+        if (header.kind == RecordKind::forget_before) forget(header.scope, id);
+        return false;
     }
 
-    void give(std::vector<InspectedEntry>& out) {
-        for (auto& [sequence, entry] : owed_) out.push_back(std::move(entry));
+    void give(Inspection& out) {
+        for (const auto& [id, entry] : moved_) entries_.push_back(entry);
+        std::ranges::sort(entries_, {}, id_of);
+        for (; !entries_.empty(); entries_.pop_front()) {
+            const auto& info = entries_.front().info;
+            if (info.id < first_kept_[info.scope] || dropped_.contains(info.id)) continue;
+            out.owed.push_back(entries_.front());
+            out.rejected.insert(rejected_[info.scope].extract(info.id));
+        }
     }
 
   private:
-    void forget(std::uint32_t scope, std::uint64_t first_kept) {
-        std::erase_if(owed_, [&](const auto& at) { return at.second.info.scope == scope && at.first < first_kept; });
-    }
-    void of_one(const RecordHeader& header, SetAsideNote note) {
-        const auto found = owed_.find(note.sequence);
-        if (found == owed_.end()) return;
-        auto& entry = found->second;
-        if (header.kind == RecordKind::forget_one) {
-            owed_.erase(found);
-        } else if (header.kind == RecordKind::retry_one) {
-            entry.kind = RecordKind::entry;
-        } else {
-            entry.kind = RecordKind::set_aside;
-            entry.reason = std::move(note.reason);
-            entry.set_aside_at = header.appended_at;
+    static EntryId id_of(const InspectedEntry& entry) { return entry.info.id; }
+
+    bool add(const RecordHeader& header, const StoredEntry& stored) {
+        const EntryId id(stored.sequence);
+        const InspectedEntry entry{{id, header.stream, header.scope, header.appended_at}};
+        if (header.kind != RecordKind::moved) {
+            entries_.push_back(entry);
+            return true;
         }
+        dropped_.erase(id);
+        rejected_[header.scope][id] = stored.reason;
+        return !std::ranges::binary_search(entries_, id, {}, id_of) && moved_.emplace(id, entry).second;
+    }
+    void forget(std::uint32_t scope, EntryId first_kept) {
+        first_kept_[scope] = std::max(first_kept_[scope], first_kept);
     }
 
-    std::uint8_t stream_;
-    fs::path segment_;
-    std::map<std::uint64_t, InspectedEntry> owed_;
+    std::deque<InspectedEntry> entries_;
+    std::map<EntryId, InspectedEntry> moved_;  // whose first record is gone
+    IdSet dropped_;
+    std::map<std::uint32_t, EntryId> first_kept_;
+    std::map<std::uint32_t, std::map<EntryId, std::string>> rejected_;
 };
 
 Error damage_of(const fs::path& path, const Error& error) {
@@ -139,6 +125,7 @@ Result<std::vector<InspectedSegment>> segments_of(const fs::path& directory, std
     std::vector<InspectedSegment> segments;
     for (const auto& name : names) {
         const auto path = directory / name;
+        if (name == kCheckpointName || name == kNewCheckpointName) continue;
         if (!segment_of(name)) {
             strangers.push_back(path.native());
             continue;
@@ -184,18 +171,15 @@ void inspect_segment(InspectedSegment& segment, const InspectedSegment* next, Ba
         scanned = scan_segment(bytes, segment.header, end, [](const Record&) {});
     }
     segment.bytes = bytes.size();
-    balance.next_segment(segment.path);
     // What stands before the damage is good: the sums say so.
     const auto stream = segment.header.stream;
     [[maybe_unused]] const auto again = scan_segment(bytes, segment.header, end, [&](const Record& record) {
         ++segment.records;
-        balance.apply(record);
-        if (!is_entry(record.header.kind)) return;
+        if (!balance.apply(record)) return;
         ++segment.entries;
-        if (show) {
-            show({EntryId(record.header.sequence), stream, record.header.scope, record.header.appended_at},
-                 record.payload);
-        }
+        const auto entry = *entry_in(record);
+        if (show)
+            show({EntryId(entry.sequence), stream, record.header.scope, record.header.appended_at}, entry.payload);
     });
     if (!scanned) {
         segment.damage = damage_of(segment.path, scanned.error());
@@ -210,6 +194,12 @@ bool Inspection::damaged() const {
     return std::ranges::any_of(segments, [](const auto& segment) { return segment.damage.has_value(); });
 }
 
+bool Inspection::is_owed(const EntryInfo& entry) const {
+    // The streams are in the order of the names of their directories.
+    const auto key = [](const InspectedEntry& one) { return std::pair(std::to_string(one.info.stream), one.info.id); };
+    return std::ranges::binary_search(owed, key({entry}), {}, key);
+}
+
 Result<Inspection> inspect(const fs::path& directory,
                            const std::function<void(const EntryInfo&, BytesView payload)>& show) {
     TRY(const auto names, storage::FileSystem::system().list(directory));
@@ -218,13 +208,13 @@ Result<Inspection> inspect(const fs::path& directory,
         const auto stream = stream_named(name);
         if (stream) {
             TRY(auto segments, segments_of(directory / name, *stream, out.strangers));
-            Balance balance(*stream, directory);
+            Balance balance;
             for (std::size_t i = 0; i < segments.size(); ++i) {
                 const auto* next = i + 1 < segments.size() ? &segments[i + 1] : nullptr;
                 if (!segments[i].damage) inspect_segment(segments[i], next, balance, show);
                 out.segments.push_back(std::move(segments[i]));
             }
-            balance.give(out.owed);
+            balance.give(out);
         } else if (name != "lock") {
             out.strangers.push_back((directory / name).native());
         }

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,23 +33,20 @@ struct InspectedSegment {
 /// would be replayed if the process had died.
 struct InspectedEntry {
     EntryInfo info;
-    RecordKind kind = RecordKind::entry;  ///< entry, or set_aside
-    std::string reason;                   ///< of set_aside
-    std::int64_t set_aside_at = 0;        ///< wall clock, microseconds
-    std::filesystem::path segment;
-    std::uint64_t offset = 0;
 };
 
 struct Inspection {
     std::vector<InspectedSegment> segments;  ///< by stream, oldest first
-    std::vector<InspectedEntry> owed;        ///< by stream, oldest first
+    std::deque<InspectedEntry> owed;         ///< by stream, oldest first
+    std::map<EntryId, std::string> rejected;  ///< the reasons of those that are set aside
     std::vector<std::string> strangers;      ///< files that are not the journal's, and segments being made
     bool damaged() const;
+    bool is_owed(const EntryInfo& entry) const;
 };
 
 /// Reads a journal's directory and changes nothing in it, whether a process has it open or not: then the newest
 /// segments are of the moment. `show` gets every entry whose checksums hold, in the order of the files, settled or not.
-/// Blocks on the disk; holds one segment in memory at a time.
+/// Blocks on the disk; holds one segment in memory at a time, and 32 bytes per entry.
 ///
 /// Damage is in the result; an error is a directory that cannot be read.
 Result<Inspection> inspect(const std::filesystem::path& directory,

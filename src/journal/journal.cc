@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "journal/crc32c.h"
 #include "journal/format.h"
 #include "journal/index.h"
+#include "journal/loader.h"
 #include "journal/writer.h"
 #include "runtime/shard.h"
 #include "storage/file_system.h"
@@ -96,6 +96,32 @@ struct Journal::State {
                                 "shadow cluster back, cancel the migration, or raise journal.quota",
                                 on_disk + pending - record, options.quota_bytes));
     }
+
+    void note(RecordKind kind, const EntryInfo& entry) {
+        writer->note({kind, entry.stream, entry.scope, clock.wall_micros(), entry.id, {}});
+    }
+
+    struct Ended {
+        std::optional<EntryInfo> entry;  ///< nothing: it was not in memory
+        bool was_under_way = false;
+        bool was_moved = false;
+        bool wants_clean_up = false;
+    };
+    static Ended end(Entries& entries, Entry* entry) {
+        Ended ended;
+        if (entry) {
+            ended = {entry->info(), entry->state == EntryState::under_way, entry->is_moved};
+            entries.drop(*entry);
+        }
+        ended.wants_clean_up = std::exchange(entries.wants_clean_up, false);
+        return ended;
+    }
+    /// Call it after the notes of a change are queued, so that a waiter's flush() covers them.
+    void announce(bool wants_clean_up, bool changes_offers = true) {
+        if (wants_clean_up) writer->clean_up_soon();
+        index->changed().notify();
+        if (changes_offers) index->offers_changed().notify();
+    }
 };
 
 Journal::Journal(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -121,7 +147,7 @@ Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clo
     auto lock = files.lock(options.directory / "lock");
     if (!lock) return fail(context(std::move(lock).error()));
 
-    auto index = std::make_shared<Index>(options.tags_of);
+    auto index = std::make_shared<Index>(options);
     auto writer = std::make_unique<Writer>(options, clock, files, index);
     if (auto recovered = writer->recover(); !recovered) return fail(context(recovered.error()));
     writer->start();
@@ -131,12 +157,13 @@ Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clo
     return std::unique_ptr<Journal>(new Journal(std::move(state)));
 }
 
-void Journal::append(std::uint8_t stream, std::uint32_t scope, BytesView payload,
+void Journal::append(std::uint8_t stream, std::uint32_t scope, Payload payload,
                      UniqueFunction<void(Result<EntryId>)> durable, Stays stays,
                      std::optional<std::int64_t> appended_at) {
     auto& state = *state_;
     auto& lane = state.writer->lane_here();
-    if (auto admitted = state.admit(payload.size(), record_bytes(payload.size())); !admitted) {
+    const auto length = payload.head.size() + payload.rest.size();
+    if (auto admitted = state.admit(length, record_bytes(length)); !admitted) {
         lane.shard.post([durable = std::move(durable), error = std::move(admitted).error()]() mutable {
             durable(fail(std::move(error)));
         });
@@ -155,81 +182,119 @@ void Journal::append(std::uint8_t stream, std::uint32_t scope, BytesView payload
 }
 
 EntryId Journal::next_id() const {
-    return state_->index->next_id();
+    return state_->index->lock()->next_id;
 }
 
 void Journal::settle(EntryId id) {
-    EntryInfo entry;
-    if (state_->index->settle(id, &entry)) state_->writer->clean_up_soon();
-    if ((entry.tags & state_->options.discarded_tags) != 0)
-        state_->writer->note({RecordKind::forget_one, entry.stream, entry.scope, state_->clock.wall_micros(), id, {}});
+    const auto ended = [&] {
+        const auto entries = state_->index->lock();
+        return State::end(*entries, entries->find(id));
+    }();
+    // A moved entry stands behind younger lasting entries, so a restart could offer it without them.
+    if (ended.entry && (ended.was_moved || (ended.entry->tags & state_->options.discarded_tags) != 0))
+        state_->note(RecordKind::forget_one, *ended.entry);
+    if (ended.entry || ended.wants_clean_up) state_->announce(ended.wants_clean_up, !ended.was_under_way);
 }
 
 void Journal::discard(EntryId id) {
-    const auto place = state_->index->place(id);
-    if (!place) return;
-    state_->writer->note(
-        {RecordKind::forget_one, place->info.stream, place->info.scope, state_->clock.wall_micros(), id, {}});
-    settle(id);
+    if (const auto place = state_->index->place(id)) discard(place->info);
+}
+
+void Journal::discard(const EntryInfo& entry) {
+    const auto ended = [&] {
+        const auto entries = state_->index->lock();
+        // Under the lock, so that no checkpoint behind the note still has the entry, and no move copies it there.
+        state_->note(RecordKind::forget_one, entry);
+        auto& ledger = entries->ledger(entry.stream, entry.scope);
+        for (auto& queue : ledger.queues) {
+            if (auto* const run = queue.run_of(entry.id))
+                entries->drop_spilled(ledger, queue, *run, entry.id, entry.tags);
+        }
+        return State::end(*entries, entries->find(entry.id));
+    }();
+    state_->announce(ended.wants_clean_up);
 }
 
 bool Journal::release(EntryId id) {
-    return state_->index->release(id);
+    {
+        const auto entries = state_->index->lock();
+        auto* const entry = entries->find(id);
+        if (!entry) return false;
+        if (entry->state != EntryState::under_way || !entries->release(*entry)) return true;
+    }
+    state_->announce(false);
+    return true;
 }
 
 bool Journal::is_owed(EntryId id) const {
-    return state_->index->has(id);
+    return state_->index->lock()->find(id) != nullptr;
 }
 
 void Journal::set_aside(EntryId id, std::string reason) {
     if (reason.size() > kMaxReasonBytes) reason.resize(kMaxReasonBytes);
     const auto now = state_->clock.wall_micros();
-    const auto entry = state_->index->set_aside(id, reason, now);
-    if (!entry) return;
-    state_->writer->note({RecordKind::set_aside, entry->stream, entry->scope, now, id, std::move(reason)});
+    {
+        const auto entries = state_->index->lock();
+        auto* const entry = entries->find(id);
+        if (!entry || entry->state == EntryState::set_aside) return;
+        entries->set_aside(*entry, {reason, now});
+        state_->writer->note(
+            {RecordKind::set_aside, entry->ledger->stream, entry->ledger->scope, now, id, std::move(reason)});
+    }
+    state_->announce(false);
 }
 
 void Journal::retry_set_aside(std::uint32_t scope) {
-    std::vector<std::uint8_t> streams;
-    const bool drained = state_->index->retry(scope, streams);
-    for (const auto stream : streams) {
-        state_->writer->note({RecordKind::retry, stream, scope, state_->clock.wall_micros(), {}, {}});
+    {
+        // Rejections and retries queue their notes under the lock, so the file has them in their true order.
+        const auto entries = state_->index->lock();
+        for (auto& stream : entries->streams) {
+            const auto found = stream.ledgers.find(scope);
+            if (found == stream.ledgers.end() || found->second.set_aside.empty()) continue;
+            entries->retry_all(found->second);
+            state_->note(RecordKind::retry, {.stream = found->second.stream, .scope = scope});
+        }
     }
-    if (drained) state_->writer->clean_up_soon();
+    state_->announce(false);
 }
 
 bool Journal::retry_set_aside(EntryId id) {
-    const auto unset = state_->index->retry(id);
-    if (!unset) return false;
-    state_->writer->note(
-        {RecordKind::retry_one, unset->entry.stream, unset->entry.scope, state_->clock.wall_micros(), id, {}});
-    if (unset->drained) state_->writer->clean_up_soon();
+    {
+        const auto entries = state_->index->lock();
+        auto* const entry = entries->find(id);
+        if (!entry || entry->state != EntryState::set_aside) return false;
+        entries->retry(*entry);
+        state_->note(RecordKind::retry_one, entry->info());
+    }
+    state_->announce(false);
     return true;
 }
 
 bool Journal::drop_set_aside(EntryId id) {
-    const auto dropped = state_->index->drop_set_aside(id);
-    if (!dropped) return false;
-    state_->writer->note(
-        {RecordKind::forget_one, dropped->entry.stream, dropped->entry.scope, state_->clock.wall_micros(), id, {}});
-    if (dropped->drained) state_->writer->clean_up_soon();
+    State::Ended ended;
+    {
+        const auto entries = state_->index->lock();
+        auto* const entry = entries->find(id);
+        if (!entry || entry->state != EntryState::set_aside) return false;
+        ended = State::end(*entries, entry);
+    }
+    state_->note(RecordKind::forget_one, *ended.entry);
+    state_->announce(ended.wants_clean_up);
     return true;
 }
 
 void Journal::forget_scope(std::uint32_t scope) {
     // What is appended from now on is not meant, also where it gets to the disk before the note.
-    const auto first_kept = state_->index->next_id();
-    std::vector<std::uint8_t> streams;
-    const bool drained = state_->index->forget(scope, first_kept, streams);
-    for (const auto stream : streams) {
-        state_->writer->note({RecordKind::forget_before, stream, scope, state_->clock.wall_micros(), first_kept, {}});
-    }
-    if (drained) state_->writer->clean_up_soon();
+    const auto forgotten = state_->index->forget(std::nullopt, scope);
+    for (const auto stream : forgotten.streams)
+        state_->note(RecordKind::forget_before, {.id = forgotten.first_kept, .stream = stream, .scope = scope});
+    state_->announce(true);
 }
 
 void Journal::forget(std::uint8_t stream, std::uint32_t scope) {
-    if (state_->index->forget(stream, scope, state_->index->next_id())) state_->writer->clean_up_soon();
+    state_->index->forget(stream, scope);
     seal(stream, scope);
+    state_->announce(true);
 }
 
 void Journal::seal(std::uint8_t stream, std::uint32_t scope) {
@@ -247,13 +312,14 @@ std::vector<EntryInfo> Journal::owed_by_scope(std::uint8_t stream, std::uint32_t
     return state_->index->owed_by_scope(stream, scope);
 }
 
-std::vector<EntryInfo> Journal::entries_after(std::uint8_t stream, std::uint32_t scope,
-                                              std::optional<EntryId> after) const {
-    return state_->index->entries_after(stream, scope, after);
+Offered Journal::offered_since(std::uint8_t stream, std::uint64_t position) const {
+    return state_->index->offered_since(stream, position);
 }
 
 std::optional<EntryInfo> Journal::released(EntryId id) const {
-    return state_->index->released(id);
+    const auto entries = state_->index->lock();
+    const auto* const entry = entries->find(id);
+    return entry && entry->state == EntryState::released ? std::optional(entry->info()) : std::nullopt;
 }
 
 std::vector<SetAsideEntry> Journal::set_aside_entries(std::optional<std::uint32_t> scope, std::size_t limit) const {
@@ -261,42 +327,64 @@ std::vector<SetAsideEntry> Journal::set_aside_entries(std::optional<std::uint32_
 }
 
 std::optional<SetAsideEntry> Journal::set_aside_entry(EntryId id) const {
-    return state_->index->set_aside_entry(id);
+    const auto entries = state_->index->lock();
+    const auto* const entry = entries->find(id);
+    if (!entry || entry->state != EntryState::set_aside) return std::nullopt;
+    const auto& why = entry->ledger->set_aside.at(id);
+    return SetAsideEntry{entry->info(), why.reason, why.at};
 }
 
 std::vector<EntryInfo> Journal::owed(std::uint8_t stream, std::size_t limit) const {
-    return owed(stream, limit, {});
-}
-
-std::vector<EntryInfo> Journal::owed(std::uint8_t stream, std::size_t limit,
-                                     const std::vector<std::uint32_t>& skip_scopes) const {
-    return state_->index->owed(stream, limit, skip_scopes);
+    return state_->index->owed(stream, limit);
 }
 
 Result<Bytes> Journal::read(EntryId id) const {
     const auto place = state_->index->place(id);
     if (!place) return fail(Errc::not_found, fmt::format("journal entry {} is no longer pending", id.value()));
-    Bytes header_bytes(kRecordHeaderBytes);
-    Bytes payload(place->length);
-    TRY(const auto got_header, place->file->read_at(place->offset, header_bytes));
-    TRY(const auto got, place->file->read_at(place->offset + kRecordHeaderBytes, payload));
-    RecordHeader header;
-    const char* wrong = nullptr;
-    if (got_header < header_bytes.size() || got < payload.size()) {
-        wrong = "the record is truncated";
-    } else if ((wrong = decode_record_header(header_bytes, place->segment, place->offset, header))) {
-    } else if (header.sequence != id.value() || header.length != place->length) {
-        wrong = "found a different record";
-    } else if (crc32c(payload) != header.payload_crc) {
-        wrong = "payload checksum mismatch";
-    }
-    if (wrong) {
-        return fail(Errc::corrupt,
-                    fmt::format("{}: damaged at offset {} ({}); check the disk, and copy and verify scope {} again "
-                                "before this entry is dropped",
-                                place->path.native(), place->offset, wrong, place->info.scope));
-    }
-    return payload;
+    return place->read();
+}
+
+bool Journal::can_load(std::uint8_t stream) const {
+    return state_->index->can_load(stream, state_->clock);
+}
+
+Status Journal::load(std::uint8_t stream, std::vector<std::uint32_t>* scopes) {
+    return load_spilled(*state_->index, state_->clock, stream, scopes);
+}
+
+Spilled Journal::spilled(std::uint8_t stream, std::uint32_t scope) const {
+    const auto front = [](const SpillQueue& queue) -> std::optional<Spilled::Front> {
+        if (queue.runs.empty()) return std::nullopt;
+        return Spilled::Front{queue.runs.front().first, queue.runs.front().appended_at};
+    };
+    const auto entries = state_->index->lock();
+    const auto* const ledger = entries->find_ledger(stream, scope);
+    return ledger ? Spilled{front(ledger->queues[0]), front(ledger->queues[1])} : Spilled{};
+}
+
+Result<Page> Journal::scan(std::uint8_t stream, Page::Position from) const {
+    return scan_released(*state_->index, stream, from);
+}
+
+EntryId Journal::first_waiting(std::uint8_t stream, std::uint32_t scope) const {
+    const auto entries = state_->index->lock();
+    const auto* const ledger = entries->find_ledger(stream, scope);
+    const auto front = ledger ? ledger->front() : std::nullopt;
+    return front ? front->id : entries->next_id;
+}
+
+EntryId Journal::first_under_way(std::uint8_t stream, std::uint32_t scope) const {
+    const auto entries = state_->index->lock();
+    const auto* const ledger = entries->find_ledger(stream, scope);
+    return ledger && !ledger->under_way.empty() ? ledger->under_way.front().id : entries->next_id;
+}
+
+const Notifier& Journal::changed() const {
+    return state_->index->changed();
+}
+
+const Notifier& Journal::offers_changed() const {
+    return state_->index->offers_changed();
 }
 
 Owed Journal::owed_of(std::uint8_t stream, std::uint32_t scope) const {
@@ -304,11 +392,15 @@ Owed Journal::owed_of(std::uint8_t stream, std::uint32_t scope) const {
 }
 
 Owed Journal::owed_total() const {
-    return state_->index->owed_total(state_->writer->under_way_since());
+    return state_->index->owed_total(state_->options.counted_streams, state_->writer->under_way_since());
 }
 
 std::uint64_t Journal::owed_entries() const {
     return state_->index->owed();
+}
+
+std::uint64_t Journal::resident_entries() const {
+    return state_->index->resident();
 }
 
 std::uint64_t Journal::bytes_on_disk() const {

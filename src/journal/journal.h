@@ -14,6 +14,7 @@
 #include "base/function.h"
 #include "base/result.h"
 #include "base/strong.h"
+#include "runtime/notifier.h"
 #include "runtime/shard.h"
 #include "runtime/task.h"
 #include "storage/file_system.h"
@@ -25,7 +26,7 @@ using EntryId = Strong<std::uint64_t, struct EntryIdTag>;
 
 /// The caller's classes of an entry, one bit each. The journal keeps them in memory and counts entries by them.
 using Tags = std::uint8_t;
-constexpr std::size_t kTagBits = 7;
+constexpr std::size_t kTagBits = 8;
 
 struct Options {
     std::filesystem::path directory;
@@ -42,10 +43,27 @@ struct Options {
     Millis segment_age = Seconds(2);
     Tags (*tags_of)(BytesView payload) = nullptr;
     Tags discarded_tags = 0;  ///< settle() treats an entry with one of these as discard() does
+    /// Released entries of a stream that stay in memory. Younger ones are spilled: see Journal::load().
+    std::size_t window = SIZE_MAX;
+    Tags resident_tags = 0;  ///< an entry with one of these is never spilled
+    /// A journal with a window stores its index this often while it is large, so that a restart reads only its end.
+    Millis checkpoint_interval = Seconds(5);
+    /// owed_total() counts the streams below this number.
+    unsigned counted_streams = 256;
 };
 
-/// What a record takes in memory for as long as it is owed, bytes.
-constexpr std::uint64_t kMemoryPerOwed = 64;
+/// The memory of an entry that is not spilled, in bytes.
+constexpr std::uint64_t kMemoryPerOwed = 128;
+
+/// The bytes of a payload, which append() joins.
+struct Payload {
+    Payload(BytesView whole) : rest(whole) {}     // NOLINT(google-explicit-constructor)
+    Payload(const Bytes& whole) : rest(whole) {}  // NOLINT(google-explicit-constructor)
+    Payload(BytesView first, BytesView second) : head(first), rest(second) {}
+
+    BytesView head;
+    BytesView rest;
+};
 
 /// What the journal knows of a record without reading it. `stream` is the cluster that is owed (0 source, 1 target),
 /// `scope` the migration it belongs to; both are the caller's numbers.
@@ -68,6 +86,32 @@ struct Owed {
     std::array<std::uint64_t, kTagBits> by_tag = {};
 
     std::uint64_t tagged(Tags one) const { return by_tag[static_cast<std::size_t>(std::countr_zero(one))]; }
+};
+
+/// The spilled entries of one scope and stream. Untagged and tagged entries are loaded independently of each other.
+struct Spilled {
+    struct Front {
+        EntryId id;                    ///< no spilled entry of this class has a lower id
+        std::int64_t appended_at = 0;  ///< of that entry, or of an older one
+    };
+    std::optional<Front> untagged, tagged;
+};
+
+/// The released entries in memory that a reader has not seen yet.
+struct Offered {
+    std::vector<EntryInfo> entries;  ///< in the order in which they were released, loaded or retried
+    std::uint64_t position = 0;      ///< for the next call
+    std::size_t released = 0;        ///< all released entries of the stream that are in memory
+};
+
+/// Some released entries of a stream, spilled or not, in the order of their ids.
+struct Page {
+    struct Position {
+        std::uint64_t segment = 0;
+        std::uint32_t offset = 0;
+    };
+    std::vector<std::pair<EntryInfo, Bytes>> entries;  ///< may be empty before the end
+    std::optional<Position> next;                      ///< nothing at the end of the stream
 };
 
 /// A record that the shadow refuses, and what it said.
@@ -109,7 +153,7 @@ class Journal {
     /// `durable` runs on the calling shard once the record is on disk (fdatasync returned), or with why it is not; then
     /// nothing is owed. It never runs inside append(). Until release() or settle() the record counts as under way and
     /// is not offered for replay. `appended_at` is for a record that comes from another journal.
-    void append(std::uint8_t stream, std::uint32_t scope, BytesView payload,
+    void append(std::uint8_t stream, std::uint32_t scope, Payload payload,
                 UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled,
                 std::optional<std::int64_t> appended_at = {});
     /// No record on disk has this id or a higher one.
@@ -118,9 +162,11 @@ class Journal {
     void settle(EntryId id);
     /// Settles an entry that a restart must not replay. The writer stores that with its next group commit.
     void discard(EntryId id);
+    /// The same for an entry that may be spilled.
+    void discard(const EntryInfo& entry);
     /// Whoever appended it gives up on it: offered for replay from now on. False: nothing is owed under this id.
     bool release(EntryId id);
-    /// Whatever became of it: settled, forgotten with its scope, dropped.
+    /// False once it is settled, forgotten or dropped, and while it is spilled.
     bool is_owed(EntryId id) const;
     /// The shadow refuses it for good: kept, counted, not offered again until retry_set_aside(). Survives a restart
     /// with its reason (of which the first kMaxReasonBytes are kept) once it was written, which is soon.
@@ -136,27 +182,45 @@ class Journal {
     std::vector<SetAsideEntry> set_aside_entries(std::optional<std::uint32_t> scope, std::size_t limit) const;
     std::optional<SetAsideEntry> set_aside_entry(EntryId id) const;
 
-    /// At most `limit` released entries of `stream`, oldest first, that are not in `skip_scopes`. Any thread; memory
-    /// only.
+    /// At most `limit` released entries of `stream` that are in memory, oldest first. Any thread.
     std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit) const;
-    std::vector<EntryInfo> owed(std::uint8_t stream, std::size_t limit,
-                                const std::vector<std::uint32_t>& skip_scopes) const;
-    /// All released entries of one scope, oldest first.
+    /// The same for all of one scope.
     std::vector<EntryInfo> owed_by_scope(std::uint8_t stream, std::uint32_t scope) const;
-    /// The scope's entries with a higher id than `after` (all if empty), in any state and oldest first.
-    std::vector<EntryInfo> entries_after(std::uint8_t stream, std::uint32_t scope, std::optional<EntryId> after) const;
+    /// `position` is 0, or Offered::position of the last call.
+    Offered offered_since(std::uint8_t stream, std::uint64_t position) const;
     /// The entry, if it is offered for replay.
     std::optional<EntryInfo> released(EntryId id) const;
     /// The payload; checksum verified. Blocks on the disk: call it on a Worker or a background shard.
     Result<Bytes> read(EntryId id) const;
+
+    /// Whether a scope has spilled entries and room for them in memory. Takes no lock, and may be true without cause
+    /// until the next load().
+    bool can_load(std::uint8_t stream) const;
+    /// Reads one part of a segment, and brings the oldest spilled entries of such scopes into memory. Blocks on the
+    /// disk. An error concerns `scopes`, if that is not null: those whose next entries cannot be read.
+    Status load(std::uint8_t stream, std::vector<std::uint32_t>* scopes = nullptr);
+    Spilled spilled(std::uint8_t stream, std::uint32_t scope) const;
+    /// Reads about a megabyte of the stream's files, and loads nothing. Blocks on the disk.
+    Result<Page> scan(std::uint8_t stream, Page::Position from) const;
+
+    /// Every entry of the scope with a lower id is settled or set aside.
+    EntryId first_waiting(std::uint8_t stream, std::uint32_t scope) const;
+    /// Every entry of the scope with a lower id is released, settled or set aside.
+    EntryId first_under_way(std::uint8_t stream, std::uint32_t scope) const;
+    /// Notified when an entry is offered in memory, and when one ends or is set aside.
+    const Notifier& changed() const;
+    /// The same, except for an entry that is settled while it is under way. Every write with an intent does that.
+    const Notifier& offers_changed() const;
 
     /// Under-way, released and set-aside entries of one scope and stream; an append counts from before append()
     /// returns. Any thread, exact at some moment during the call; the oldest may be too old by one group commit while
     /// all that is owed is still on its way to the disk.
     Owed owed_of(std::uint8_t stream, std::uint32_t scope) const;
     Owed owed_total() const;
-    /// As owed_total(), of the number alone: for every write.
+    /// The entries of all streams. Takes no lock.
     std::uint64_t owed_entries() const;
+    /// Those of them that are not spilled.
+    std::uint64_t resident_entries() const;
     std::uint64_t bytes_on_disk() const;
     Figures figures() const;
 

@@ -12,16 +12,18 @@ constexpr std::size_t kKeptAppends = 16 << 10;
 }  // namespace
 
 Batch::Append& Batch::add(RecordKind kind, std::uint8_t stream, std::uint32_t scope, std::int64_t now,
-                          BytesView payload) {
+                          Payload payload) {
     const auto at = bytes.size();
-    bytes.resize(at + record_bytes(payload.size()));
-    std::ranges::copy(payload, bytes.begin() + static_cast<std::ptrdiff_t>(at + kRecordHeaderBytes));
+    const auto length = payload.head.size() + payload.rest.size();
+    bytes.resize(at + record_bytes(length));
+    const auto joined = MutableBytes(bytes).subspan(at + kRecordHeaderBytes, length);
+    std::ranges::copy(payload.rest, std::ranges::copy(payload.head, joined.begin()).out);
     auto& append = appends.emplace_back();
     append.at = at;
     append.header.kind = kind;
     append.header.stream = stream;
-    append.header.length = static_cast<std::uint32_t>(payload.size());
-    append.header.payload_crc = crc32c(payload);  // here, not on the writer: the payload is in this core's cache
+    append.header.length = static_cast<std::uint32_t>(length);
+    append.header.payload_crc = crc32c(joined);  // here, not on the writer: the payload is in this core's cache
     append.header.appended_at = now;
     append.header.scope = scope;
     return append;
@@ -41,7 +43,7 @@ Lane::~Lane() {
 
 Ledger& Lane::ledger(std::uint8_t stream, std::uint32_t scope) {
     auto& known = ledgers[(std::uint64_t{stream} << 32) | scope];
-    if (!known) known = &index->ledger(stream, scope);
+    if (!known) known = &index->lock()->ledger(stream, scope);
     return *known;
 }
 

@@ -30,7 +30,7 @@ struct Batch {
     std::vector<Append> appends;
     std::vector<Error> errors;
 
-    Append& add(RecordKind kind, std::uint8_t stream, std::uint32_t scope, std::int64_t now, BytesView payload);
+    Append& add(RecordKind kind, std::uint8_t stream, std::uint32_t scope, std::int64_t now, Payload payload);
     std::int64_t began_at() const { return appends.front().header.appended_at; }
     /// For reuse; gives back what only a burst needed.
     void clear();

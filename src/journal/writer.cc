@@ -11,13 +11,14 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "journal/mover.h"
 
 namespace penumbra::journal {
 
 namespace {
 
-constexpr std::string_view kStreamPrefix = "stream-";
 constexpr Millis kRetryPause{500};
+constexpr Millis kMinCheckpointPause{10};
 
 std::atomic<std::uint64_t> instances{0};
 
@@ -48,8 +49,9 @@ Writer::~Writer() {
 Chain& Writer::chain(std::uint8_t stream) {
     const auto found = chains_.find(stream);
     if (found != chains_.end()) return found->second;
-    const Chain::Limits limits{options_.segment_bytes, options_.idle_segment_bytes, options_.idle_segment_age,
-                               options_.segment_age};
+    Chain::Limits limits{
+        options_.segment_bytes, options_.idle_segment_bytes, options_.idle_segment_age, options_.segment_age, {}};
+    if (options_.window != SIZE_MAX) limits.checkpoint_interval = options_.checkpoint_interval;
     return chains_
         .emplace(stream, Chain(files_, clock_, *index_, options_.directory / fmt::format("{}{}", kStreamPrefix, stream),
                                stream, limits))
@@ -68,6 +70,7 @@ Status Writer::recover() {
         if (error != std::errc() || stop != digits.data() + digits.size() || stream > 0xff) continue;
         TRY(chain(static_cast<std::uint8_t>(stream)).recover(next_sequence_));
     }
+    index_->lock()->next_id = EntryId(next_sequence_);
     count_bytes();
     return ok();
 }
@@ -155,7 +158,8 @@ void Writer::run() {
         taken_waiters_.clear();
         const bool left_behind =
             std::ranges::any_of(chains_, [](const auto& at) { return at.second.wants_clean_up(); });
-        if (clean_up_asked_.exchange(false) || left_behind || clock_.now() >= next_clean_up_)
+        if (clean_up_asked_.exchange(false) || left_behind ||
+            clock_.now() >= std::min(next_clean_up_, checkpoint_due()))
             try_again_ |= clean_up(false);
         if (wrote) continue;
         if (stopping) break;
@@ -177,6 +181,10 @@ void Writer::wait() {
         auto timeout = Millis(-1);
         if (may_shrink) timeout = std::max(options_.idle_segment_age, Millis(1));
         if (try_again_) timeout = may_shrink ? std::min(timeout, kRetryPause) : kRetryPause;
+        if (const auto due = checkpoint_due(); due != SteadyTime::max()) {
+            const auto left = std::max(std::chrono::ceil<Millis>(due - clock_.now()), kMinCheckpointPause);
+            timeout = timeout < Millis(0) ? left : std::min(timeout, left);
+        }
         pollfd door{wakeup_, POLLIN, 0};
         if (::poll(&door, 1, static_cast<int>(timeout.count())) == 0) {
             try_again_ = false;
@@ -315,45 +323,59 @@ void Writer::make_known(Segment& segment, std::span<const Item> items) {
     auto offset = segment.end;
     for (const auto& item : items) offset -= record_bytes(item.append->header.length);
     new_entries_.clear();
-    const auto add_entries = [&] {
-        index_->add(new_entries_);
-        records_ += new_entries_.size();
-        new_entries_.clear();
-    };
     for (const auto& [batch, append] : items) {
         const auto& header = append->header;
-        segment.scopes.insert(header.scope);
+        const Location at{&segment, static_cast<std::uint32_t>(offset), header.length};
+        const auto payload = BytesView(batch->bytes).subspan(append->at + kRecordHeaderBytes, header.length);
+        segment.count(header);
         if (is_entry(header.kind)) {
-            if (header.kind == RecordKind::lasting_entry) segment.stays_behind.insert(header.scope);
-            new_entries_.push_back(
-                {.id = EntryId(header.sequence),
-                 .ledger = append->ledger,
-                 .segment = &segment,
-                 .appended_at = header.appended_at,
-                 .offset = static_cast<std::uint32_t>(offset),
-                 .length = header.length,
-                 .tags =
-                     index_->tags_of(BytesView(batch->bytes).subspan(append->at + kRecordHeaderBytes, header.length))});
+            new_entries_.push_back({.id = EntryId(header.sequence),
+                                    .ledger = append->ledger,
+                                    .at = at,
+                                    .appended_at = header.appended_at,
+                                    .tags = index_->tags_of(payload)});
         } else {
-            add_entries();
-            const auto& note = taken_notes_[static_cast<std::size_t>(append - note_batch_.appends.data())];
-            if (header.kind == RecordKind::set_aside) index_->noted(note.entry, segment);
-            if (header.kind != RecordKind::set_aside && header.kind != RecordKind::closed)
-                segment.stays_behind.insert(header.scope);
             clean_up_asked_ = true;
+        }
+        if (header.kind == RecordKind::moved) {
+            const auto entries = index_->lock();
+            auto* const entry = entries->find(EntryId(entry_in({header, offset, payload})->sequence));
+            if (entry) entries->move(*entry, at);
         }
         offset += record_bytes(header.length);
     }
-    add_entries();
+    index_->add(new_entries_);
+    records_ += new_entries_.size();
 }
 
 bool Writer::clean_up(bool closing) {
     const bool small = shrink_asked_.exchange(false) || closing;
     bool again = false;
-    for (auto& [stream, chain] : chains_) again |= chain.clean_up(next_sequence_, {.small = small});
+    for (auto& [stream, chain] : chains_) {
+        if (!closing) again |= move_rejected(stream, chain);
+        again |= chain.clean_up(next_sequence_, {.small = small, .closing = closing});
+    }
     count_bytes();
     next_clean_up_ = clock_.now() + options_.idle_segment_age;
     return again;
+}
+
+bool Writer::move_rejected(std::uint8_t stream, Chain& chain) {
+    if (clock_.now() < next_move_) return true;
+    Batch batch;
+    copy_rejected(*index_, stream, options_.segment_bytes, batch);
+    std::vector<Item> items;
+    for (auto& append : batch.appends) items.push_back({&batch, &append});
+    write_stream(chain, items);
+    if (batch.errors.empty()) return false;
+    next_move_ = clock_.now() + kRetryPause;
+    return true;
+}
+
+SteadyTime Writer::checkpoint_due() const {
+    auto due = SteadyTime::max();
+    for (const auto& [stream, chain] : chains_) due = std::min(due, chain.checkpoint_due());
+    return due;
 }
 
 void Writer::close_segments() {
@@ -362,9 +384,8 @@ void Writer::close_segments() {
         // Vouches for the last group commit, which nothing behind it does otherwise.
         if (!chain.is_open()) continue;
         note_batch_.clear();
-        auto& append = note_batch_.add(RecordKind::closed, stream, 0, clock_.wall_micros(), {});
+        auto& append = note_batch_.add(RecordKind::closed, stream, 0, clock_.wall_micros(), BytesView());
         std::vector<Item> items{{&note_batch_, &append}};
-        taken_notes_.assign(1, Note{.kind = RecordKind::closed, .stream = stream});
         write_stream(chain, items);
     }
 }

@@ -81,6 +81,9 @@ class Writer {
     /// How many there were.
     std::size_t keep_failed_notes();
     bool clean_up(bool closing);
+    /// True: it failed, and is to be tried again.
+    bool move_rejected(std::uint8_t stream, Chain& chain);
+    SteadyTime checkpoint_due() const;
     void close_segments();
     void wait();
     bool something_pending() const;
@@ -125,9 +128,10 @@ class Writer {
     Batch note_batch_;
     std::map<std::uint8_t, Work> work_;
     std::vector<BytesView> parts_;
-    std::vector<Index::NewEntry> new_entries_;
+    std::vector<NewEntry> new_entries_;
     bool try_again_ = false;  // something failed that no append will ask for again
     SteadyTime next_clean_up_{};
+    SteadyTime next_move_{};  // after a failed one
 
     std::atomic<std::uint64_t> bytes_on_disk_{0};
     std::atomic<std::uint64_t> records_{0};

@@ -77,11 +77,14 @@ Bytes encode(const BacklogItems& items) {
     Writer out(bytes);
     for (const auto& item : items) {
         out.u8(static_cast<std::uint8_t>(item.kind));
-        out.u8(item.entry.stream);
+        const bool is_write = item.kind >= Kind::late_write;
+        const auto [head, payload] = is_write ? sync::split_head(item.payload) : sync::Headed{{}, item.payload};
+        out.u8(item.kind == Kind::late_write ? sync::write_stream(sync::side_of_stream(item.entry.stream))
+                                             : item.entry.stream);
         out.u32(item.entry.scope);
         out.i64(item.entry.appended_at);
-        sync::write_run(out, BytesView(item.payload));
-        sync::write_run(out, item.reason);
+        sync::write_run(out, payload);
+        sync::write_run(out, is_write && item.kind != Kind::rejected ? head : bytes_of(item.reason));
     }
     return bytes;
 }
@@ -98,8 +101,10 @@ Result<BacklogItems> decode_backlog(BytesView bytes) {
         TRY(item.entry.scope, in.u32());
         TRY(item.entry.appended_at, in.i64());
         TRY(const auto payload, sync::read_run(in));
-        item.payload.assign(payload.begin(), payload.end());
         TRY(item.reason, sync::read_text(in));
+        if (item.kind == Kind::late_write || item.kind == Kind::pending)
+            item.payload = copy_of(bytes_of(std::exchange(item.reason, {})));
+        item.payload.insert(item.payload.end(), payload.begin(), payload.end());
     }
     return items;
 }
@@ -119,18 +124,18 @@ fleet::Scopes Backlog::scopes(const fleet::Scopes& shadowed) const {
         if (std::ranges::any_of(stores_.schema_changes.list(side), is_pending)) return all;
         const auto stream = static_cast<std::uint8_t>(side);
         for (const auto id : all) {
-            if (stores_.journal.owed_of(stream, id.value()).entries + stores_.ranges.unwritten(stream, id) > 0)
+            if (stores_.journal.owed_of(stream, id.value()).entries + stores_.ranges.unwritten(stream, id) > 0 ||
+                stores_.journal.owed_of(sync::follow_up_stream(side), id.value()).entries > 0)
                 found.insert(id);
         }
     }
-    for (const auto& late : stores_.late.all()) found.insert(late.scope);
     return found;
 }
 
 bool Backlog::is_empty() const {
     const auto has_changes = [this](routing::Side side) { return !stores_.schema_changes.list(side).empty(); };
     return stores_.journal.owed_entries() + stores_.records.owed_entries() + stores_.ranges.unwritten() == 0 &&
-           !has_late_writes() && std::ranges::none_of(routing::kSides, has_changes);
+           std::ranges::none_of(routing::kSides, has_changes);
 }
 
 Task<Result<BacklogItems>> Backlog::load(BacklogItems items) {
@@ -173,8 +178,24 @@ Task<Result<BacklogItems>> Backlog::without_overtaken(Task<Result<BacklogItems>>
     co_return result;
 }
 
-Task<Result<BacklogItems>> Backlog::read() {
+Task<Status> Backlog::load_spilled() {
+    return reader_.run([&journal = stores_.journal]() -> Status {
+        for (std::uint8_t stream = 0; stream <= sync::follow_up_stream(routing::Side::target); ++stream) {
+            while (journal.can_load(stream)) {
+                TRY(journal.load(stream));
+            }
+        }
+        return ok();
+    });
+}
+
+BacklogItems Backlog::preceding_items() {
     BacklogItems items;
+    const bool has_removals = !are_removals_read_ && !INJECT("member.forget_removals");
+    for (const auto& [object, at] : has_removals ? stores_.schema_changes.removals() : std::vector<schema::Removal>()) {
+        items.push_back({Kind::late_write, {{}, 0, BacklogItem::kRemovalScope, at}});
+        sync::encode_owed_resync({object.keyspace, object.name}, items.back().payload);
+    }
     for (const auto side : routing::kSides) {
         for (const auto& change : stores_.schema_changes.list(side)) {
             if (!change.in_flight) items.push_back(item_of(change));
@@ -197,10 +218,19 @@ Task<Result<BacklogItems>> Backlog::read() {
             }
         }
     }
-    if (!items.empty()) return load(std::move(items));
-    for (const auto& late : stores_.late.all()) {
-        items.push_back({Kind::late_write, {{}, late.stream, late.scope.value(), Shard::here().clock().wall_micros()}});
-        sync::encode_owed_resync(late.order, items.back().payload);
+    return items;
+}
+
+Task<Result<BacklogItems>> Backlog::read() {
+    auto items = preceding_items();
+    if (!items.empty()) {
+        auto loaded = co_await load(std::move(items));
+        co_return loaded;
+    }
+    AWAIT_OK(load_spilled());
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : stores_.journal.owed(sync::follow_up_stream(side), kBatchItems))
+            items.push_back({Kind::late_write, entry});
     }
     for (const auto& one : stores_.journal.set_aside_entries(std::nullopt, kBatchItems))
         items.push_back({Kind::rejected, one.entry, {}, one.reason});
@@ -208,21 +238,22 @@ Task<Result<BacklogItems>> Backlog::read() {
         for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), kBatchItems))
             items.push_back({Kind::pending, entry});
     }
-    return without_overtaken(load(std::move(items)));
+    auto loaded = co_await without_overtaken(load(std::move(items)));
+    co_return loaded;
 }
 
 Task<void> Backlog::remove(const BacklogItems* items) {
     for (const auto& item : *items) {
         if (item.kind == Kind::schema_change) {
             co_await stores_.schema_changes.settle(item.entry.id.value());
-        } else if (item.kind == Kind::late_write) {
-            stores_.late.forget(ScopeId(item.entry.scope));
+        } else if (item.kind == Kind::late_write && item.entry.scope == BacklogItem::kRemovalScope) {
+            are_removals_read_ = true;
         } else if (item.kind == Kind::rejected) {
             stores_.journal.drop_set_aside(item.entry.id);
         } else if (item.kind == Kind::record && item.entry.stream != sync::AtRiskLog::kStream) {
             records_read_[item.entry.stream] = item.entry.id;
         } else {
-            journal_of(item).discard(item.entry.id);
+            journal_of(item).discard(item.entry);
         }
     }
     // A range that has left this journal must not stand for the writes of a later term.
@@ -251,6 +282,10 @@ Task<Status> Backlog::add(const BacklogItems* items, const Context* context) {
     if (context) table_resyncs_.clear();
     std::vector<Task<Status>> appends;
     for (const auto& item : *items) {
+        if (item.kind == Kind::late_write) {
+            appends.push_back(add_late_write(&item, context));
+            continue;
+        }
         if (item.kind != Kind::schema_change) {
             appends.push_back(context && item.kind != Kind::record ? add_one(&item, context) : append(&item));
             continue;
@@ -287,6 +322,24 @@ bool Backlog::is_superseded(const BacklogItem& item) {
            });
 }
 
+Task<Status> Backlog::add_late_write(const BacklogItem* item, const Context* context) {
+    CO_TRY(const auto write, sync::decode_owed(item->payload));
+    CO_TRY(const auto terms, sync::FollowUpTerms::decode(item->payload));
+    const ScopeId scope(item->entry.scope);
+    const auto* migration = context->migration(scope);
+    const auto all_rows = rows_of(write);
+    for (const auto& rows : all_rows) {
+        if (item->entry.scope == BacklogItem::kRemovalScope) {
+            const schema::Removal removal{{rows.keyspace, rows.table}, item->entry.appended_at};
+            AWAIT_OK(stores_.schema_changes.adopt(removal));
+        } else if (scope == sync::FollowUps::kUnshadowed || (migration && routing::is_shadowed(migration->phase))) {
+            const auto until = terms.value_or(stores_.follow_ups.terms());
+            co_await stores_.follow_ups.add(sync::side_of_stream(item->entry.stream), scope, until, rows);
+        }
+    }
+    co_return ok();
+}
+
 Task<Status> Backlog::add_one(const BacklogItem* item, const Context* context) {
     const ScopeId scope(item->entry.scope);
     const auto* migration = context->migration(scope);
@@ -294,13 +347,7 @@ Task<Status> Backlog::add_one(const BacklogItem* item, const Context* context) {
     if (!migration || (scope != routing::kDefaultScope && !routing::is_shadowed(migration->phase))) co_return ok();
     const bool is_for_primary = item->entry.stream == static_cast<std::uint8_t>(routing::primary_of(migration->phase));
     Status done = ok();
-    if (item->kind == Kind::late_write) {
-        const auto write = sync::decode_owed(item->payload);
-        CO_TRY(write);
-        for (auto& row : rows_of(write.value()))
-            stores_.late.expect({item->entry.stream, scope, std::move(row)}, Shard::here().now());
-    } else if (context->may_replay(scope) &&
-               (!is_for_primary || item->kind == Kind::rejected || !is_superseded(*item))) {
+    if (context->may_replay(scope) && (!is_for_primary || item->kind == Kind::rejected || !is_superseded(*item))) {
         done = co_await append(item);
     } else {
         done = co_await replace_by_resync(item, context);
@@ -372,11 +419,7 @@ Task<Status> Backlog::review(journal::EntryId until, const Context* context) {
         if (entry.id < until && migration && !context->may_replay(migration->id))
             stores_.journal.retry_set_aside(entry.id);
     }
-    std::vector<journal::EntryInfo> stale;
     for (const auto side : routing::kSides) {
-        for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), SIZE_MAX)) {
-            if (entry.id < until && !context->may_replay(ScopeId(entry.scope))) stale.push_back(entry);
-        }
         auto changes = stores_.schema_changes.list(side);
         for (auto& change : changes) {
             if (context->is_awaited || change.in_flight) continue;
@@ -384,21 +427,50 @@ Task<Status> Backlog::review(journal::EntryId until, const Context* context) {
             co_await stores_.schema_changes.update(change);
         }
     }
-    auto done = co_await move_to_end(std::move(stale), context);
-    co_return done;
+    for (;;) {
+        AWAIT_OK(load_spilled());
+        std::vector<journal::EntryInfo> stale;
+        for (const auto side : routing::kSides) {
+            for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), SIZE_MAX)) {
+                if (entry.id < until && !context->may_replay(ScopeId(entry.scope))) stale.push_back(entry);
+            }
+        }
+        if (stale.empty()) co_return ok();
+        AWAIT_OK(move_to_end(std::move(stale), context));
+    }
 }
 
-Task<Status> Backlog::restore_order(ScopeId scope) {
+Task<Status> Backlog::move_younger(std::uint8_t stream, Handover* handover, journal::Page::Position* from) {
+    const auto end = stores_.journal.next_id();
+    Handover moved;
+    for (std::optional position(*from); position;) {
+        *from = *position;
+        auto reading = reader_.run([this, stream, at = *position] { return stores_.journal.scan(stream, at); });
+        AWAIT_VALUE(auto page, std::move(reading));
+        position = page.next;
+        BacklogItems items;
+        for (auto& [entry, payload] : page.entries) {
+            if (entry.id >= end) position.reset();
+            const auto youngest = handover->find(entry.scope);
+            if (entry.id >= end || youngest == handover->end() || entry.appended_at <= youngest->second) continue;
+            moved[entry.scope] = std::max(moved[entry.scope], entry.appended_at);
+            items.push_back({Kind::pending, entry, std::move(payload)});
+        }
+        AWAIT_OK(add(&items, nullptr));
+        co_await remove(&items);
+    }
+    *handover = std::move(moved);
+    co_return ok();
+}
+
+Task<Status> Backlog::restore_order(Handover handover) {
     // Clients append during a pass, so each further pass has only their entries to move.
     constexpr int kPasses = 3;
     for (const auto side : routing::kSides) {
-        for (int pass = 0; pass < kPasses; ++pass) {
-            auto entries = stores_.journal.owed_by_scope(static_cast<std::uint8_t>(side), scope.value());
-            std::ranges::stable_sort(entries, {}, &journal::EntryInfo::appended_at);
-            entries.erase(entries.begin(), std::ranges::is_sorted_until(entries, {}, &journal::EntryInfo::id));
-            if (entries.empty()) break;
-            AWAIT_OK(move_to_end(std::move(entries), nullptr));
-        }
+        auto left = handover;
+        journal::Page::Position from;
+        for (int pass = 0; pass < kPasses && !left.empty(); ++pass)
+            AWAIT_OK(move_younger(sync::write_stream(side), &left, &from));
     }
     co_return ok();
 }

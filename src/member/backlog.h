@@ -7,7 +7,7 @@
 #include "runtime/async.h"
 #include "schema/owed_schema.h"
 #include "sync/pending/at_risk_log.h"
-#include "sync/pending/late_writes.h"
+#include "sync/pending/follow_ups.h"
 #include "sync/pending/range_orders.h"
 
 namespace penumbra::member {
@@ -16,6 +16,8 @@ namespace penumbra::member {
 struct BacklogItem {
     /// In the order in which they are handed over. An effect must not arrive before the record that covers it.
     enum class Kind : std::uint8_t { schema_change, record, late_write, rejected, pending };
+    /// A `late_write` is a follow-up. With this scope it is a schema::Removal instead, which earlier releases ignore.
+    static constexpr std::uint32_t kRemovalScope = 0xFFFF'FFFE;
 
     Kind kind = Kind::pending;
     journal::EntryInfo entry;  ///< its id is the sender's, and is not sent
@@ -24,19 +26,21 @@ struct BacklogItem {
 };
 using BacklogItems = std::vector<BacklogItem>;
 
-/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs.
+/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs. Earlier releases cannot
+/// read the head of a payload (see sync::split_head()), so it travels in place of the reason, and a rejected write
+/// loses it.
 Bytes encode(const BacklogItems& items);
 Result<BacklogItems> decode_backlog(BytesView bytes);
 
-/// Everything that this proxy holds for the clusters: pending and rejected writes, pending schema changes, rows that a
-/// late write may change, coverage records and the at-risk list. Control shard.
+/// Everything that this proxy holds for the clusters: pending and rejected writes, pending schema changes, follow-ups,
+/// the times of TRUNCATEs and DROPs, coverage records and the at-risk list. Control shard.
 class Backlog {
   public:
     struct Stores {
         journal::Journal& journal;
         journal::Journal& records;  ///< of sync::Coverage and sync::AtRiskLog
         sync::RangeOrders& ranges;
-        sync::LateWrites& late;
+        sync::FollowUps& follow_ups;
         schema::OwedSchema& schema_changes;
     };
     /// What the receiving leader knows about the items.
@@ -54,25 +58,36 @@ class Backlog {
     /// Those of `shadowed`, and the default scope, that a loss of the backlog would affect.
     fleet::Scopes scopes(const fleet::Scopes& shadowed) const;
     bool is_empty() const;
-    bool has_late_writes() const { return !stores_.late.all().empty(); }
     journal::EntryId next_id() const { return stores_.journal.next_id(); }
 
     /// The next items to hand over, about a megabyte. Leaves out what a request is still working on.
     Task<Result<BacklogItems>> read();
-    /// For another receiver: the coverage records are read again.
-    void rewind() { records_read_ = {}; }
+    /// For another receiver: the coverage records and the removals are read again.
+    void rewind() {
+        records_read_ = {};
+        are_removals_read_ = false;
+    }
     /// Deletes what read() returned. Coverage records stay for as long as the journal has entries.
     Task<void> remove(const BacklogItems* items);
     /// The items are on disk when this succeeds. Repeating it is harmless. Without a context they stay as they are.
     Task<Status> add(const BacklogItems* items, const Context* context);
     /// Treats this proxy's own entries before `until` as add() would.
     Task<Status> review(journal::EntryId until, const Context* context);
-    /// Moves the scope's younger entries behind those that were added. Effects must leave the journal oldest first.
-    Task<Status> restore_order(routing::ScopeId scope);
+    /// By scope: the time of the youngest entry that a former leader has handed over.
+    using Handover = std::map<std::uint32_t, std::int64_t>;
+    /// Moves the younger entries behind those. The replay takes the order of ids for the order in time.
+    Task<Status> restore_order(Handover handover);
 
   private:
     /// Reads the payloads of the first megabyte, and drops the items behind it.
     Task<Result<BacklogItems>> load(BacklogItems items);
+    /// Brings spilled entries into memory, as far as they have room.
+    Task<Status> load_spilled();
+    /// What has to arrive before the journal's entries.
+    BacklogItems preceding_items();
+    Task<Status> add_late_write(const BacklogItem* item, const Context* context);
+    /// One pass of restore_order(). It leaves in `handover` what the next one has to do.
+    Task<Status> move_younger(std::uint8_t stream, Handover* handover, journal::Page::Position* from);
     /// Replaces each statement for a primary with resyncs if its table was emptied since. The next leader does not know
     /// of that TRUNCATE or DROP, and would restore the rows.
     Task<Result<BacklogItems>> without_overtaken(Task<Result<BacklogItems>> loading) const;
@@ -88,6 +103,7 @@ class Backlog {
 
     const Stores stores_;
     std::array<journal::EntryId, 2> records_read_ = {};  ///< by stream
+    bool are_removals_read_ = false;
     /// When each table was last ordered to be resynced. Read once for a scope in each batch.
     std::map<std::uint32_t, std::map<sync::OwedResync, std::int64_t>> table_resyncs_;
     Worker reader_{"backlog"};

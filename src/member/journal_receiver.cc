@@ -86,9 +86,11 @@ Task<Status> JournalReceiver::receive(MemberId from, Bytes part) {
     CO_TRY(const auto items, std::move(assembled));
     if (!items) co_return ok();
     const auto turn = co_await turns_.take(SIZE_MAX);
+    // Other members hand over follow-ups at any time.
+    const bool is_awaited = !awaited_from(from).empty();
     auto storing = items->empty() ? close(from) : add(from, &*items);
     auto stored = co_await std::move(storing);
-    if (stored || items->empty()) waiting_since_ = Shard::here().now();
+    if (is_awaited && (stored || items->empty())) waiting_since_ = Shard::here().now();
     co_return stored;
 }
 
@@ -98,6 +100,11 @@ Task<Status> JournalReceiver::add(MemberId from, const BacklogItems* items) {
         backlog_context(membership_.member(), from, coordinator_.list(), coordinator_.options().default_phase,
                         with.source.schema() ? with.source.schema() : with.target.schema());
     if (ended_.contains(from)) context.may_replay = [](ScopeId) { return false; };
+    for (const auto& item : *items) {
+        if (item.kind != BacklogItem::Kind::pending || !context.may_replay(ScopeId(item.entry.scope))) continue;
+        auto& youngest = handovers_[from][item.entry.scope];
+        youngest = std::max(youngest, item.entry.appended_at);
+    }
     auto done = co_await backlog_.add(items, &context);
     // The sender deletes the batch, so our successor has to know that we hold it.
     if (done) done = co_await membership_.announce_pending();
@@ -110,14 +117,15 @@ Task<Status> JournalReceiver::conclude(MemberId from, fleet::Scopes scopes) {
         return fail(Errc::unavailable, "a failover is in progress");
     };
     auto done = check_no_failover();
-    for (const auto scope : scopes) {
-        if (!done || from == membership_.member().self()) break;
-        done = co_await backlog_.restore_order(scope);
-        // A full journal gets room only from the replay, which waits for the end of the handover.
-        if (done || done.error().code != Errc::overloaded) continue;
-        coordinator_.book().note(scope, control::event::WritesLost{"the journal was full during a change of leader"});
+    if (done) done = co_await backlog_.restore_order(handovers_[from]);
+    // A full journal gets room only from the replay, which waits for the end of the handover.
+    if (!done && done.error().code == Errc::overloaded) {
+        for (const auto scope : scopes)
+            coordinator_.book().note(scope,
+                                     control::event::WritesLost{"the journal was full during a change of leader"});
         done = ok();
     }
+    if (done) handovers_.erase(from);
     if (done) done = co_await membership_.announce_pending();
     if (done) done = check_no_failover();
     // After a failover without this journal, its writes are pending for the new primary.

@@ -49,6 +49,7 @@ class JournalReceiver {
     control::Coordinator& coordinator_;
     const fleet::Term term_;
     std::map<fleet::MemberId, Bytes> parts_;
+    std::map<fleet::MemberId, Backlog::Handover> handovers_;
     std::set<fleet::MemberId> ended_;  ///< closed or given up; the record may not show it yet
     std::set<fleet::MemberId> closed_;
     SteadyTime waiting_since_;

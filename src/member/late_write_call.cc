@@ -13,7 +13,7 @@ constexpr std::string_view kLateWriteCall = "late-writes:";
 
 }  // namespace
 
-Task<void> collect_late_writes(Membership* membership, sync::LateWrites* late_writes) {
+Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups) {
     if (INJECT("member.forget_late_writes")) co_return;
     Bytes call;
     Writer(call).raw(kLateWriteCall);
@@ -21,15 +21,15 @@ Task<void> collect_late_writes(Membership* membership, sync::LateWrites* late_wr
     for (const auto id : membership->callable_followers()) calls.push_back(membership->links().call(id, call));
     const auto answers = co_await when_all(std::move(calls));
     if (!std::ranges::all_of(answers, [](const Status& answer) { return answer.has_value(); }))
-        late_writes->expect_unshadowed(Shard::here().now());
+        follow_ups->expect_unshadowed();
 }
 
 bool is_late_write_call(BytesView call) {
     return text_of(call) == kLateWriteCall;
 }
 
-Status answer_late_write_call(const sync::LateWrites& late_writes) {
-    if (late_writes.has_unshadowed(Shard::here().now())) return fail(Errc::conflict, "a write has timed out here");
+Status answer_late_write_call(sync::FollowUps& follow_ups) {
+    if (follow_ups.unshadowed_for()) return fail(Errc::conflict, "a write has timed out here");
     return ok();
 }
 

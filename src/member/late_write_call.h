@@ -1,16 +1,16 @@
 #pragma once
 
 #include "member/membership.h"
-#include "sync/pending/late_writes.h"
+#include "sync/pending/follow_ups.h"
 
 namespace penumbra::member {
 
 /// Asks the other members whether a cluster may still apply an unshadowed write that timed out on them, and records
-/// that in `late_writes`. No answer counts as yes. The leader calls it before shadowing begins.
-Task<void> collect_late_writes(Membership* membership, sync::LateWrites* late_writes);
+/// that in `follow_ups`. No answer counts as yes. The leader calls it before shadowing begins.
+Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups);
 
 bool is_late_write_call(BytesView call);
 /// Succeeds only if this member has no such write.
-Status answer_late_write_call(const sync::LateWrites& late_writes);
+Status answer_late_write_call(sync::FollowUps& follow_ups);
 
 }  // namespace penumbra::member

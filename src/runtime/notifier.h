@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <list>
 #include <mutex>
+#include <span>
 
 #include "base/clock.h"
 #include "runtime/async.h"
@@ -23,6 +24,10 @@ class Notifier {
     /// Returns when version() differs from `seen`, at the deadline, or on `stop`. A waiter that reads the version
     /// before it checks its condition cannot miss a notification.
     Task<void> wait(std::uint64_t seen, Deadline by, StopSignal* stop = nullptr) const;
+    /// The same two for several notifiers. The array must outlive the wait.
+    static std::uint64_t version_of(std::span<const Notifier* const> all);
+    static Task<void> wait_for_any(std::span<const Notifier* const> all, std::uint64_t seen, Deadline by,
+                                   StopSignal* stop = nullptr);
     /// For a waiter on the shard that notifies.
     Task<void> wait(Deadline by) const { return wait(version(), by); }
     Task<void> wait(Nanos longest) const { return wait(Deadline::in(Shard::here().clock(), longest)); }

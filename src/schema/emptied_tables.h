@@ -18,6 +18,7 @@ class EmptiedTables {
     /// An empty `table` stands for the whole keyspace.
     void note(std::string keyspace, std::string table, std::int64_t at);
     bool since(std::string_view keyspace, std::string_view table, std::int64_t at) const;
+    const auto& latest() const { return latest_; }
 
   private:
     std::map<std::pair<std::string, std::string>, std::int64_t> latest_;

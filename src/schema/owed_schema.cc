@@ -184,6 +184,7 @@ Task<void> OwedSchema::update(OwedSchemaChange change) {
         *found = change;
         if (change.state != State::refused) listener = listener_;
     }
+    changed_.notify();
     if (listener) listener();
 }
 
@@ -198,6 +199,40 @@ bool OwedSchema::concerns(routing::Side to, std::string_view keyspace, std::stri
     return std::ranges::any_of(list(to), [&](const auto& one) { return object_behind(one).meets(object); });
 }
 
+bool OwedSchema::awaits_change(routing::Side to, const SchemaObject& table, std::int64_t before) const {
+    if (count_ == 0) return false;
+    for (const auto& change : list(to)) {
+        // What stands behind an unconfirmed or a refused change may never come.
+        if (change.state != State::owed || change.at >= before) return false;
+        if (subject_of(cql::parse(change.statement), change.keyspace, nullptr).meets(table)) return true;
+    }
+    return false;
+}
+
+bool OwedSchema::awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const {
+    if (count_ == 0) return false;
+    return std::ranges::any_of(list(to), [&](const OwedSchemaChange& change) {
+        const auto statement = cql::parse(change.statement);
+        return change.at >= since && statement.schema && statement.schema->verb == cql::SchemaStatement::Verb::alter &&
+               cql::ddl::removes_data(statement) && object_of(statement, change.keyspace).meets(table);
+    });
+}
+
+std::vector<Removal> OwedSchema::removals() const {
+    std::vector<Removal> all;
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, at] : emptied_.latest()) all.push_back({{name.first, name.second}, at});
+    return all;
+}
+
+Task<Status> OwedSchema::adopt(Removal removal) {
+    if (was_emptied_since(removal.object.keyspace, removal.object.name, removal.at)) co_return ok();
+    if (ledger_ != nullptr) AWAIT_OK(ledger_->put_removal(removal));
+    const std::lock_guard lock(mutex_);
+    emptied_.note(removal.object.keyspace, removal.object.name, removal.at);
+    co_return ok();
+}
+
 Task<void> OwedSchema::settle(std::uint64_t id) {
     // First on disk: a crash in between makes it once more, which does no harm.
     if (ledger_ != nullptr) {
@@ -207,6 +242,7 @@ Task<void> OwedSchema::settle(std::uint64_t id) {
     const std::lock_guard lock(mutex_);
     std::erase_if(changes_, [id](const auto& one) { return one.id == id; });
     count_ = changes_.size();
+    changed_.notify();
 }
 
 std::vector<OwedSchemaChange> OwedSchema::list(routing::Side to) const {
@@ -247,7 +283,8 @@ OwedSchema::Announcement::Announcement(OwedSchema& owed, const cql::Statement& s
 Task<void> OwedSchema::Announcement::prepare() const {
     if (!removal_) co_return;
     // Replays run on another shard, and end with their request timeout.
-    while (owed_.is_delayed(*removal_) && !INJECT("schema.overtake_replay")) co_await sleep(Millis(2));
+    const auto may_begin = [this] { return !owed_.is_delayed(*removal_) || INJECT("schema.overtake_replay"); };
+    co_await owed_.removals_free_.wait_until(Deadline::never(), may_begin);
     if (owed_.ledger_ == nullptr || INJECT("schema.forget_removal")) co_return;
     const auto stored = co_await owed_.ledger_->put_removal(*removal_);
     if (!stored) {
@@ -290,6 +327,7 @@ std::shared_ptr<void> OwedSchema::delay_removals(SchemaObject table, std::int64_
     const auto end_replay = [replay](OwedSchema* self) {
         const std::lock_guard ending(self->mutex_);
         self->replays_.erase(replay);
+        self->removals_free_.notify();
     };
     return {this, end_replay};
 }

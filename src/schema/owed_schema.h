@@ -19,6 +19,7 @@
 #include "routing/closures.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 #include "runtime/task.h"
 #include "schema/emptied_tables.h"
 #include "schema/owed_schema_change.h"
@@ -118,6 +119,12 @@ class OwedSchema {
     bool is_behind(const OwedSchemaChange& change) const;
     /// Whether the table may not be on `to` as it will be. For each entry of a journal: mostly one look at a number.
     bool concerns(routing::Side to, std::string_view keyspace, std::string_view table) const;
+    /// Whether `to` is about to get a change of the table from before that time.
+    bool awaits_change(routing::Side to, const SchemaObject& table, std::int64_t before) const;
+    /// Whether `to` has yet to drop a column of the table that the primary dropped at or after that time.
+    bool awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const;
+    /// Notified when a change has ended or has a new state.
+    const Notifier& changed() const { return changed_; }
     /// A sentence for each that concerns tables of the scope.
     std::vector<std::string> problems_of(const routing::Scope& scope) const;
 
@@ -130,6 +137,9 @@ class OwedSchema {
     /// Makes such a statement wait until the result is destroyed. A replay to a primary calls this before
     /// was_emptied_since(), so that its write cannot arrive after the statement.
     std::shared_ptr<void> delay_removals(SchemaObject table, std::int64_t written_at);
+    /// What was_emptied_since() knows, for the next leader of a fleet.
+    std::vector<Removal> removals() const;
+    Task<Status> adopt(Removal removal);
 
   private:
     bool is_delayed(const Removal& removal) const;
@@ -152,6 +162,8 @@ class OwedSchema {
     std::uint64_t last_ = 0;
     bool is_loaded_ = false;
     std::function<void()> listener_;
+    Notifier changed_;
+    Notifier removals_free_;             ///< when one of `replays_` ends
     std::atomic<std::size_t> count_{0};  ///< of changes_, to be read without the lock
 };
 

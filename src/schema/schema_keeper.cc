@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
@@ -148,8 +149,8 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
         // Others about the same have to wait for it.
         if (std::ranges::any_of(refused, [&](const auto& one) { return one.meets(object); })) continue;
         const auto how = co_await pay(std::move(change));
-        if (how == Paid::not_now) {
-            takes = false;
+        if (how == Paid::not_now || how == Paid::awaits_writes) {
+            takes = how == Paid::awaits_writes;
             break;
         }
         if (how == Paid::refused) {
@@ -197,6 +198,15 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
         const bool ordered = co_await resync(std::move(table));
         co_return ordered ? Paid::yes : Paid::not_now;
     }
+    const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
+    const bool drops_columns = alters && cql::ddl::removes_data(*statement);
+    // The cluster would refuse the older writes afterwards, and a failover cannot resync them.
+    const bool removes_names = drops_columns || !cql::ddl::renamed_columns(*statement).empty();
+    if (removes_names && options_.await_writes && !INJECT("schema.overtake_writes")) {
+        auto awaiting = options_.await_writes(to, object, change.at);
+        const bool are_applied = co_await std::move(awaiting);
+        if (!are_applied) co_return Paid::awaits_writes;
+    }
     const auto now = Shard::here().clock().now();
     const Deadline by{now + context_.request_timeout};
     // A cluster that is down cannot say what has become of a change. Those that it confirmed are applied in order.
@@ -217,8 +227,6 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
         knows_primary ? cql::ddl::effect_of(*statement, change.keyspace, *primary.value()) : Effect::there;
     if (drops && is_other(*primary.value(), change.primary_table)) on_primary = Effect::there;  // and was made again
 
-    const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
-    const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     auto text = change.statement;
     if (drops_columns && knows_primary) {
         // A resync cannot remove the old values of rows whose authority is this cluster.

@@ -38,6 +38,9 @@ class SchemaKeeper {
         bool continues = true;
         /// The newest router.
         std::function<routing::RouterPtr()> router;
+        /// Returns true once the cluster has the pending writes of a table from before that time, or false after a
+        /// short wait. May be empty.
+        std::function<Task<bool>(routing::Side, SchemaObject, std::int64_t)> await_writes;
     };
     SchemaKeeper(Context context, Options options);
     ~SchemaKeeper();
@@ -53,7 +56,7 @@ class SchemaKeeper {
 
   private:
     using Side = routing::Side;
-    enum class Paid : std::uint8_t { yes, refused, not_now };
+    enum class Paid : std::uint8_t { yes, refused, not_now, awaits_writes };
     /// By table, what makes it this very one.
     using Identities = std::map<TableName, std::string>;
 

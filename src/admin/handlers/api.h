@@ -23,7 +23,7 @@
 #include "runtime/endpoint.h"
 #include "schema/schema_changes.h"
 #include "schema/schema_copy.h"
-#include "sync/replay/replayer.h"
+#include "sync/replay/replay_scope.h"
 
 namespace penumbra::admin {
 

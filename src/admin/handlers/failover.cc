@@ -7,6 +7,7 @@
 
 #include "admin/documents/json.h"
 #include "http/problem.h"
+#include "sync/pending/at_risk_log.h"
 
 namespace penumbra::admin {
 

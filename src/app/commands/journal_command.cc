@@ -19,6 +19,7 @@
 #include "control/model/surroundings.h"
 #include "control/store/state_store.h"
 #include "journal/inspect.h"
+#include "sync/pending/item.h"
 #include "sync/pending/owed_picture.h"
 
 namespace penumbra::app {
@@ -83,7 +84,7 @@ std::string name_of(const std::map<std::uint32_t, std::string>& names, std::uint
 }
 
 std::string cluster_of(std::uint8_t stream) {
-    return stream == control::stream_of(routing::Side::source) ? "source" : "target";
+    return std::string(routing::to_string(sync::side_of_stream(stream)));
 }
 
 struct Sum {
@@ -99,9 +100,10 @@ int status(const Asked& asked, const journal::Inspection& found, std::ostream& o
     std::uint64_t bytes = 0;
     for (const auto& segment : found.segments) bytes += segment.bytes;
     for (const auto& entry : found.owed) {
+        if (entry.info.stream >= sync::kFirstFollowUpStream) continue;
         auto& sum = sums[{entry.info.stream, entry.info.scope}];
         ++sum.owed;
-        sum.set_aside += entry.kind == journal::RecordKind::set_aside ? 1 : 0;
+        sum.set_aside += found.rejected.count(entry.info.id);
         if (sum.oldest == 0 || entry.info.appended_at < sum.oldest) sum.oldest = entry.info.appended_at;
     }
     const auto age = [now](std::int64_t at) { return std::max(0.0, static_cast<double>(now - at) / 1e6); };
@@ -189,6 +191,7 @@ json::object describe(const journal::EntryInfo& info, BytesView payload,
                      {"cluster", cluster_of(info.stream)},
                      {"migration", name_of(names, info.scope)},
                      {"written_at", control::to_iso(info.appended_at)}};
+    if (info.stream >= sync::kFirstFollowUpStream) one["follow_up"] = true;
     const auto owed = sync::decode_owed(payload);
     const auto picture = owed ? sync::picture_of(owed.value(), nullptr) : Result<sync::OwedPicture>(fail(owed.error()));
     if (!picture) {
@@ -215,16 +218,15 @@ json::object describe(const journal::EntryInfo& info, BytesView payload,
 /// First what is owed at the end, then the payloads of these: one segment in memory at a time.
 int dump(const Asked& asked, const journal::Inspection& found, std::ostream& out, std::ostream& err) {
     const auto names = names_of(asked.state);
-    std::map<std::uint64_t, const journal::InspectedEntry*> owed;
-    for (const auto& entry : found.owed) owed[entry.info.id.value()] = &entry;
     const auto shown =
         journal::inspect(asked.state / "journal", [&](const journal::EntryInfo& info, BytesView payload) {
-            const auto at = owed.find(info.id.value());
-            if (at == owed.end() && !asked.all) return;
+            const bool is_owed = found.is_owed(info);
+            if (!is_owed && !asked.all) return;
             auto one = describe(info, payload, names);
-            const bool aside = at != owed.end() && at->second->kind == journal::RecordKind::set_aside;
-            one["state"] = at == owed.end() ? "settled" : aside ? "set_aside" : "owed";
-            if (aside) one["reason"] = at->second->reason;
+            const auto rejected = found.rejected.find(info.id);
+            const bool aside = rejected != found.rejected.end();
+            one["state"] = !is_owed ? "settled" : aside ? "set_aside" : "owed";
+            if (aside) one["reason"] = rejected->second;
             out << json::serialize(one) << "\n";
         });
     if (!shown) {

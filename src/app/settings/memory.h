@@ -11,7 +11,7 @@ namespace penumbra::app {
 /// this process may use, as clients' sockets, schemas and the program itself need some too.
 struct Memory {
     std::size_t per_shard = 0;  ///< for requests and answers
-    std::size_t journal = 0;    ///< for knowing what is owed, which lies on disk: an eighth of all
+    std::size_t journal = 0;    ///< an eighth of all: for the index of pending writes, or for their replay
 };
 Memory memory_of(const Settings& settings, std::size_t shards, std::size_t machine = 0);
 

@@ -157,9 +157,8 @@ struct Settings {
                                         {.max = 256}};
     config::Setting<config::Size> memory_budget{
         registry, "memory-budget",
-        "Total memory for requests and responses in flight. Beyond it, applications get OVERLOADED. An eighth indexes "
-        "pending writes; beyond that, token ranges are resynced. 0: 256 MiB per thread, up to half of the available "
-        "memory.",
+        "Total memory for requests and responses in flight. Beyond it, applications get OVERLOADED. The replay to a "
+        "cluster uses up to an eighth of it. 0: 256 MiB per thread, up to half of the available memory.",
         config::Size{0}};
     config::Setting<Nanos> request_timeout{
         registry, "request-timeout", "Timeout for an application's request.", 10s, {.min = 100ms, .max = 600s}};

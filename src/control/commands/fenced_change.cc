@@ -120,7 +120,8 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
     if (!held) co_return fail(std::move(held).error().in("requests in flight did not finish in time; nothing changed"));
     options_.step("held");
-    change.has_late_writes = move.begins_shadowing() && awaits_unshadowed_write(*book_.find(scope), surroundings_.owed);
+    change.has_late_writes =
+        move.begins_shadowing() && awaits_unshadowed_write(*book_.find(scope), surroundings_.owed).has_value();
     const auto done = co_await inside_fence(scope, move, force, change, by, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
@@ -187,35 +188,33 @@ bool FencedChange::is_stored_later(Move move) const {
 
 Task<void> FencedChange::drain_beforehand(ScopeId scope, Move move) {
     if (!move.must_drain()) co_return;
-    const auto& clock = Shard::here().clock();
-    const auto by = Deadline::in(clock, options_.drain_patience);
-    while (awaited_entries(surroundings_.owed.of(*move.creditor(), scope)) > 0 && !by.passed(clock.now()))
-        co_await sleep(Millis(2));
+    const auto& owed = surroundings_.owed;
+    const auto is_drained = [&] { return awaited_entries(owed.of(*move.creditor(), scope)) == 0; };
+    co_await owed.changed().wait_until(Deadline::in(Shard::here().clock(), options_.drain_patience), is_drained);
 }
 
 Task<Status> FencedChange::wait_until_drained(ScopeId scope, Move move, Deadline by) {
     const auto creditor = *move.creditor();
-    const auto& clock = Shard::here().clock();
+    const auto& owed = surroundings_.owed;
     auto& data_plane = surroundings_.data_plane;
-    // Lists and counters that are owed have to be made equal while no client writes, and that is now.
-    data_plane.share_hold(scope);
-    for (;;) {
-        const auto owed = surroundings_.owed.of(creditor, scope);
-        if (awaited_entries(owed) == 0 && data_plane.unshare_hold(scope)) co_return ok();
-        if (by.passed(clock.now())) {
-            if (!data_plane.unshare_hold(scope))
+    const auto is_drained = [&] { return awaited_entries(owed.of(creditor, scope)) == 0; };
+    for (bool in_time = true; in_time;) {
+        // Lists and counters that are owed have to be made equal while no client writes, and that is now.
+        data_plane.share_hold(scope);
+        in_time = co_await owed.changed().wait_until(by, is_drained);
+        if (!data_plane.unshare_hold(scope)) {
+            const bool has_ended = co_await data_plane.await_places(scope, by);
+            if (!has_ended)
                 co_return fail(
                     Errc::timeout,
                     "the switch timed out while rows of the migration were being repaired; nothing changed, try again");
-
-            co_return fail(
-                Errc::timeout,
-                fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. Try "
-                            "again when the write load is lower; `penumbra journal status` shows the replay",
-                            routing::to_string(creditor), owed.entries));
         }
-        co_await sleep(Millis(1));
+        if (is_drained()) co_return ok();
     }
+    co_return fail(Errc::timeout,
+                   fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. Try "
+                               "again when the write load is lower; `penumbra journal status` shows the replay",
+                               routing::to_string(creditor), owed.of(creditor, scope).entries));
 }
 
 Task<Status> FencedChange::move_on(ScopeId scope, Move move, std::optional<event::PhaseChanged> change) {

@@ -11,7 +11,7 @@
 #include "proxy/shard/whole_shadows.h"
 #include "schema/owed_schema.h"
 #include "schema/schema_turns.h"
-#include "sync/replay/promoter.h"
+#include "sync/replay/replay_scope.h"
 
 namespace penumbra::control {
 
@@ -30,7 +30,7 @@ struct Surroundings {
     std::function<std::vector<std::string>(const routing::Scope&)> owed_schema = {};
     Others* others = nullptr;  ///< of the fleet that this process leads
     sync::Evidence evidence = {};
-    /// Interrupts the scope's replay and runs the sync::Promoter. `is_wanted` is called on the background shard.
+    /// See sync::Replayer::promote(). `is_wanted` is called on the background shard.
     std::function<Task<Result<sync::Promotion>>(routing::ScopeId, routing::Side primary,
                                                 std::function<bool()> is_wanted)>
         promote = {};

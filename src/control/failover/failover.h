@@ -41,7 +41,7 @@ std::string_view to_string(FailoverReport::Verdict verdict);
 /// Changes the primary of many migrations without the current one. Lives on the control shard.
 ///
 ///     pause the scopes and abandon their requests to the lost cluster → assess them again → store one record
-///     → publish the routes → for each scope: apply its pending writes (sync::Promoter) → resume it
+///     → publish the routes → for each scope: apply its pending writes (sync::PromotionMode) → resume it
 ///
 /// A process that restarts after the record is stored continues from there.
 class Failover {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sync/pending/at_risk_log.h"
+
 namespace penumbra::control {
 
 namespace {

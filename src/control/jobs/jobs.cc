@@ -370,10 +370,10 @@ std::optional<Jobs::AwaitedWrites> Jobs::awaited_writes(const MoverOrder& order)
     if (unsettled_until_.contains(scope) && clock.now() < unsettled_until_.at(scope))
         return AwaitedWrites{"for writes of the previous job that the shadow did not confirm", &book_.changed(),
                              Deadline{unsettled_until_.at(scope)}};
-    // This wait ends by the clock, at a time that sync::LateWrites does not tell.
-    if (routing::is_shadowed(order.migration.phase) && awaits_unshadowed_write(order.migration, owed_))
+    const auto unshadowed = awaits_unshadowed_write(order.migration, owed_);
+    if (routing::is_shadowed(order.migration.phase) && unshadowed)
         return AwaitedWrites{"for writes that timed out before shadowing began", &book_.changed(),
-                             Deadline::in(clock, Millis(50))};
+                             Deadline::in(clock, *unshadowed)};
     // A new leader notes the loss of its predecessor after it has resumed the jobs.
     const auto* present = book_.find(scope);
     if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_)) {
@@ -401,10 +401,12 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         const auto oldest = owed_.of(routing::other(routing::primary_of(migration->phase)), scope).oldest_waiting_at;
         return oldest != 0 && oldest <= began;
     };
-    while (order->kind == JobKind::verify && has_older_writes()) {
+    const std::array<const Notifier*, 2> notifiers{&owed_.changed(), &book_.changed()};
+    for (auto seen = Notifier::version_of(notifiers); order->kind == JobKind::verify && has_older_writes();
+         seen = Notifier::version_of(notifiers)) {
         if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
         job->last.waits = "for the replay of older pending writes";
-        co_await sleep(Millis(50));
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &job->stop_waiting);
     }
     // A verify that has waited begins after the doubts that came up meanwhile.
     if (const auto* kept = book_.find(scope);

@@ -9,7 +9,6 @@
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
 #include "sync/pending/effect.h"
-#include "sync/pending/owed_lookup.h"
 
 namespace penumbra::control {
 
@@ -26,14 +25,15 @@ journal::Owed JournalOwed::total() const {
 std::uint64_t JournalOwed::bytes() const {
     return journal_.bytes_on_disk();
 }
-std::optional<Nanos> JournalOwed::uncertain_for(routing::ScopeId scope) const {
-    return late_->uncertain_for(scope, Clock::system().now());
-}
 Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
     std::vector<Task<Result<journal::EntryId>>> appends;
-    for (const auto& look : late_->all()) {
-        if (look.scope != scope || look.order.partition_key.empty()) continue;
-        appends.push_back(sync::append_resync(&journal_, look.stream, scope.value(), look.order));
+    for (const auto side : routing::kSides) {
+        const auto open = follow_ups_.rows().follow_ups(side, scope);
+        if (open.has_spilled) co_return fail(Errc::overloaded, "too many writes have timed out");
+        for (const auto& item : open.known) {
+            if (!item.is_range())
+                appends.push_back(sync::append_resync(&journal_, stream_of(side), scope.value(), item.rows.front()));
+        }
     }
     auto appended = co_await when_all(std::move(appends));
     for (auto& one : appended) {
@@ -41,23 +41,17 @@ Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
     }
     co_return ok();
 }
-Nanos JournalOwed::late_window() const {
-    return late_->window();
-}
-bool JournalOwed::has_unshadowed() const {
-    return late_->has_unshadowed(Clock::system().now());
-}
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
-    return sync::OwedLookup(journal_, stream_of(side)).resync(scope, partition);
+    return follow_ups_.rows().awaits_resync(side, scope, partition);
 }
 std::optional<std::int64_t> JournalOwed::late_list_write(routing::Side side, routing::ScopeId scope,
                                                          const sync::OwedResync& row) const {
-    return late_->newest_on_shadow({stream_of(side), scope, row});
+    return follow_ups_.rows().late_list_write(side, scope, row);
 }
 void JournalOwed::forget(routing::Side side, routing::ScopeId scope) {
     journal_.forget(stream_of(side), scope.value());
     ranges_.forget(scope);
-    late_->forget(scope);
+    for (const auto shadow : routing::kSides) journal_.forget(sync::follow_up_stream(shadow), scope.value());
 }
 
 void JournalOwed::seal(routing::Side side, routing::ScopeId scope) {
@@ -69,12 +63,11 @@ void JournalOwed::forget(routing::ScopeId scope) {
     const auto pending = of(routing::Side::target, scope);
     const bool has_statements = pending.on_disk > pending.tagged(sync::tag::kResync) + pending.set_aside;
     if (has_statements || pending.tagged(sync::tag::kAtRisk) > 0 || uncertain_for(scope))
-        late_->expect_unshadowed(Clock::system().now());
+        follow_ups_.expect_unshadowed();
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
     journal_.forget_scope(scope.value());
     ranges_.forget(scope);
-    late_->forget(scope);
 }
 
 namespace {
@@ -113,10 +106,11 @@ class VerifyMover final : public Mover {
 
 }  // namespace
 
-bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
-    if (INJECT("control.forget_unshadowed_write")) return false;
+std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
+    if (INJECT("control.forget_unshadowed_write")) return std::nullopt;
     const auto now = Shard::here().clock().wall_micros();
-    return Micros(now - migration.shadow_since.value_or(now)) < owed.late_window() && owed.has_unshadowed();
+    const auto left = owed.late_window() - Micros(now - migration.shadow_since.value_or(now));
+    return left > Nanos(0) ? std::min(std::optional(left), owed.unshadowed_for()) : std::nullopt;
 }
 
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
@@ -125,6 +119,7 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
         return owed.owes_resync(shadow, scope, partition);
     };
     options.is_undecided = options.owes_resync;
+    options.replayed = &owed.changed();
 }
 
 MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,

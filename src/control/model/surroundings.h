@@ -19,7 +19,7 @@
 #include "runtime/async.h"
 #include "runtime/task.h"
 #include "sync/io/options.h"
-#include "sync/pending/late_writes.h"
+#include "sync/pending/follow_ups.h"
 #include "sync/pending/range_orders.h"
 #include "sync/rows/report.h"
 #include "sync/scan/scan_options.h"
@@ -123,6 +123,8 @@ class OwedWrites {
     virtual journal::Owed of(routing::Side side, routing::ScopeId scope) const = 0;
     virtual journal::Owed total() const = 0;
     virtual std::uint64_t bytes() const = 0;
+    /// Notified when entries have ended.
+    virtual const Notifier& changed() const = 0;
     /// How long rows of the scope may still change on the primary by a write that it did not confirm, at least;
     /// nothing: none may. Until then no verify is the last word.
     virtual std::optional<Nanos> uncertain_for(routing::ScopeId) const { return std::nullopt; }
@@ -130,8 +132,9 @@ class OwedWrites {
     virtual Task<Status> resync_uncertain(routing::ScopeId) { co_return ok(); }
     /// How long a cluster may take to apply a write that it did not confirm.
     virtual Nanos late_window() const { return Nanos(0); }
-    /// See sync::LateWrites::has_unshadowed().
-    virtual bool has_unshadowed() const { return false; }
+    /// See sync::FollowUps.
+    virtual std::optional<Nanos> unshadowed_for() const { return std::nullopt; }
+    virtual std::set<routing::ScopeId> take_lost_follow_ups() { return {}; }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// See sync::WorkOptions::late_list_write. Any thread.
@@ -148,15 +151,19 @@ class OwedWrites {
 
 class JournalOwed final : public OwedWrites {
   public:
-    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, std::shared_ptr<sync::LateWrites> late)
-        : journal_(journal), ranges_(ranges), late_(std::move(late)) {}
+    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups)
+        : journal_(journal), ranges_(ranges), follow_ups_(follow_ups) {}
     journal::Owed of(routing::Side side, routing::ScopeId scope) const override;
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
-    std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override;
+    const Notifier& changed() const override { return journal_.changed(); }
+    std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override {
+        return follow_ups_.uncertain_for(scope);
+    }
     Task<Status> resync_uncertain(routing::ScopeId scope) override;
-    Nanos late_window() const override;
-    bool has_unshadowed() const override;
+    Nanos late_window() const override { return follow_ups_.window(); }
+    std::optional<Nanos> unshadowed_for() const override { return follow_ups_.unshadowed_for(); }
+    std::set<routing::ScopeId> take_lost_follow_ups() override { return follow_ups_.take_lost(); }
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;
@@ -167,11 +174,12 @@ class JournalOwed final : public OwedWrites {
   private:
     journal::Journal& journal_;
     sync::RangeOrders& ranges_;
-    std::shared_ptr<sync::LateWrites> late_;
+    sync::FollowUps& follow_ups_;
 };
 
-/// Whether a cluster may still apply a write of the migration that timed out while it was not shadowed.
-bool awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed);
+/// How long a cluster may still apply a write of the migration that timed out while it was not shadowed. Nothing if
+/// none can.
+std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed);
 
 /// The number of a side's stream in the journal.
 constexpr std::uint8_t stream_of(routing::Side side) {

@@ -20,7 +20,7 @@
 #include "runtime/async.h"
 #include "runtime/notifier.h"
 #include "runtime/turnstile.h"
-#include "sync/replay/replayer.h"
+#include "sync/replay/replay_scope.h"
 
 namespace penumbra::control {
 

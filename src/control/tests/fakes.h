@@ -69,6 +69,7 @@ class FakeDataPlane final : public proxy::DataPlane {
         shared.erase(scope);
         return !borrowed;
     }
+    Task<bool> await_places(routing::ScopeId, Deadline) override { co_return !borrowed; }
     Task<proxy::HoldReport> last_hold(routing::ScopeId) override {
         proxy::HoldReport report;
         report.requests_held = 3;
@@ -123,25 +124,31 @@ class FakeOwed final : public OwedWrites {
         return sum;
     }
     std::uint64_t bytes() const override { return 4096; }
+    const Notifier& changed() const override { return changed_; }
     std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override {
         return scope == uncertain ? std::optional<Nanos>(Seconds(30)) : std::nullopt;
     }
+    std::set<routing::ScopeId> take_lost_follow_ups() override { return std::exchange(lost_follow_ups, {}); }
     void forget(routing::Side side, routing::ScopeId scope) override { set(side, scope, 0); }
     void forget(routing::ScopeId scope) override {
         const std::lock_guard lock(mutex_);
         forgotten.push_back(scope);
         owed_.erase({routing::Side::source, scope});
         owed_.erase({routing::Side::target, scope});
+        changed_.notify();
     }
     void set(routing::Side side, routing::ScopeId scope, std::uint64_t entries, std::uint64_t set_aside = 0) {
         const std::lock_guard lock(mutex_);
         owed_[{side, scope}] = {entries, set_aside, entries == 0 ? 0 : 1'700'000'000'000'000};
+        changed_.notify();
     }
 
     std::vector<routing::ScopeId> forgotten;
     std::optional<routing::ScopeId> uncertain;  ///< a write to it was not confirmed and may still come
+    std::set<routing::ScopeId> lost_follow_ups;
 
   private:
+    Notifier changed_;
     mutable std::mutex mutex_;
     std::map<std::pair<routing::Side, routing::ScopeId>, journal::Owed> owed_;
 };

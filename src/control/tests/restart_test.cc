@@ -64,7 +64,7 @@ TEST(Restart, AVerifyIsRunAgain) {
     });
 }
 
-TEST(Restart, WhatMayStillComeIsNotForgotten) {
+TEST(Restart, AFollowUpThatTheJournalCouldNotStoreIsNotForgotten) {
     const TempDirectory directory;
     live(directory.path(), [](World& w) -> Task<void> {
         auto acme = co_await w.create("acme", "acme-id");
@@ -73,11 +73,11 @@ TEST(Restart, WhatMayStillComeIsNotForgotten) {
         EXPECT_TRUE(ready);
         auto verified = co_await w.finish_job("acme", JobKind::verify);
         EXPECT_TRUE(verified);
-        w.owed.uncertain = w.migration("acme").id;
+        w.owed.lost_follow_ups.insert(w.migration("acme").id);
     });
     live(directory.path(), [](World& w) -> Task<void> {
         EXPECT_EQ(w.migration("acme").verify.state, VerifyState::clean);
-        EXPECT_THAT(w.migration("acme").verify.outdated, HasSubstr("could still be applied"));
+        EXPECT_THAT(w.migration("acme").verify.outdated, HasSubstr("could not store its rows"));
         co_return;
     });
 }

@@ -38,7 +38,7 @@ Bytes mended(BytesView input, SegmentId id, Mend mend) {
         auto length = load_be<std::uint32_t>(record + 8);
         if (mend.places) {
             std::memcpy(record, "PREC", 4);
-            record[4] = static_cast<Byte>(1 + record[4] % 5);
+            record[4] = static_cast<Byte>(1 + record[4] % 10);
             record[5] = 1;
             length %= 64;
             store_be(record + 8, length);
@@ -58,17 +58,18 @@ Bytes mended(BytesView input, SegmentId id, Mend mend) {
     return bytes;
 }
 
-void check_sum(const MemoryFileSystem& disk, const Index::Place& place) {
-    const auto file = disk.contents(place.path.native());
+void check_sum(const MemoryFileSystem& disk, const Place& place) {
+    const auto file = disk.contents(place.segment.path.native());
     const BytesView bytes(file);
     ASSERT(place.offset + kRecordHeaderBytes + place.length <= bytes.size());
     const auto header = bytes.subspan(place.offset, kRecordHeaderBytes);
     std::array<Byte, 16> where;
-    store_be(where.data(), place.segment.value());
+    store_be(where.data(), place.segment.id.value());
     store_be(where.data() + 8, std::uint64_t{place.offset});
     ASSERT(load_be<std::uint32_t>(header.data() + 44) == crc32c_by_table(header.first(44), crc32c_by_table(where)));
     ASSERT(load_be<std::uint32_t>(header.data() + 8) == place.length);
-    ASSERT(load_be<std::uint64_t>(header.data() + 16) == place.info.id.value());
+    const bool is_moved = header[4] == static_cast<Byte>(RecordKind::moved);
+    ASSERT(load_be<std::uint64_t>(header.data() + (is_moved ? kRecordHeaderBytes : 16)) == place.info.id.value());
     ASSERT(load_be<std::uint32_t>(header.data() + 12) ==
            crc32c_by_table(bytes.subspan(place.offset + kRecordHeaderBytes, place.length)));
 }
@@ -104,13 +105,16 @@ void recover(BytesView input) {
         ASSERT(entry.id.value() < next_sequence);
         check_sum(disk, *index.place(entry.id));
     };
-    for (const auto& entry : index.owed(1, 100'000, {})) see(entry);
+    for (const auto& entry : index.owed(1, 100'000)) see(entry);
     for (const auto& aside : index.set_aside_entries({}, 100'000)) see(aside.entry);
-    const auto total = index.owed_total(0);
+    const auto total = index.owed_total(256, 0);
     ASSERT(total.entries == ids.size());
     // And it can go on: settle everything, append a segment, delete what may go.
-    for (const auto id : ids) index.settle(EntryId(id));
-    ASSERT(index.owed_total(0).entries == 0);
+    for (const auto id : ids) {
+        const auto entries = index.lock();
+        entries->drop(*entries->find(EntryId(id)));
+    }
+    ASSERT(index.owed_total(256, 0).entries == 0);
     chain.clean_up(next_sequence, {.small = true});
     ASSERT(chain.writable(100, next_sequence).has_value());
 }

@@ -11,8 +11,8 @@
 namespace penumbra::journal {
 namespace {
 
-/// Works with a journal at random, and remembers what it was promised.
-class CrashTest : public JournalFixture {
+/// Works with a journal at random, and remembers what it was promised. The parameter is the window.
+class CrashTest : public JournalFixture, public ::testing::WithParamInterface<std::size_t> {
   protected:
     struct Promise {
         EntryId id;
@@ -21,11 +21,15 @@ class CrashTest : public JournalFixture {
         bool owed = true;  // acknowledged, and neither settled nor forgotten since
         bool lasting = false;
         bool given_up = false;  // forgotten, or dropped
+        bool was_rejected = false;
+        std::set<EntryId> overtaken;  // older entries that were pending when this one was settled
     };
 
     void SetUp() override {
         options.segment_bytes = 640;
         options.idle_segment_bytes = 160;
+        options.window = GetParam();
+        options.checkpoint_interval = Millis(0);
     }
 
     void work(std::uint64_t seed, int steps) {
@@ -62,15 +66,16 @@ class CrashTest : public JournalFixture {
                 case 5:
                 case 6:
                 case 7:
+                    for (const std::uint8_t stream : {0, 1}) load_all(stream);
                     for (auto& [payload, promise] : promises_) {
-                        if (!promise.owed || any(2)) continue;
-                        promise.owed = false;
-                        journal->settle(promise.id);
+                        if (promise.owed && !any(2) && journal->is_owed(promise.id)) settle(promise);
                     }
                     break;
                 case 8:
                     for (auto& [payload, promise] : promises_) {
-                        if (promise.owed && any(5) == 0) journal->set_aside(promise.id, "because");
+                        if (!promise.owed || any(5) != 0) continue;
+                        promise.was_rejected = true;
+                        journal->set_aside(promise.id, "because");
                     }
                     break;
                 case 9:
@@ -103,6 +108,21 @@ class CrashTest : public JournalFixture {
         }
     }
 
+    void settle(Promise& promise) {
+        promise.owed = false;
+        // A checkpoint stores that a lasting entry was settled before older ones, and a move puts those behind it.
+        for (const auto& [payload, other] : promises_) {
+            if (other.was_rejected) promise.overtaken.insert(other.id);
+        }
+        if (options.window != SIZE_MAX) {
+            for (const auto& [entry, payload] : scan_all(promise.stream)) promise.overtaken.insert(entry.id);
+            for (const auto& [payload, other] : promises_) {
+                if (other.owed) promise.overtaken.insert(other.id);
+            }
+        }
+        journal->settle(promise.id);
+    }
+
     static void give_up(Promise& promise) {
         promise.owed = false;
         promise.given_up = true;
@@ -115,15 +135,20 @@ class CrashTest : public JournalFixture {
         std::set<std::string> found;
         std::set<EntryId> ids;
         std::vector<EntryInfo> entries;
+        std::map<EntryId, Bytes> spilled;
         for (const std::uint8_t stream : {0, 1}) {
-            for (const auto& entry : journal->owed(stream, 1'000'000)) entries.push_back(entry);
+            for (auto& [entry, payload] : scan_all(stream)) {
+                entries.push_back(entry);
+                if (!journal->is_owed(entry.id)) spilled[entry.id] = std::move(payload);
+            }
         }
         for (const auto& aside : journal->set_aside_entries({}, 1'000'000)) {
             EXPECT_EQ(aside.reason, "because");
             entries.push_back(aside.entry);
         }
         for (const auto& entry : entries) {
-            const auto payload = journal->read(entry.id);
+            const auto payload =
+                spilled.contains(entry.id) ? Result<Bytes>(spilled[entry.id]) : journal->read(entry.id);
             ASSERT_TRUE(payload) << when << ": " << payload.error().what;
             const std::string text(text_of(payload.value()));
             EXPECT_TRUE(appended_.contains(text)) << when;
@@ -141,7 +166,8 @@ class CrashTest : public JournalFixture {
             EXPECT_TRUE(std::ranges::none_of(entries,
                                              [&](const EntryInfo& older) {
                                                  return older.stream == promise.stream &&
-                                                        older.scope == promise.scope && older.id < promise.id;
+                                                        older.scope == promise.scope && older.id < promise.id &&
+                                                        !promise.overtaken.contains(older.id);
                                              }))
                 << when << ": gone before an older one of its scope: " << payload;
         }
@@ -181,7 +207,7 @@ class CrashTest : public JournalFixture {
         highest_ = EntryId();                        \
     } while (false)
 
-TEST_F(CrashTest, AtEveryCallNothingAcknowledgedIsLost) {
+TEST_P(CrashTest, AtEveryCallNothingAcknowledgedIsLost) {
     std::size_t crashes = 0;
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         bool reached = true;
@@ -215,7 +241,7 @@ TEST_F(CrashTest, AtEveryCallNothingAcknowledgedIsLost) {
     EXPECT_GT(crashes, 400u);
 }
 
-TEST_F(CrashTest, AnyCallMayFailAndTheJournalGoesOn) {
+TEST_P(CrashTest, AnyCallMayFailAndTheJournalGoesOn) {
     std::size_t failures = 0;
     for (std::uint64_t seed = 1; seed <= 4; ++seed) {
         bool reached = true;
@@ -248,7 +274,7 @@ TEST_F(CrashTest, AnyCallMayFailAndTheJournalGoesOn) {
     EXPECT_GT(failures, 250u);
 }
 
-TEST_F(CrashTest, WithoutAnyFaultLongRunsEndWhole) {
+TEST_P(CrashTest, WithoutAnyFaultLongRunsEndWhole) {
     for (std::uint64_t seed = 100; seed < 110; ++seed) {
         FRESH_RUN();
         work(seed, 300);
@@ -256,6 +282,8 @@ TEST_F(CrashTest, WithoutAnyFaultLongRunsEndWhole) {
         check(fmt::format("seed {}", seed));
     }
 }
+
+INSTANTIATE_TEST_SUITE_P(Windows, CrashTest, ::testing::Values(SIZE_MAX, std::size_t{2}));
 
 }  // namespace
 }  // namespace penumbra::journal

@@ -94,13 +94,47 @@ class JournalFixture : public ::testing::Test {
         return id;
     }
     /// What is offered for replay, as text.
-    Strings owed(std::uint8_t stream = 1, const std::vector<std::uint32_t>& skip = {}) const {
+    Strings owed(std::uint8_t stream = 1) const {
         Strings out;
-        for (const auto& entry : journal->owed(stream, 1'000'000, skip)) {
+        for (const auto& entry : journal->owed(stream, 1'000'000)) {
             auto payload = journal->read(entry.id);
             out.emplace_back(payload ? std::string(text_of(payload.value())) : payload.error().what);
         }
         return out;
+    }
+    /// All released entries, spilled or not.
+    std::vector<std::pair<EntryInfo, Bytes>> scan_all(std::uint8_t stream = 1) const {
+        std::vector<std::pair<EntryInfo, Bytes>> out;
+        for (std::optional<Page::Position> at = Page::Position{}; at;) {
+            const auto page = journal->scan(stream, *at);
+            EXPECT_TRUE(page) << page.error().what;
+            if (!page) break;
+            out.insert(out.end(), page.value().entries.begin(), page.value().entries.end());
+            at = page.value().next;
+        }
+        return out;
+    }
+    void load_all(std::uint8_t stream = 1) {
+        while (journal->can_load(stream)) ASSERT_TRUE(journal->load(stream));
+    }
+    /// Loads and settles all released entries, and returns their payloads in the order in which they were offered.
+    Strings drain(std::uint8_t stream = 1) {
+        Strings out;
+        for (;;) {
+            load_all(stream);
+            const auto offered = journal->offered_since(stream, 0).entries;
+            if (offered.empty()) return out;
+            for (const auto& entry : offered) {
+                const auto payload = journal->read(entry.id);
+                out.emplace_back(payload ? std::string(text_of(payload.value())) : payload.error().what);
+                journal->settle(entry.id);
+            }
+        }
+    }
+    void flush() {
+        bool is_flushed = false;
+        on_shard([&] { journal->flush([&] { is_flushed = true; }); });
+        shard.run([&] { return is_flushed; });
     }
     template <class F>
     void await(F condition) {

@@ -229,7 +229,7 @@ TEST(Scan, SaysWhatIsWrong) {
               "damaged at offset 120 (the record is out of order)");
     EXPECT_EQ(wrong_with([](RecordHeader& h) { h.sequence = ~0ull; }),
               "damaged at offset 120 (the record has an invalid sequence number)");
-    EXPECT_EQ(wrong_with([](RecordHeader& h) { h.kind = RecordKind(10); }),
+    EXPECT_EQ(wrong_with([](RecordHeader& h) { h.kind = RecordKind(11); }),
               "damaged at offset 120 (the record kind is unknown to this version)");
     EXPECT_EQ(wrong_with([](RecordHeader& h) { h.synced_end = 128; }),
               "damaged at offset 120 (the record's synced offset is past the record)");

@@ -103,12 +103,32 @@ TEST_F(InspectTest, ReadsNotesAsRecoveryDoes) {
     const auto found = look();
     ASSERT_EQ(found.owed.size(), 2u);
     EXPECT_EQ(found.owed[0].info.id, a);
-    EXPECT_EQ(found.owed[0].kind, RecordKind::entry);
     EXPECT_EQ(found.owed[1].info.id, c);
-    EXPECT_EQ(found.owed[1].kind, RecordKind::set_aside);
-    EXPECT_EQ(found.owed[1].reason, "unconfigured table");
+    EXPECT_THAT(found.rejected, ElementsAre(::testing::Pair(c, "unconfigured table")));
     open();
     EXPECT_EQ(journal_->owed_total().entries, found.owed.size()) << "recovery says the same";
+}
+
+TEST_F(InspectTest, ShowsAMovedEntryOnceAndKnowsTheCheckpoint) {
+    options_.window = 2;
+    open();
+    std::vector<EntryId> ids;
+    for (int i = 0; i < 8; ++i) {
+        ids.push_back(append("rejected"));
+        journal_->set_aside(ids.back(), "no");
+        journal_->settle(append(std::string(300, 'x')));
+    }
+    close();
+    ASSERT_FALSE(fs::exists(options_.directory / "stream-1" / segment_name(SegmentId(1))));
+    ASSERT_TRUE(fs::exists(options_.directory / "stream-1" / "checkpoint"));
+    std::vector<EntryId> shown;
+    const auto found = look([&](const EntryInfo& entry, BytesView payload) {
+        if (text_of(payload) == "rejected") shown.push_back(entry.id);
+    });
+    EXPECT_THAT(shown, ::testing::UnorderedElementsAreArray(ids));
+    EXPECT_EQ(found.rejected.size(), ids.size());
+    for (const auto id : ids) EXPECT_TRUE(found.is_owed({.id = id, .stream = 1}));
+    EXPECT_TRUE(found.strangers.empty());
 }
 
 TEST_F(InspectTest, DamageIsNamedAndTheRestIsRead) {

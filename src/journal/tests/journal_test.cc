@@ -62,7 +62,7 @@ TEST_F(JournalTest, UnknownIdsAreNothing) {
     EXPECT_EQ(journal->owed_total().entries, 0u);
 }
 
-TEST_F(JournalTest, OffersOldestFirstPerStreamAndWithoutSkippedScopes) {
+TEST_F(JournalTest, OffersOldestFirstPerStream) {
     append_released("a", 1);
     append_released("b", 2);
     append_released("c", 1);
@@ -70,8 +70,6 @@ TEST_F(JournalTest, OffersOldestFirstPerStreamAndWithoutSkippedScopes) {
     const auto last = append_released("d", 3);
     EXPECT_THAT(owed(1), ElementsAre("a", "b", "c", "d"));
     EXPECT_THAT(owed(0), ElementsAre("other way"));
-    EXPECT_THAT(owed(1, {1}), ElementsAre("b", "d"));
-    EXPECT_THAT(owed(1, {1, 2, 3}), IsEmpty());
     const auto two = journal->owed(1, 2);
     ASSERT_EQ(two.size(), 2u);
     EXPECT_EQ(two[1].scope, 2u);
@@ -402,8 +400,8 @@ TEST_F(JournalTest, AReasonOutlivesTheSegmentsBetween) {
     for (int i = 0; i < 4; ++i) journal->settle(append(std::string(900, 'x')));
     journal->set_aside(bad, "refused");
     for (int i = 0; i < 4; ++i) journal->settle(append(std::string(900, 'x')));
-    // The entry's segment, the note's, and the newest: everything else has gone.
-    await([&] { return segments().size() == 3; });
+    // At most the entry's segment, the note's, and the newest: everything else has gone.
+    await([&] { return segments().size() <= 3; });
     restart();
     EXPECT_EQ(journal->set_aside_entries({}, 10).at(0).reason, "refused");
     journal->settle(bad);

@@ -47,6 +47,10 @@ class MemoryFileSystem final : public storage::FileSystem {
         const std::lock_guard lock(mutex_);
         return syncs_;
     }
+    std::size_t bytes_read() const {
+        const std::lock_guard lock(mutex_);
+        return bytes_read_;
+    }
     /// Contents of files may grow to this many bytes in all; then ENOSPC.
     void set_capacity(std::size_t bytes) {
         const std::lock_guard lock(mutex_);
@@ -257,6 +261,7 @@ class MemoryFileSystem final : public storage::FileSystem {
             if (offset >= inode_->now.size()) return std::size_t{0};
             const auto n = std::min<std::size_t>(into.size(), inode_->now.size() - offset);
             std::copy_n(inode_->now.begin() + static_cast<std::ptrdiff_t>(offset), n, into.begin());
+            disk_.bytes_read_ += n;
             return n;
         }
         Result<std::uint64_t> size() const override {
@@ -347,6 +352,7 @@ class MemoryFileSystem final : public storage::FileSystem {
     Plan plan_;
     std::size_t calls_ = 0;
     std::size_t syncs_ = 0;
+    std::size_t bytes_read_ = 0;
     std::size_t capacity_ = std::size_t{1} << 40;
     bool held_ = false;
     int waiting_ = 0;

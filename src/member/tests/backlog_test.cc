@@ -31,6 +31,11 @@ class BacklogTest : public ::testing::Test {
         if (kind == BacklogItem::Kind::rejected) item.reason = "too large";
         return item;
     }
+    static BacklogItem resync_at(std::int64_t at) {
+        BacklogItem item{BacklogItem::Kind::pending, {{}, kTarget, kScope.value(), at}};
+        sync::encode_owed_resync({"app", "rows", Bytes(4, 7)}, item.payload);
+        return item;
+    }
     Backlog::Context context(bool is_awaited) const {
         return {[this](routing::ScopeId) { return &migration_; }, [is_awaited](routing::ScopeId) { return is_awaited; },
                 is_awaited};
@@ -48,19 +53,19 @@ class BacklogTest : public ::testing::Test {
     storage::testing::TempDirectory directory_;
     std::unique_ptr<journal::Journal> journal_ = open("journal"), records_ = open("failover");
     sync::RangeOrders ranges_{*journal_, 1 << 20};
-    sync::LateWrites late_;
+    sync::FollowUps follow_ups_{*journal_};
     schema::OwedSchema schema_;
-    Backlog backlog_{{*journal_, *records_, ranges_, late_, schema_}};
+    Backlog backlog_{{*journal_, *records_, ranges_, follow_ups_, schema_}};
     control::Migration migration_;
 };
 
 TEST_F(BacklogTest, AnAwaitedJournalArrivesUnchangedAndBeforeYoungerEntries) {
-    receive({write_at(300)}, true);
+    receive({write_at(250), resync_at(300)}, true);
     receive({write_at(50, BacklogItem::Kind::rejected), write_at(100)}, true);
-    ASSERT_TRUE(loop_.run<Status>([this] { return backlog_.restore_order(kScope); }));
+    ASSERT_TRUE(loop_.run<Status>([this] { return backlog_.restore_order({{kScope.value(), 100}}); }));
     const auto items = held();
-    EXPECT_EQ(encode(items),
-              encode(BacklogItems{write_at(50, BacklogItem::Kind::rejected), write_at(100), write_at(300)}));
+    EXPECT_EQ(encode(items), encode(BacklogItems{write_at(50, BacklogItem::Kind::rejected), write_at(100),
+                                                 write_at(250), resync_at(300)}));
     EXPECT_EQ(backlog_.scopes({kScope, routing::ScopeId(4)}), fleet::Scopes{kScope});
     loop_.run_void([&] { return backlog_.remove(&items); });
     EXPECT_TRUE(backlog_.is_empty());
@@ -101,6 +106,39 @@ TEST_F(BacklogTest, SchemaChangesKeepTheirOrderAndComeOnce) {
     const auto changes = schema_.list(routing::Side::target);
     ASSERT_EQ(changes.size(), 2U);
     EXPECT_EQ(changes[0].at, 100);
+}
+
+TEST_F(BacklogTest, EachReceiverLearnsOnceWhenATableWasEmptied) {
+    const schema::Removal removal{{"app", "rows"}, 200};
+    ASSERT_TRUE(loop_.run<Status>([&] { return schema_.adopt(removal); }));
+    const auto sent = held();
+    const auto items = decode_backlog(encode(sent)).value();
+    schema::OwedSchema next_schema;
+    Backlog next({*journal_, *records_, ranges_, follow_ups_, next_schema});
+    const auto known = context(true);
+    ASSERT_TRUE(loop_.run<Status>([&] { return next.add(&items, &known); }));
+    EXPECT_TRUE(next_schema.was_emptied_since("app", "rows", 200));
+    EXPECT_FALSE(next_schema.was_emptied_since("app", "rows", 201));
+    EXPECT_TRUE(next.is_empty()) << "a removal is no follow-up";
+    loop_.run_void([&] { return backlog_.remove(&sent); });
+    EXPECT_TRUE(held().empty());
+    backlog_.rewind();
+    EXPECT_EQ(held().size(), 1U);
+}
+
+TEST_F(BacklogTest, AFollowUpKeepsItsTerms) {
+    const sync::FollowUpTerms terms{.not_before = 100, .give_up_at = 200, .list_timestamp = 50};
+    const sync::Rows row{"app", "rows", Bytes(4, 7)};
+    loop_.run_void([&] { return follow_ups_.add(routing::Side::target, kScope, terms, row); });
+    EXPECT_EQ(backlog_.scopes({kScope}), fleet::Scopes{kScope});
+    const auto sent = held();
+    loop_.run_void([&] { return backlog_.remove(&sent); });
+    EXPECT_TRUE(backlog_.is_empty());
+    receive(sent, true);
+    const auto received = held();
+    ASSERT_EQ(received.size(), 1U);
+    EXPECT_EQ(received[0].entry.stream, sync::follow_up_stream(routing::Side::target));
+    EXPECT_EQ(received[0].payload, sent.at(0).payload);
 }
 
 TEST_F(BacklogTest, AWriteFromBeforeATruncateDoesNotReachTheNewPrimary) {

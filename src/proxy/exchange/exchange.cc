@@ -437,8 +437,7 @@ void Exchange::finish() {
     if (has_write) write_.end();
     if (primary_.outcome() == LegOutcome::unknown && !request_.flags.is_mirrored && request_.is_write()) [[unlikely]] {
         // Rows that only the target serves are never shadowed again.
-        if (primary_.side() == routing::Side::source)
-            shard_.context().late_writes->expect_unshadowed(Shard::here().now());
+        if (primary_.side() == routing::Side::source) shard_.context().follow_ups->expect_unshadowed();
     }
     primary_.reset();
     gates_.reset();

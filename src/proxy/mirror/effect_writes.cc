@@ -35,7 +35,7 @@ Bytes effect_frame(const cql::BoundText& statement, std::int64_t timestamp) {
 sync::OwedResync effect_row(const PlanPart& part, const cql::ValuesView& values) {
     sync::OwedResync row{part.keyspace, part.table};
     if (!append_partition_key(part, values, row.partition_key)) return row;
-    for (const auto& source : part.counter_clustering.empty() ? part.clustering : part.counter_clustering) {
+    for (const auto& source : part.clustering) {
         const auto value = source.in(values);
         if (!value) return {part.keyspace, part.table, row.partition_key};
         row.clustering.push_back(copy_of(*value));

@@ -1,8 +1,8 @@
 #include "proxy/mirror/journal_entries.h"
 
 #include <algorithm>
+#include <unordered_map>
 
-#include "base/capacities.h"
 #include "base/inject.h"
 #include "proxy/mirror/conditional_write.h"
 #include "proxy/plan/collection_effect.h"
@@ -48,6 +48,15 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
     return effect;
 }
 
+void encode_default_ttls(std::span<const Piece> pieces, Bytes& head) {
+    head.clear();
+    for (const auto& piece : pieces) {
+        for (const auto& part : piece.plan->parts) {
+            if (part.default_ttl) sync::DefaultTtls::append(head, part.keyspace, part.table, *part.default_ttl);
+        }
+    }
+}
+
 std::vector<RingRange> ring_ranges(const ClientRequest& request, Bytes& scratch) {
     std::vector<RingRange> ranges;
     for (const auto& piece : request.pieces) {
@@ -73,12 +82,11 @@ BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& option
         writer.add_prepared({text.id, text.text_for_clusters(), text.keyspace});
     }
     writer.close_prepared();
-    const bool single_rows = names_single_rows();
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
             writer.begin_row(part.keyspace, part.table);
             const bool has_partition = append_partition_key(part, piece.values, buffer_);
-            writer.end_row(has_partition && single_rows ? clustering_key(part, piece.values) : ClusteringKey());
+            writer.end_row(has_partition ? clustering_key(part, piece.values) : ClusteringKey());
         }
     }
     writer.close_rows();
@@ -140,27 +148,22 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
     }
 }
 
-bool JournalEntries::names_single_rows() const {
-    // Each row costs an entry and a read. Beyond a few rows, reading their partition costs little more.
-    std::size_t parts = 0;
-    for (const auto& piece : request_.pieces) parts += piece.plan->parts.size();
-    return parts <= capacities().resync_named_rows;
-}
-
 JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_part) {
     const auto first_read = first_read_level(request_, outcome_.primary.outcome);
-    const bool single_rows = names_single_rows();
     Entries entries;
+    std::unordered_map<std::string, std::size_t> entry_of_rows;  // stays empty for a single statement
+    const bool may_repeat = request_.pieces.size() > 1 || request_.pieces.front().plan->parts.size() > 1;
     buffer_.clear();
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
             Entry added{buffer_.size(), 0};
-            append_resync(piece, part, single_rows ? clustering_key(part, piece.values) : ClusteringKey(), first_read);
+            append_resync(piece, part, clustering_key(part, piece.values), first_read);
             added.size = buffer_.size() - added.at;
-            const auto known =
-                std::ranges::find_if(entries, [&](const Entry& one) { return equal(payload(one), payload(added)); });
-            if (entry_of_part) entry_of_part->push_back(static_cast<std::size_t>(known - entries.begin()));
-            if (known != entries.end()) {
+            auto entry = entries.size();
+            if (may_repeat)
+                entry = entry_of_rows.try_emplace(std::string(text_of(payload(added))), entry).first->second;
+            if (entry_of_part) entry_of_part->push_back(entry);
+            if (entry < entries.size()) {
                 buffer_.resize(added.at);
             } else {
                 entries.push_back(added);

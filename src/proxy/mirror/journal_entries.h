@@ -29,6 +29,9 @@ struct EffectRisks {
 sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome, EffectRisks risks,
                        Timestamps& timestamps);
 
+/// Replaces `head` with the default TTLs of the pieces' tables: see sync::DefaultTtls.
+void encode_default_ttls(std::span<const Piece> pieces, Bytes& head);
+
 /// A slice of a table, or all of it. It stands for a write when the journal has no room.
 struct RingRange {
     std::string_view keyspace, table;
@@ -64,8 +67,6 @@ class JournalEntries {
     BytesView payload(const Entry& entry) const { return BytesView(buffer_).subspan(entry.at, entry.size); }
 
   private:
-    /// True if the request has at most eight statements. Larger batches resync whole partitions.
-    bool names_single_rows() const;
     /// `entry_of_part` gets the index of the entry for each part, unless it is null.
     Entries encode_resyncs(std::vector<std::size_t>* entry_of_part);
     /// An empty `row` stands for the whole partition.

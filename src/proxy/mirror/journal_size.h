@@ -12,8 +12,8 @@ namespace penumbra::proxy {
 /// JournalEntries, but reads no values: every shadowed write pays for this call.
 inline std::size_t estimate_journal_size(const ClientRequest& request, Durability durability) {
     constexpr std::size_t kRecordHeader = 48;
-    constexpr std::size_t kStatementFraming = 9;
-    constexpr std::size_t kPreparedFraming = 28;  // with the id
+    constexpr std::size_t kStatementFraming = 22;  // with a default TTL
+    constexpr std::size_t kPreparedFraming = 28;   // with the id
     constexpr std::size_t kRowFraming = 14;
     constexpr std::size_t kKeyColumn = 16;  // a guess between a number and a uuid, with the length
 

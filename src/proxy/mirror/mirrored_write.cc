@@ -61,6 +61,11 @@ bool MirroredWrite::run() {
     auto step = ask_merge_rule();
     while (carry_out(step)) step = ask_merge_rule();
     if (step != MergeStep::finish) return false;
+    if (!is_on_both()) [[unlikely]] {
+        // The request stays open until then, so a crash cannot lose the follow-up unnoticed.
+        const auto last = outcome();
+        if (may_arrive_late(request_, last, pending_.are_ranges()) && pending_.append_follow_ups(last)) return false;
+    }
     if (is_on_both() && !shadow_.compares_lists()) {
         if (request_.traits.mirroring != Mirroring::resync) sample_write(shard_, request_, primary_.side());
         pending_.acknowledge();
@@ -188,10 +193,6 @@ void MirroredWrite::shed_shadow() {
 }
 
 void MirroredWrite::end() {
-    if (request_.flags.is_mirrored && !is_on_both()) {
-        if (const auto last = outcome(); may_arrive_late(request_, last, pending_.are_ranges())) [[unlikely]]
-            pending_.expect_late_writes(last);
-    }
     shadow_.end();
 }
 

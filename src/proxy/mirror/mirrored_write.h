@@ -51,6 +51,7 @@ class MirroredWrite final : PendingEntries::Listener {
   private:
     void on_intents_end(const Error* failure) override;
     void on_append_end() override;
+    void on_follow_ups_end() override { coordinator_.advance(); }
 
     bool is_on_both() const { return primary_.is_ok() && shadow_.leg().is_ok(); }
     MergeStep ask_merge_rule() const;

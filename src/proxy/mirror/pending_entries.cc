@@ -64,6 +64,7 @@ void PendingEntries::on_intent(Result<journal::EntryId> appended) {
 void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
+    encode_default_ttls(request_.pieces, default_ttls_);
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {
         promote_intents();
@@ -123,7 +124,8 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
 
 void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload) {
     if (INJECT("proxy.drop_owed_write")) return on_appended(ok());
-    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), payload,
+    const auto head = sync::is_resync_payload(payload) ? BytesView() : BytesView(default_ttls_);
+    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), {head, payload},
                                      [this](Result<journal::EntryId> appended) {
                                          if (!appended) return on_appended(fail(std::move(appended.error())));
                                          entries_.push_back(appended.value());
@@ -219,27 +221,32 @@ void PendingEntries::keep_write_open() const {
     for (const auto scope : request_.scopes) shard_.gate(scope).open_writes().keep_open();
 }
 
-void PendingEntries::expect_late_writes(const WriteOutcome& outcome) {
-    keep_write_open();
-    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
-    const auto entries = builder.resyncs();
-    std::optional<std::int64_t> on_shadow;  // the timestamp of list elements that may still arrive there
+bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
+    if (progress_.follow_ups_in_flight) return *progress_.follow_ups_in_flight > 0;
+    auto& follow_ups = *shard_.context().follow_ups;
+    auto terms = follow_ups.terms();
     if (outcome.shadow.outcome == LegOutcome::unknown && adds_to_lists(request_, outcome.direct_effect)) {
         const auto& piece = request_.pieces.front();
         const std::optional given = outcome.direct_effect
                                         ? outcome.direct_effect->timestamp()
                                         : effect_timestamp(request_, outcome.conditional, shard_.timestamps());
-        on_shadow = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
+        terms.list_timestamp = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
     }
-    const bool is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
-    const auto stream = shadow_stream(outcome.primary.side);
+    terms.is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
+    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
+    const auto entries = builder.resyncs();
+    const auto scopes = pending_scopes(request_);
+    progress_.follow_ups_in_flight = INJECT("proxy.forget_follow_up") ? 0 : entries.size() * scopes.size();
+    if (progress_.follow_ups_in_flight == 0U) return false;
+    const auto on_response = [this](bool is_stored) {
+        if (!is_stored) keep_write_open();
+        if (--*progress_.follow_ups_in_flight == 0) listener_.on_follow_ups_end();
+    };
     for (const auto& entry : entries) {
-        const auto resync = sync::decode_owed(builder.payload(entry));
-        for (const auto scope : pending_scopes(request_)) {
-            shard_.context().late_writes->expect({stream, scope, std::get<sync::OwedResync>(resync.value())},
-                                                 Shard::here().now(), on_shadow, is_refused);
-        }
+        for (const auto scope : scopes)
+            follow_ups.append(routing::other(outcome.primary.side), scope, terms, builder.payload(entry), on_response);
     }
+    return true;
 }
 
 void PendingEntries::reset() {

@@ -17,13 +17,14 @@ namespace penumbra::proxy {
 /// write then leaves these intents pending.
 class PendingEntries {
   public:
-    /// Either call may come from within the call that appends.
+    /// The first two may come from within the call that appends.
     class Listener {
       public:
         /// `failure` is null if the write may be sent.
         virtual void on_intents_end(const Error* failure) = 0;
         /// state() is now durable or failed.
         virtual void on_append_end() = 0;
+        virtual void on_follow_ups_end() = 0;
 
       protected:
         ~Listener() = default;
@@ -50,8 +51,9 @@ class PendingEntries {
     void acknowledge();
     /// The replay may take the entries.
     void release();
-    /// Tells LateWrites that the rows have to be resynced again.
-    void expect_late_writes(const WriteOutcome& outcome);
+    /// Appends a follow-up for each row, once. Returns true until the journal has responded, and the listener is called
+    /// then.
+    bool append_follow_ups(const WriteOutcome& outcome);
 
     void reset();
 
@@ -63,6 +65,7 @@ class PendingEntries {
         LegResult primary = {};     ///< as append() got it
         std::size_t appends_in_flight = 0;
         std::size_t intents_in_flight = 0;
+        std::optional<std::size_t> follow_ups_in_flight = {};
     };
 
     void append_resyncs(const WriteOutcome& outcome);
@@ -87,7 +90,8 @@ class PendingEntries {
     Progress progress_;
     std::vector<journal::EntryId> entries_;
     std::vector<journal::EntryId> intents_;
-    Error error_;  ///< the last failure of the appends in flight
+    Bytes default_ttls_;  ///< the head of its entries
+    Error error_;         ///< the last failure of the appends in flight
 };
 
 /// Whether another cluster may compute other values from the write.

@@ -131,9 +131,8 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         const auto& phases = part.routes->phases();
         if (!statement.json || std::ranges::any_of(phases, routing::is_shadowed))
             part.key = finder.columns(statement, table->partition_key());
-        if (!part.key.empty() && !table->is_counter) part.clustering = finder.columns(statement, table->clustering());
-        if (!part.key.empty() && table->is_counter)
-            part.counter_clustering = finder.columns(statement, table->clustering());
+        if (!part.key.empty()) part.clustering = finder.columns(statement, table->clustering());
+        if (!table->is_counter) part.default_ttl = table->default_ttl;
         plan.orders_lists |=
             statement.with.timestamp || std::ranges::any_of(statement.assignments, [&](const auto& one) {
                 return one.kind != cql::AssignmentKind::set && is_unfrozen_list(table->column(one.column));

@@ -75,15 +75,14 @@ struct PlanPart {
     std::string table;
     std::optional<ValueSource> tenant;
     std::vector<ValueSource> key;  ///< the partition key's columns in order; empty when the text does not say all
-    /// The clustering columns in order; empty when the text does not say all, or they do not matter (counters are
-    /// counted by the partition).
+    /// The clustering columns in order; empty when the text does not say all.
     std::vector<ValueSource> clustering;
     KeyOnlyInsertPtr key_only;  ///< null for most
     /// By Side: where its rows are. Looked up by the shard that made the plan, which alone uses it.
     mutable cluster::TableRoutePtr place[2];
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
     CollectionEffectPtr collection_effect;
-    std::vector<ValueSource> counter_clustering;  ///< in place of `clustering`
+    std::optional<std::int32_t> default_ttl;      ///< of its table, unless that is unknown or has counters
     std::uint64_t shape = 0;                      ///< see shape_hash()
     std::vector<std::string> restricted;          ///< the columns that a SELECT searches by; empty without closures
     bool deletes_rows = false;                    ///< a DELETE that names no columns

@@ -26,7 +26,6 @@ using Replicas = ShadowReads::Replicas;
 constexpr std::size_t kMostPartitions = 8;  // of one read: what else differs is found by later ones
 constexpr int kLooks = 4;                   // rows that keep changing are left to verify
 constexpr int kPrepares = 3;
-constexpr Nanos kBetweenLooks = std::chrono::milliseconds(100);  // at what is pending
 
 /// The request with that cluster's id in it, and with the columns in its answer: what the values are is in their types.
 Result<Bytes> request_for(const DrawnRead& read, BytesView id, Replicas replicas) {
@@ -213,17 +212,14 @@ Task<bool> ShadowReads::all_arrived(ReadPtr read) {
     // What has just ended may be owed since.
     const auto noted = clock.wall_micros();
     const auto other = static_cast<std::uint8_t>(routing::other(read->primary));
-    const auto is_pending = [&] {
-        return std::ranges::any_of(read->scopes, [&](const routing::ScopeId scope) {
+    const auto has_arrived = [&] {
+        return std::ranges::none_of(read->scopes, [&](const routing::ScopeId scope) {
             const auto oldest = context.journal->owed_of(other, scope.value()).oldest_waiting_at;
             return (oldest != 0 && oldest <= noted) || context.range_orders->unwritten(other, scope) > 0;
         });
     };
-    while (!stop_.requested() && is_pending()) {
-        if (by.passed(clock.now())) co_return false;
-        co_await sleep(kBetweenLooks, &stop_);
-    }
-    co_return !stop_.requested();
+    const bool in_time = co_await context.journal->changed().wait_until(by, has_arrived, &stop_);
+    co_return in_time && !stop_.requested();
 }
 
 Task<bool> ShadowReads::resync(ReadPtr read, std::vector<Bytes> partitions) {
@@ -232,29 +228,22 @@ Task<bool> ShadowReads::resync(ReadPtr read, std::vector<Bytes> partitions) {
     if (partitions.empty() || shard_.journal_is_full()) co_return false;
     const auto& part = read->plan->parts.front();
     const auto other = static_cast<std::uint8_t>(routing::other(read->primary));
-    std::vector<journal::EntryId> orders;
+    journal::EntryId last;
     for (const auto scope : read->scopes) {
         for (const auto& partition : partitions) {
             const sync::OwedResync order{part.keyspace, part.table, partition};
-            Bytes payload;
-            sync::encode_owed_resync(order, payload);
-            const OneShot<Result<journal::EntryId>> written;
-            journal->append(other, scope.value(), payload, [journal, written](Result<journal::EntryId> entry) {
-                if (entry) journal->release(entry.value());
-                written.set(std::move(entry));
-            });
-            const auto entry = co_await written;
+            const auto entry = co_await sync::append_resync(journal, other, scope.value(), order);
             if (!entry) co_return false;
-            orders.push_back(entry.value());
+            last = entry.value();
         }
     }
+    const auto is_resynced = [&] {
+        return std::ranges::all_of(read->scopes,
+                                   [&](auto scope) { return journal->first_waiting(other, scope.value()) > last; });
+    };
     const auto by = Deadline::in(Shard::here().clock(), options_.patience);
-    const auto is_owed = [&] { return std::ranges::any_of(orders, [&](auto id) { return journal->is_owed(id); }); };
-    while (!stop_.requested() && is_owed()) {
-        if (by.passed(Shard::here().clock().now())) co_return false;
-        co_await sleep(kBetweenLooks, &stop_);
-    }
-    co_return !stop_.requested();
+    const bool in_time = co_await journal->changed().wait_until(by, is_resynced, &stop_);
+    co_return in_time && !stop_.requested();
 }
 
 Task<ShadowReads::Answered> ShadowReads::ask(ReadPtr read, Side side, Replicas replicas) {

@@ -30,7 +30,7 @@
 #include "storage/open_writes.h"
 #include "sync/jobs/write_samples.h"
 #include "sync/locks/live_traffic.h"
-#include "sync/pending/late_writes.h"
+#include "sync/pending/follow_ups.h"
 #include "sync/pending/senders.h"
 
 namespace penumbra::sync {
@@ -51,7 +51,7 @@ struct ProxyContext {
     storage::OpenWrites* open_writes = nullptr;  ///< null in a fleet, which has WrittenScopes
     TlsContextPtr tls;                           ///< of the listener; null: clients speak in clear
     std::shared_ptr<ClientFiles> client_files;   ///< null: clients may take every descriptor
-    std::shared_ptr<sync::LateWrites> late_writes = std::make_shared<sync::LateWrites>();
+    sync::FollowUps* follow_ups = nullptr;
     std::shared_ptr<sync::Senders> senders = std::make_shared<sync::Senders>();
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
     std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();

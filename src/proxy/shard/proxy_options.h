@@ -57,7 +57,8 @@ struct ProxyOptions {
     ShadowReadOptions reads;
     /// Past either limit, a pending write is stored as a resync request for its token ranges.
     std::uint64_t journal_quota = ~std::uint64_t{0};         ///< bytes on disk
-    std::uint64_t journal_most_entries = ~std::uint64_t{0};  ///< each pending entry takes memory
+    std::uint64_t journal_most_entries = ~std::uint64_t{0};  ///< that are in memory
+    std::size_t replay_bytes = 64 << 20;                     ///< see sync::ReplayOptions::max_bytes
     std::size_t max_prepared = 65536;
     std::size_t max_cached_texts = 4096;  ///< per shard
 };

@@ -18,6 +18,7 @@ void ScopeGate::last_left(Turn turn) {
 Task<Status> ScopeGate::hold(Deadline by) {
     if (held_) co_return fail(Errc::conflict, "another operation already holds the migration's requests");
     held_ = true;
+    draining_began_.notify();
     waited_ = 0;
     if (in_flight() > 0) {
         const OneShot<bool> done;
@@ -122,6 +123,7 @@ Task<Status> ScopeGate::settle(Deadline by) {
 Task<Status> ScopeGate::settle_once(Deadline by) {
     auto& shard = Shard::here();
     settling_ = true;
+    draining_began_.notify();
     const auto covers = settles_asked_;
     Status status = ok();
     // Twice: a wait before that ended by its deadline may have left some behind in the counter that new ones enter

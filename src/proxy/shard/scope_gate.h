@@ -11,6 +11,7 @@
 #include "proxy/stats/traffic.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
+#include "runtime/notifier.h"
 #include "storage/open_writes.h"
 #include "sync/locks/place.h"
 
@@ -44,6 +45,8 @@ class ScopeGate {
     bool is_closed() const { return held_ || paused_; }
     /// Whether a switch, a failover or a repair waits for requests in flight.
     bool is_draining() const { return is_closed() || settling_; }
+    /// Notified when that begins.
+    const Notifier& draining_began() const { return draining_began_; }
     /// Whether this request has to wait here.
     bool stops(const Waiter& request) const {
         return is_closed() || (!places_.empty() && writes_to_place(request, false));
@@ -52,7 +55,10 @@ class ScopeGate {
     bool has_place_of(const Waiter& request) const { return !places_.empty() && writes_to_place(request, true); }
 
     /// For a failover. It is independent of the holds, whose owners may be waiting for the lost cluster.
-    void pause() { paused_ = true; }
+    void pause() {
+        paused_ = true;
+        draining_began_.notify();
+    }
     void resume();
 
     /// A client got a timeout or another error that is not its own fault.
@@ -133,6 +139,7 @@ class ScopeGate {
     std::vector<OneShot<bool>> settled_;  ///< told when a settle_once() ends
     std::vector<OneShot<bool>> drained_;  ///< told when nothing is under way
     std::vector<OneShot<bool>> turned_;   ///< told when the other turn's count reached zero
+    Notifier draining_began_;
 };
 
 }  // namespace penumbra::proxy

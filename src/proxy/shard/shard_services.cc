@@ -55,7 +55,7 @@ Nanos ShardServices::max_hold() const {
 bool ShardServices::journal_is_full() const {
     const auto& journal = *context_.journal;
     return context_.range_orders->is_disk_low() || journal.bytes_on_disk() >= options().journal_quota ||
-           journal.owed_entries() >= options().journal_most_entries;
+           journal.resident_entries() >= options().journal_most_entries;
 }
 
 bool ShardServices::may_borrow_schema() const {

@@ -24,7 +24,8 @@ namespace {
 constexpr std::uint64_t kMinFetchRows = 64;
 constexpr std::uint64_t kMaxFetchRows = 5000;
 constexpr std::string_view kInvalidPagingState = "Invalid value for the paging state";
-constexpr Nanos kReplayPollInterval = Millis(2);
+/// For which a read may delay a resync or a switch while it waits for the replay.
+constexpr Nanos kDrainGrace = Millis(2);
 
 const PlanPart& read_part(const SplitRequest& request) {
     return request.pieces.front().plan->parts.front();
@@ -75,10 +76,13 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto is_awaited = [request](const routing::Route& route) {
         return request->shard.gate(route.scope).is_draining() && !INJECT("proxy.read_blocks_resync");
     };
+    std::vector<const Notifier*> notifiers{&request->shard.context().journal->changed()};
+    for (const auto& route : routes) notifiers.push_back(&request->shard.gate(route.scope).draining_began());
     for (const auto& route : routes) {
         if (routing::primary_of(route.phase) == side) continue;
         if (!routing::waits_for_shadow(route.phase) || lacks_schema_change(*request, side)) co_return false;
         for (bool has_waited = false;; has_waited = true) {
+            const auto seen = Notifier::version_of(notifiers);
             if (!request->shard.context().whole_shadows->contains(route.scope)) co_return false;
             const auto pending =
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
@@ -86,9 +90,11 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
             const bool are_all_newer = pending.oldest_appended_at > started && pending.tagged(sync::tag::kRange) == 0;
             if (pending.entries == 0 || are_all_newer) break;
             if (by.passed(clock.now())) co_return false;
-            request->starts_over = has_waited && std::ranges::any_of(routes, is_awaited);
+            const bool delays_others = std::ranges::any_of(routes, is_awaited);
+            request->starts_over = has_waited && delays_others;
             if (request->starts_over) co_return false;
-            co_await sleep(kReplayPollInterval);
+            const auto until = delays_others ? by.or_sooner(Deadline::in(clock, kDrainGrace)) : by;
+            co_await Notifier::wait_for_any(notifiers, seen, until);
         }
     }
     co_return true;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/tests/support/loop.h"
 #include "cql/language/parser.h"
 
 namespace penumbra::schema {
@@ -22,6 +23,63 @@ TEST(OwedSchema, AnAnnouncedStatementIsChangingAndIsRememberedIfItRemovesData) {
     EXPECT_TRUE(owed.was_emptied_since("ks", "b", 100));
     EXPECT_FALSE(owed.was_emptied_since("ks", "b", 101));
     EXPECT_TRUE(owed.was_emptied_since("gone", "any", 150));
+}
+
+class PendingChanges : public ::testing::Test {
+  protected:
+    using State = OwedSchemaChange::State;
+    static constexpr auto kTo = routing::Side::target;
+
+    void add(std::string statement, std::int64_t at, State state = State::owed) {
+        OwedSchemaChange change;
+        change.statement = std::move(statement);
+        change.keyspace = "ks";
+        change.at = at;
+        change.state = state;
+        ASSERT_TRUE(loop_.run<Status>([&] { return changes_.adopt(change); }));
+    }
+
+    cluster::testing::Loop loop_;
+    OwedSchema changes_;
+};
+
+TEST_F(PendingChanges, AWriteAwaitsTheOlderChangesOfItsTable) {
+    add("ALTER TABLE a ADD v text", 100);
+    EXPECT_TRUE(changes_.awaits_change(kTo, {"ks", "a"}, 101));
+    EXPECT_FALSE(changes_.awaits_change(kTo, {"ks", "a"}, 100));
+    EXPECT_FALSE(changes_.awaits_change(kTo, {"ks", "b"}, 101));
+    EXPECT_FALSE(changes_.awaits_change(routing::Side::source, {"ks", "a"}, 101));
+    const auto seen = changes_.changed().version();
+    loop_.run_void([this] { return changes_.settle(changes_.list(kTo).at(0).id); });
+    EXPECT_NE(changes_.changed().version(), seen);
+    EXPECT_FALSE(changes_.awaits_change(kTo, {"ks", "a"}, 101));
+}
+
+TEST_F(PendingChanges, AChangeBehindARefusedOneIsNotAwaited) {
+    add("ALTER TABLE a ADD v text", 100, State::refused);
+    add("ALTER TABLE a ADD w text", 110);
+    EXPECT_FALSE(changes_.awaits_change(kTo, {"ks", "a"}, 200));
+}
+
+TEST_F(PendingChanges, OnlyADroppedColumnCountsAsAColumnDrop) {
+    add("ALTER TABLE a DROP v", 100);
+    add("ALTER TABLE b ADD v text", 110);
+    add("TRUNCATE b", 120);
+    EXPECT_TRUE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 100));
+    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 101));
+    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "b"}, 0));
+}
+
+TEST_F(PendingChanges, AnAdoptedRemovalReplacesOnlyAnOlderOne) {
+    add("TRUNCATE a", 100);
+    for (const std::int64_t at : {50, 200}) {
+        const Removal removal{{"ks", "a"}, at};
+        ASSERT_TRUE(loop_.run<Status>([&] { return changes_.adopt(removal); }));
+        const auto removals = changes_.removals();
+        ASSERT_EQ(removals.size(), 1U);
+        EXPECT_EQ(removals[0].object.name, "a");
+        EXPECT_EQ(removals[0].at, std::max<std::int64_t>(at, 100));
+    }
 }
 
 TEST(EmptiedTables, AForgottenTimeCountsForEveryTable) {

@@ -18,7 +18,7 @@ class UndoLog;
 struct Evidence {
     std::shared_ptr<Observations> observations = std::make_shared<Observations>();
     std::shared_ptr<TtlRules> ttl_rules = std::make_shared<TtlRules>();
-    std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>();
+    std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>(WriteGuard::Options());
     bool probes_ttls = false;  ///< see date_by_fragments()
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;

@@ -8,7 +8,6 @@
 #include "base/inject.h"
 #include "cql/types/token.h"
 #include "routing/router.h"
-#include "sync/rows/table_shape.h"
 
 namespace penumbra::sync {
 
@@ -67,6 +66,7 @@ Error refusal(const WritePurpose& purpose, const WrittenRow& row, std::string_vi
     return purpose.kind() == Kind::cleanup ? withheld(std::move(text)) : Error(Errc::conflict, std::move(text));
 }
 
+constexpr auto* kNoRoutes = "the routes are not loaded yet";
 constexpr std::string_view kForeign = "the row belongs to another migration, or to none";
 
 Status check_rows(const routing::Router& router, const WritePurpose& purpose, std::span<const WrittenRow> rows) {
@@ -92,14 +92,6 @@ Status check_rows(const routing::Router& router, const WritePurpose& purpose, st
     return ok();
 }
 
-Status check_by_shape(const WritePurpose& purpose, std::span<const WrittenRow> rows) {
-    for (const auto& row : rows) {
-        if (row.shape && row.shape->is_foreign(row.partition, {row.clustering.begin(), row.clustering.end()}))
-            return fail(refusal(purpose, row, kForeign));
-    }
-    return ok();
-}
-
 }  // namespace
 
 bool is_withheld(const Error& error) {
@@ -116,15 +108,36 @@ std::shared_ptr<const routing::Router> WriteGuard::router() const {
     return router_;
 }
 
+Status WriteGuard::check(const WritePurpose& purpose, std::span<const WrittenRow> rows) const {
+    const auto now = router();
+    return now ? check_rows(*now, purpose, rows) : fail(withheld(kNoRoutes));
+}
+
+Status WriteGuard::check(const PendingWrite& write, Side to) const {
+    const auto now = router();
+    if (!now) return fail(withheld(kNoRoutes));
+    // The default scope has the logged batches of all migrations. A scope that a restored state lacks has its route
+    // too.
+    const auto route = now->of_scope(write.scope).route;
+    if (route.scope == routing::kDefaultScope || route.phase != routing::only(routing::other(to))) return ok();
+    return fail(Errc::conflict, fmt::format("the phase of its migration is {}", routing::to_string(route.phase)));
+}
+
+Result<WritePermit> WriteGuard::permit_pending(const PendingWrite& write, Side to) const {
+    if (to != write.side && !write.is_for_both)
+        return fail(Errc::internal, fmt::format("the write is not pending for the {}", routing::to_string(to)));
+    TRY(check(write, to));
+    return WritePermit();
+}
+
 Result<WritePermit> WriteGuard::permit(const WritePurpose& purpose, std::span<const WrittenRow> rows) const {
     if (INJECT("sync.forget_guard")) return WritePermit();
     if (options_.has_lease && !options_.has_lease() && !INJECT("sync.write_without_lease"))
         return fail(withheld("the leader has not renewed the lease of these rows"));
-    const auto now = router();
-    if (!now && needs_router_) return fail(withheld("the routes are not loaded yet"));
-    TRY(now ? check_rows(*now, purpose, rows) : check_by_shape(purpose, rows));
+    TRY(check(purpose, rows));
     if (purpose.kind() != Kind::cleanup || INJECT("sync.clean_without_authority")) return WritePermit();
     const auto authority = routing::other(purpose.side());
+    const auto now = router();
     const bool is_retired = now && now->is_retired(authority);
     if (is_retired || (options_.is_up && !options_.is_up(authority))) {
         return fail(withheld(fmt::format("the {} is {}, so the {} may have the only copy of these rows",

@@ -15,15 +15,12 @@
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/task.h"
-#include "sync/guard/acceptance.h"
 
 namespace penumbra::routing {
 class Router;
 }
 
 namespace penumbra::sync {
-
-class TableShape;
 
 /// The reason for a background write, and the cluster that gets it.
 class WritePurpose {
@@ -56,7 +53,6 @@ struct WrittenRow {
     std::string_view table;
     BytesView partition;  ///< serialized as for the token; empty if the write does not name one
     std::span<const Bytes> clustering = {};
-    const TableShape* shape = nullptr;  ///< tells the scope's rows to a guard without a router
 };
 
 /// Allows one request. Only the WriteGuard creates it, and GuardedSession consumes it. Do not keep it across a wait.
@@ -86,10 +82,9 @@ class WriteGuard {
         std::function<bool()> has_lease = {};
     };
 
-    /// For work without a control plane. Until it gets a router, it goes by the caller's own primary and scope.
-    WriteGuard() = default;
     /// Writes wait for the first router.
-    explicit WriteGuard(Options options) : options_(std::move(options)), needs_router_(true) {}
+    explicit WriteGuard(Options options) : options_(std::move(options)) {}
+    virtual ~WriteGuard() = default;
 
     /// Call it before the data plane gets the router.
     void set_router(std::shared_ptr<const routing::Router> router);
@@ -99,10 +94,6 @@ class WriteGuard {
     Result<WritePermit> permit(const WritePurpose& purpose, const WrittenRow& row) const {
         return permit(purpose, std::span(&row, 1));
     }
-    /// A client's journalled write may go to either cluster, also if its rows are closed.
-    WritePermit permit_client_write(Acceptance /*accepted*/) const { return {}; }
-    /// For a session with the login of the write's sender. The cluster checks that user's permissions.
-    WritePermit permit_retry(const cluster::Login& /*sender*/) const { return {}; }
 
     /// The shadowed scopes that may own the row, each with its shadow.
     std::vector<std::pair<routing::ScopeId, routing::Side>> shadows_of(const WrittenRow& row) const;
@@ -111,11 +102,26 @@ class WriteGuard {
     /// confirmed for rows that were read at that time.
     Task<std::optional<WritePurpose>> expiry(routing::ScopeId scope, std::int64_t read_at_micros) const;
 
+  protected:
+    /// The journal entry of a client's write.
+    struct PendingWrite {
+        routing::ScopeId scope;
+        routing::Side side = routing::Side::target;  ///< the cluster that it is pending for
+        bool is_for_both = false;                    ///< The other cluster did not confirm it either.
+    };
+
+    /// What the routes say of a write.
+    virtual Status check(const WritePurpose& purpose, std::span<const WrittenRow> rows) const;
+    virtual Status check(const PendingWrite& write, routing::Side to) const;
+
   private:
+    friend class Executor;
+
+    /// For one request of that entry to one cluster, also if its rows are closed.
+    Result<WritePermit> permit_pending(const PendingWrite& write, routing::Side to) const;
     std::shared_ptr<const routing::Router> router() const;
 
-    const Options options_ = {};
-    const bool needs_router_ = false;
+    const Options options_;
     mutable std::mutex mutex_;
     std::shared_ptr<const routing::Router> router_;
 };

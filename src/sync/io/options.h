@@ -67,7 +67,7 @@ struct WorkOptions {
     /// With it, settle() waits for what is owed too, so that a verify does not call a write that is on its way a
     /// difference. Not for who pays what is owed: it would wait for itself.
     std::function<std::int64_t()> oldest_owed;
-    std::shared_ptr<Notifier> replayed;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
+    const Notifier* replayed = nullptr;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
     /// Of a job: whether the shadow is owed a resync of rows of this partition. May be empty.
     std::function<bool(const OwedResync& partition)> owes_resync;
     /// Whether the primary may still get a write to this partition that it did not confirm. What the shadow has of it
@@ -80,7 +80,7 @@ struct WorkOptions {
     /// Of a resync: WriteTimes::key_only_expires of a row. May be empty.
     std::function<std::int64_t(const TableShape&, const RowKey&)> key_only_expires;
     ListTimes list_times;  ///< of elements whose times the primary does not show
-    /// See LateWrites::newest_on_shadow(). May be empty.
+    /// See PendingRows::late_list_write(). May be empty.
     std::function<std::optional<std::int64_t>(const OwedResync& row)> late_list_write;
     /// Asked under the hold for what `list_times` does not know. May be empty.
     std::function<ListTimes()> further_list_times;

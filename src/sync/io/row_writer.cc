@@ -11,7 +11,7 @@ namespace penumbra::sync {
 namespace {
 
 WrittenRow written_row(const TableShape& shape, const RowKey& key) {
-    return {shape.table().keyspace, shape.table().name, key.partition, key.clustering, &shape};
+    return {shape.table().keyspace, shape.table().name, key.partition, key.clustering};
 }
 
 Task<Result<cql::Rows>> not_sent(Error why) {

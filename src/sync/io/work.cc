@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
-#include "sync/locks/shared_drain.h"
 
 namespace penumbra::sync {
 
@@ -70,15 +69,8 @@ RangeLock::Guard Work::lock_range(const TableShape& shape, const TokenRange& tok
     return pair.range_lock.lock_shared(range_of(shape, tokens));
 }
 
-Task<Status> Work::all_arrived(ShapePtr shape, TokenRange tokens, SharedDrain* drain) {
-    bool is_drained = false;
-    if (drain != nullptr) is_drained = co_await drain->wait(&stop);
-    if (!is_drained) {
-        AWAIT_OK(settle());
-    }
-    auto range = range_of(*shape, tokens);
-    auto arrived = co_await pair.range_lock.wait_for_holders(std::move(range), soon(), &stop);
-    co_return arrived;
+Task<Status> Work::await_readers(ShapePtr shape, TokenRange tokens) {
+    return pair.range_lock.wait_for_holders(range_of(*shape, tokens), soon(), &stop);
 }
 
 /// What was owed when this was called. What stays unpaid for as long as a request may take (the shadow is away, say) is

@@ -10,8 +10,6 @@
 
 namespace penumbra::sync {
 
-class SharedDrain;
-
 /// Everything that one run shares among its coroutines. Lives on the shard of the pair for as long as the run.
 class Work {
   public:
@@ -57,10 +55,9 @@ class Work {
     Task<Status> settle();
     /// Call it before the primary is read for a write, and keep the guard until the write has ended.
     [[nodiscard]] RangeLock::Guard lock_range(const TableShape& shape, const TokenRange& tokens) const;
-    /// Before a comparison whose deletions nobody will repeat: after it, what was read on the primary or sent to either
-    /// cluster before the call is on the shadow, or owed.
-    /// With a `drain`, that holds for the clients' requests as of its beginning.
-    Task<Status> all_arrived(ShapePtr shape, TokenRange tokens, SharedDrain* drain);
+    /// Before a comparison whose deletions are not repeated: after it, the shadow has what other work had read of these
+    /// rows on the primary.
+    Task<Status> await_readers(ShapePtr shape, TokenRange tokens);
     /// Runs `body` while writes to these partitions wait; nobody else does. Holds do not nest.
     Task<Status> under_hold(PlacePtr place, std::function<Task<Status>()> body);
 

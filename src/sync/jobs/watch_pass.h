@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "sync/replay/replayer.h"
+#include "sync/replay/replay_scope.h"
 #include "sync/scan/scan_options.h"
 
 namespace penumbra::sync {

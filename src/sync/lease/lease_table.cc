@@ -239,12 +239,13 @@ void LeaseTable::lose(Member& member, Lease& lease) {
         const auto& split = *lease.request.split;
         const auto now = Shard::here().now();
         const auto last_arrival = now + kLongestValidity + options_.request_life;
-        // The lock holds up the resyncs of this leader. The late write also reaches the gates and the next leader.
+        // The lock holds up the resyncs of this leader. The follow-up also reaches the gates and the next leader.
         lost_locks_.emplace_back(last_arrival, std::move(lease.locks.front().second));
         OwedResync range{split.shape->table().keyspace, split.shape->table().name, {}};
         range.range = split.range;
-        options_.late_writes->expect({static_cast<std::uint8_t>(routing::other(pair.primary)), pair.scope_id, range},
-                                     std::max(now, last_arrival - options_.late_writes->window()));
+        auto& follow_ups = *options_.follow_ups;
+        const auto terms = follow_ups.terms(std::max(last_arrival - now - follow_ups.window(), Nanos(0)));
+        follow_ups.append(routing::other(pair.primary), pair.scope_id, terms, range);
     }
     end(member, lease, {});
 }

@@ -13,7 +13,7 @@
 #include "runtime/gate.h"
 #include "runtime/notifier.h"
 #include "sync/lease/messages.h"
-#include "sync/pending/late_writes.h"
+#include "sync/pending/follow_ups.h"
 
 namespace penumbra::sync {
 
@@ -32,7 +32,7 @@ class LeaseTable {
         /// What a member has sent reaches a cluster within this time or never.
         Nanos request_life{0};
         std::shared_ptr<Pacer> pacer;
-        std::shared_ptr<LateWrites> late_writes;
+        FollowUps* follow_ups = nullptr;
     };
 
     explicit LeaseTable(Options options);

@@ -68,14 +68,12 @@ bool Coverage::is_needed(routing::Side shadow, routing::ScopeId scope) const {
     return pending_.owed_of(static_cast<std::uint8_t>(shadow), scope.value()).tagged(tag::kDelta) > 0;
 }
 
-Task<std::optional<journal::EntryId>> Coverage::record_begin(Rows rows) {
+Task<void> Coverage::record_begin(Rows rows) {
     const auto entry = co_await append_released(&records_, static_cast<std::uint8_t>(rows.shadow), rows.scope.value(),
                                                 encode_coverage(rows, false));
-    if (entry) co_return entry.value();
-    if (unrecorded_until_.exchange(next_effect_sequence()) == 0)
+    if (!entry && unrecorded_until_.exchange(next_effect_sequence()) == 0)
         log_.warn("a resync cannot be recorded; a failover will list pending list and counter writes as at risk",
                   {kv("error", entry.error())});
-    co_return std::nullopt;
 }
 
 Task<void> Coverage::begin(Rows rows) {
@@ -91,34 +89,37 @@ void Coverage::done(const Rows& rows) {
                     });
 }
 
-Task<Coverage::Snapshot> Coverage::take(routing::Side shadow, routing::ScopeId scope, std::int64_t oldest) {
+Coverage::Snapshot Coverage::snapshot(routing::Side shadow, routing::ScopeId scope) const {
     Snapshot snapshot;
-    if (!is_needed(shadow, scope)) co_return snapshot;
+    if (!is_needed(shadow, scope)) return snapshot;
     snapshot.in_doubt_until_ = unrecorded_until_;
-    const Rows all{shadow, scope, next_effect_sequence(), {}, oldest};
-    const auto own = co_await record_begin(all);
     for (const auto& entry : records_.owed_by_scope(static_cast<std::uint8_t>(shadow), scope.value())) {
-        if (entry.id == own) continue;
         const auto record = records_.read(entry.id);
         const auto added = record ? snapshot.add(record.value()) : Status(fail(record.error()));
         if (added) continue;
         log_.error("a coverage record is damaged; list and counter writes are at risk", {kv("error", added.error())});
-        snapshot.in_doubt_until_ = all.sequence;
+        snapshot.in_doubt_until_ = next_effect_sequence();
     }
-    co_return snapshot;
+    return snapshot;
 }
 
-void Coverage::prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended) {
+Task<void> Coverage::attempt(routing::Side shadow, routing::ScopeId scope, std::int64_t sequence) {
+    return record_begin({shadow, scope, next_effect_sequence(), {}, sequence});
+}
+
+bool Coverage::prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended) {
     // A replay may move an entry to the end of the journal, where it looks younger than it is.
     constexpr std::int64_t kMargin = Micros(std::chrono::hours(1)).count();
     constexpr std::size_t kPerCall = 16384;
     const auto stream = static_cast<std::uint8_t>(shadow);
-    for (const auto& record : records_.owed(stream, kPerCall)) {
+    const auto records = records_.owed(stream, kPerCall);
+    for (const auto& record : records) {
         if (is_suspended && is_suspended(routing::ScopeId(record.scope))) continue;
         const auto pending = pending_.owed_of(stream, record.scope);
         if (pending.tagged(tag::kDelta) == 0 || record.appended_at + kMargin < pending.oldest_appended_at)
             records_.settle(record.id);
     }
+    return !records.empty();
 }
 
 }  // namespace penumbra::sync

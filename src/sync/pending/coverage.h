@@ -54,15 +54,17 @@ class Coverage {
     Task<void> begin(Rows rows);
     /// The shadow's lists and counters of these rows equal what was read.
     void done(const Rows& rows);
-    /// For a failover that is about to apply the effects. If it is interrupted, the next one finds them all in doubt.
-    /// `oldest` is their lowest sequence: the journal of a former leader may bring older ones later.
-    Task<Snapshot> take(routing::Side shadow, routing::ScopeId scope, std::int64_t oldest);
-    /// Deletes the records that no pending effect depends on.
+    /// For a failover that is about to apply the effects. Reads the disk.
+    Snapshot snapshot(routing::Side shadow, routing::ScopeId scope) const;
+    /// Call before it applies an effect of this sequence or a higher one. If the failover is interrupted, the next one
+    /// finds those in doubt. The journal of a former leader may bring older ones later.
+    Task<void> attempt(routing::Side shadow, routing::ScopeId scope, std::int64_t sequence);
+    /// Deletes the records that no pending effect depends on, and returns whether it found any records.
     /// The effects of a suspended scope may still be arriving.
-    void prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended = {});
+    bool prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended = {});
 
   private:
-    Task<std::optional<journal::EntryId>> record_begin(Rows rows);
+    Task<void> record_begin(Rows rows);
 
     const journal::Journal& pending_;
     journal::Journal& records_;

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "runtime/async.h"
+#include "sync/pending/item.h"
 #include "sync/pending/payload.h"
 
 namespace penumbra::sync {
@@ -26,7 +27,8 @@ journal::Tags tags_of_effect(const Effect& effect) {
     return static_cast<journal::Tags>(tags);
 }
 
-Result<journal::Tags> read_tags(BytesView payload) {
+Result<journal::Tags> read_tags(BytesView whole) {
+    const auto payload = split_head(whole).rest;
     Reader in(payload);
     TRY(const auto kind, in.u8());
     if (kind == kPayloadWithEffect) {
@@ -37,6 +39,8 @@ Result<journal::Tags> read_tags(BytesView payload) {
             (stored & tag::kEffect) != 0 && state != static_cast<std::uint8_t>(Effect::State::delivered);
         return static_cast<journal::Tags>(stored | (is_missing ? 0 : tag::kCompares));
     }
+    if (is_batch_payload(payload)) return tag::kBatch;
+    if (is_list_write_payload(payload)) return tag::kAtRisk;  // Earlier releases stored no effect.
     if (!is_resync_payload(payload)) return journal::Tags{0};
     // A range stands for writes that the journal had no room for.
     TRY(const auto request, decode_owed(payload));
@@ -61,7 +65,7 @@ Result<EffectWrite> read_effect_write(Reader& in) {
 
 std::int64_t next_effect_sequence() {
     static std::atomic<std::int64_t> last{0};
-    const auto now = Clock::system().wall_micros();
+    const auto now = Shard::here().clock().wall_micros();
     auto before = last.load();
     while (!last.compare_exchange_weak(before, std::max(before + 1, now))) {
     }
@@ -97,7 +101,7 @@ Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at) {
 }
 
 Result<std::optional<Effect>> decode_effect(BytesView payload) {
-    Reader in(payload);
+    Reader in(split_head(payload).rest);
     TRY(const auto kind, in.u8());
     if (kind != kPayloadWithEffect) return std::nullopt;
     TRY(read_run(in));
@@ -130,14 +134,24 @@ void tag_entries(journal::Options& options) {
         return tags ? tags.value() : tag::kAtRisk;
     };
     options.discarded_tags = tag::kEffect;
+    // RangeOrders refers to ranges by their ids. A failover skips batches, so they must not fill its window.
+    options.resident_tags = tag::kRange | tag::kBatch;
+    options.counted_streams = kFirstFollowUpStream;
+}
+
+Task<Result<journal::EntryId>> append_entry(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
+                                            BytesView payload, std::optional<std::int64_t> appended_at) {
+    const OneShot<Result<journal::EntryId>> durable;
+    journal->append(
+        stream, scope, payload, [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); },
+        journal::Journal::Stays::until_settled, appended_at);
+    auto entry = co_await durable;
+    co_return entry;
 }
 
 Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
                                                Bytes payload) {
-    const OneShot<Result<journal::EntryId>> durable;
-    journal->append(stream, scope, payload,
-                    [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); });
-    auto entry = co_await durable;
+    auto entry = co_await append_entry(journal, stream, scope, payload);
     if (entry) journal->release(entry.value());
     co_return entry;
 }

@@ -39,7 +39,7 @@ struct Effect {
     std::optional<Acceptance> acceptance = {};
 };
 
-/// The wall clock in microseconds, strictly increasing within the process. Any thread.
+/// The wall clock in microseconds, strictly increasing within the process. Any shard.
 std::int64_t next_effect_sequence();
 
 /// Appends `payload` with its effect. `payload` must not be a part of `out`.
@@ -60,11 +60,15 @@ constexpr journal::Tags kAtRisk = 8;  ///< a failover cannot apply it exactly
 constexpr journal::Tags kReversed = 16;
 constexpr journal::Tags kCompares = 32;  ///< it stands for no acknowledged write that the shadow lacks
 constexpr journal::Tags kRange = 64;     ///< resyncs a token range or a table, and may have replaced older entries
+constexpr journal::Tags kBatch = 128;    ///< a logged batch with rows of both primaries
 }  // namespace tag
 
 /// Makes a journal count its entries by these tags.
 void tag_entries(journal::Options& options);
 
+/// Appends an entry that is not offered for replay yet. `payload` must outlive the task.
+Task<Result<journal::EntryId>> append_entry(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
+                                            BytesView payload, std::optional<std::int64_t> appended_at = {});
 /// Appends an entry and offers it for replay.
 Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
                                                Bytes payload);

@@ -26,6 +26,20 @@ void OwedEdit::replace_bound(BytesView value, BytesView by) {
     changed_ = true;
 }
 
+std::optional<cql::BoundValue> OwedEdit::unset_value(const cql::Term& marker, const cql::ValuesView& values) {
+    const auto found = values.named() ? values.by_name(marker.text) : values.nth(marker.marker);
+    return found && found->value.is_unset() ? found : std::nullopt;
+}
+
+void OwedEdit::replace_unset(const cql::BoundValue& unset, BytesView by) {
+    constexpr std::size_t kLength = 4;
+    Bytes with_length(kLength);
+    store_be(with_length.data(), static_cast<std::int32_t>(by.size()));
+    with_length.insert(with_length.end(), by.begin(), by.end());
+    edit_.splice(unset.at + unset.size - kLength, kLength, with_length);
+    changed_ = true;
+}
+
 Status edit_owed(const cql::FrameView& frame, OwedEdit& change, OwedStatement& statement) {
     // By our id: one text may stand in several children, and is changed from what it was.
     std::vector<std::pair<OwedPrepared*, std::string>> texts;

@@ -30,6 +30,9 @@ class OwedEdit {
     static std::optional<BytesView> bound_value(const cql::Term& marker, const cql::ValuesView& values);
     /// `value` came from bound_value() of this frame.
     void replace_bound(BytesView value, BytesView by);
+    /// Nothing unless the marker's value is unset.
+    static std::optional<cql::BoundValue> unset_value(const cql::Term& marker, const cql::ValuesView& values);
+    void replace_unset(const cql::BoundValue& unset, BytesView by);
 
   private:
     friend Status edit_owed(const cql::FrameView& frame, OwedEdit& change, OwedStatement& statement);

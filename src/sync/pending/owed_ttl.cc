@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "cql/types/scalars.h"
@@ -17,8 +18,9 @@ namespace {
 
 class TtlEdit : public OwedEdit {
   public:
-    TtlEdit(const cql::FrameView& frame, Seconds elapsed, const cql::Schema* schema)
-        : OwedEdit(frame), elapsed_(elapsed.count()), schema_(schema) {}
+    TtlEdit(const cql::FrameView& frame, Seconds elapsed, const DefaultTtls& defaults, const cql::Schema* schema,
+            SchemaState state)
+        : OwedEdit(frame), elapsed_(elapsed.count()), defaults_(defaults), schema_(schema), state_(state) {}
 
     /// Bound TTLs are changed in the frame.
     std::optional<std::string> apply(std::string_view text, std::string_view keyspace, const cql::ValuesView& values,
@@ -32,20 +34,20 @@ class TtlEdit : public OwedEdit {
             if (part.kind != cql::StatementKind::insert && part.kind != cql::StatementKind::update) continue;
             const auto& ttl = part.with.ttl;
             if (ttl.is_marker()) {
-                bound(ttl, values);
+                bound(ttl, values, part, keyspace);
             } else if (ttl.is(cql::TermKind::integer)) {
                 std::int32_t given = 0;
                 std::from_chars(ttl.text.data(), ttl.text.data() + ttl.text.size(), given);
-                if (given <= 0) continue;  // 0 is "for ever", whatever the table says
+                if (given <= 0 || elapsed_ == 0) continue;  // 0 is "for ever", whatever the table says
                 with.push_back(std::to_string(left(given)));
                 replacements.push_back({ttl.range, with.back()});
             } else if (!ttl) {
-                const auto given = default_of(part, keyspace);
-                if (given <= 0) continue;
-                const auto& timestamp = part.with.timestamp;
+                const auto replacement = in_place_of_default(part, keyspace);
+                if (!replacement) continue;
+                const auto& other = part.with.timestamp ? part.with.timestamp : part.with.timeout;
                 const bool at_end = part.kind == cql::StatementKind::insert;
-                const auto at = timestamp ? timestamp.range.end : (at_end ? part.range.end : part.table.range.end);
-                with.push_back((timestamp ? " AND TTL " : " USING TTL ") + std::to_string(left(given)));
+                const auto at = other ? other.range.end : (at_end ? part.range.end : part.table.range.end);
+                with.push_back((other ? " AND TTL " : " USING TTL ") + std::to_string(*replacement));
                 replacements.push_back({{at, at}, with.back()});
             }
         }
@@ -61,14 +63,24 @@ class TtlEdit : public OwedEdit {
         return static_cast<std::int32_t>(std::max<std::int64_t>(1, given - elapsed_));
     }
 
-    std::int32_t default_of(const cql::Statement& part, std::string_view keyspace) const {
-        const auto* table =
-            schema_ ? schema_->table(part.table.qualified() ? part.table.keyspace : keyspace, part.table.name)
-                    : nullptr;
-        return table ? table->default_ttl : 0;
+    /// Nothing if the cluster's own default is sure to give the right result.
+    std::optional<std::int32_t> in_place_of_default(const cql::Statement& part, std::string_view keyspace) {
+        if (part.table.qualified()) keyspace = part.table.keyspace;
+        const auto* table = schema_ ? schema_->table(keyspace, part.table.name) : nullptr;
+        const auto present = table ? table->default_ttl : 0;
+        const auto stored = defaults_.of(keyspace, part.table.name);
+        if (const auto given = stored.value_or(present); given > 0) return left(given);
+        const bool may_have_default = present > 0 || table == nullptr || state_ == SchemaState::changing;
+        return stored && may_have_default ? std::optional(0) : std::nullopt;
     }
 
-    void bound(const cql::Term& ttl, const cql::ValuesView& values) {
+    void bound(const cql::Term& ttl, const cql::ValuesView& values, const cql::Statement& part,
+               std::string_view keyspace) {
+        if (const auto unset = unset_value(ttl, values)) {
+            if (const auto replacement = in_place_of_default(part, keyspace))
+                replace_unset(*unset, cql::encode_int(*replacement));
+            return;
+        }
         const auto bytes = bound_value(ttl, values);
         if (!bytes) return;
         const auto given = cql::decode_int(*bytes);
@@ -77,16 +89,19 @@ class TtlEdit : public OwedEdit {
     }
 
     std::int64_t elapsed_;
+    const DefaultTtls& defaults_;
     const cql::Schema* schema_;
+    SchemaState state_;
     bool has_expired_ = false;
 };
 
 }  // namespace
 
 Result<OwedStatement> with_ttl_left(OwedStatement statement, Seconds elapsed, const cql::Schema* schema,
-                                    bool* has_expired) {
+                                    bool* has_expired, SchemaState state) {
+    if (INJECT("sync.take_present_default_ttl")) statement.default_ttls = {};
     TRY(const auto frame, cql::view_frame(statement.frame, cql::Direction::request));
-    TtlEdit change(frame, elapsed, schema);
+    TtlEdit change(frame, elapsed, statement.default_ttls, schema, state);
     TRY(edit_owed(frame, change, statement));
     if (has_expired) *has_expired = change.has_expired();
     return statement;

@@ -26,6 +26,7 @@ namespace penumbra::sync {
 //     probes as columns, frame as a run), then as 10 or 14 with its kind
 //  13 any of these as a run, then its effect (effect.cc)
 //  14 statement for both clusters, with an acceptance: as 8
+//  15, 16 a head before any of these (head.cc)
 // Columns are those of a clustering key: u16 count, count * value.
 // A string or byte run is a u32 length and its bytes. The frame is last and without a length: what is long is copied
 // once.
@@ -324,6 +325,14 @@ void OwedStatementWriter::close_rows() {
 }
 
 Result<Owed> decode_owed(BytesView payload) {
+    if (const auto [head, rest] = split_head(payload); !head.empty()) {
+        if (!split_head(rest).head.empty()) return fail(Errc::malformed, "a pending write has two heads");
+        TRY(auto write, decode_owed(rest));
+        if (auto* statement = std::get_if<OwedStatement>(&write)) {
+            TRY(statement->default_ttls, DefaultTtls::decode(head));
+        }
+        return write;
+    }
     Reader in(payload);
     TRY(const auto kind, in.u8());
     switch (static_cast<Kind>(kind)) {
@@ -342,7 +351,7 @@ Result<Owed> decode_owed(BytesView payload) {
             return decode_logged_batch(in);
         case Kind::with_effect: {
             TRY(const auto inner, read_run(in));
-            if (!inner.empty() && inner.front() == kPayloadWithEffect)
+            if (!inner.empty() && (inner.front() == kPayloadWithEffect || !split_head(inner).head.empty()))
                 return fail(Errc::malformed, "a pending write has two effects");
             return decode_owed(inner);
         }
@@ -359,6 +368,15 @@ bool is_resync_payload(BytesView payload) {
     constexpr std::array kResyncs{Kind::resync, Kind::read_first_resync, Kind::range_resync, Kind::row_resync,
                                   Kind::ending_row_resync};
     return !payload.empty() && std::ranges::count(kResyncs, static_cast<Kind>(payload.front())) > 0;
+}
+
+bool is_batch_payload(BytesView payload) {
+    return !payload.empty() && static_cast<Kind>(payload.front()) == Kind::logged_batch;
+}
+
+bool is_list_write_payload(BytesView payload) {
+    const auto kind = payload.empty() ? Kind::statement : static_cast<Kind>(payload.front());
+    return kind == Kind::adds_to_lists || kind == Kind::adds_to_lists_of_rows;
 }
 
 }  // namespace penumbra::sync

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "cql/protocol/version.h"
 #include "sync/guard/acceptance.h"
+#include "sync/pending/head.h"
 #include "sync/rows/token_range.h"
 
 namespace penumbra::sync {
@@ -66,6 +67,7 @@ struct OwedStatement {
     std::vector<GuardedWrite> list_writes = {};  ///< add the list elements that those two frames omit
     /// Empty only with `for_both`. The write can then be sent only as its sender: see Senders.
     std::optional<Acceptance> acceptance = {};
+    DefaultTtls default_ttls = {};  ///< empty for the entries of earlier releases
 };
 
 using Owed = std::variant<OwedStatement, OwedResync>;
@@ -122,5 +124,8 @@ void encode_owed_batch(Acceptance acceptance, const std::vector<OwedResync>& tab
 Result<Owed> decode_owed(BytesView payload);
 /// True for what encode_owed_resync() writes.
 bool is_resync_payload(BytesView payload);
+/// For a payload without a head or an effect.
+bool is_batch_payload(BytesView payload);
+bool is_list_write_payload(BytesView payload);
 
 }  // namespace penumbra::sync

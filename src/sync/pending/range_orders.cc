@@ -19,7 +19,6 @@ void RangeOrders::order(std::uint8_t stream, routing::ScopeId scope, std::string
         if (slice && !at.slices.contains(*slice) && !slices_fit(at)) slice.reset();
         auto& order = slice ? at.slices[*slice] : at.whole;
         if (order.standing) {
-            order.for_more = true;
             shard.post([durable = std::move(durable)]() mutable { durable(ok()); });
             return;
         }
@@ -99,7 +98,6 @@ RangeOrders::Written RangeOrders::slice_written(Table& table, RingSlice slice, c
     const bool covered = table.whole.standing.has_value();
     if (entry && !stopped_) {
         if (covered) {
-            table.whole.for_more = true;
             journal_.settle(entry.value());
         } else {
             stand(order, entry.value());
@@ -121,7 +119,6 @@ RangeOrders::Written RangeOrders::whole_written(Table& table, const Result<journ
     order.writing = false;
     // One that was put off meanwhile stands for whoever waited for this one.
     const bool durable = entry.has_value() || order.standing.has_value();
-    order.for_more |= !entry && durable;
     Written result{std::exchange(order.waiting, {}), durable, Next::nothing};
     const auto now = Shard::here().now();
     if (!std::exchange(table.unwritten, !durable)) table.unwritten_since = now;
@@ -143,7 +140,6 @@ void RangeOrders::stand(Order& order, journal::EntryId entry) {
         if (journal_.release(entry)) order.standing = entry;
         return;
     }
-    order.for_more |= *order.standing != entry;
     if (*order.standing < entry) {
         journal_.settle(entry);
     } else if (entry < *order.standing && journal_.release(entry)) {
@@ -155,10 +151,7 @@ void RangeOrders::stand(Order& order, journal::EntryId entry) {
 void RangeOrders::stand_for_slices(Table& table) {
     for (auto at = table.slices.begin(); at != table.slices.end();) {
         auto& order = at->second;
-        if (order.standing) {
-            table.whole.for_more = true;
-            journal_.settle(*std::exchange(order.standing, std::nullopt));
-        }
+        if (order.standing) journal_.settle(*std::exchange(order.standing, std::nullopt));
         at = order.writing ? std::next(at) : table.slices.erase(at);
     }
 }
@@ -180,25 +173,17 @@ void RangeOrders::stop() {
     stopped_ = true;
 }
 
-bool RangeOrders::begins(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order,
-                         journal::EntryId newest) {
-    if (!order.partition_key.empty()) return false;
+void RangeOrders::begins(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order) {
     const std::lock_guard lock(mutex_);
     const auto found = tables_.find({stream, scope, order.keyspace, order.table});
-    if (found == tables_.end()) return false;
+    if (found == tables_.end() || !order.partition_key.empty()) return;
     auto& table = found->second;
-    const auto begin = [newest](Order& one) {
-        if (!one.standing || *one.standing > newest) return false;
-        one.standing.reset();
-        return std::exchange(one.for_more, false);
-    };
-    if (!order.range) return begin(table.whole);
+    if (!order.range) return table.whole.standing.reset();
     const auto slice = slice_at(*order.range);
     const auto at = slice ? table.slices.find(*slice) : table.slices.end();
-    if (at == table.slices.end()) return false;
-    const bool for_more = begin(at->second);
-    if (!at->second.standing && !at->second.writing) table.slices.erase(at);
-    return for_more;
+    if (at == table.slices.end()) return;
+    at->second.standing.reset();
+    if (!at->second.writing) table.slices.erase(at);
 }
 
 void RangeOrders::put_off(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order,

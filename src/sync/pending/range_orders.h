@@ -49,9 +49,8 @@ class RangeOrders {
     /// good.
     void order_anew(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace, std::string_view table,
                     UniqueFunction<void(Status)> durable);
-    /// Orders up to this entry are about to be replayed: who comes from now on needs another one. Whether they were put
-    /// off before, and since then came to stand for more.
-    bool begins(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order, journal::EntryId newest);
+    /// A resync of this range begins, so its order stands for no later write.
+    void begins(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order);
     /// That replay did not work out and will begin anew, with what has come since: these orders stand again. So a
     /// cluster that is away is owed no more orders however often it is tried.
     void put_off(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order, journal::EntryId newest);
@@ -91,7 +90,6 @@ class RangeOrders {
     };
     struct Order {
         std::optional<journal::EntryId> standing;  ///< on disk, and no replay of it has begun
-        bool for_more = false;                     ///< also for writes that came when it stood already
         bool writing = false;                      ///< one is on its way there
         std::vector<Waiter> waiting;               ///< for that one
     };

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cql/types/token.h"
+#include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
 #include "sync/reconcile/reconciler.h"
 #include "sync/rows/value_cuts.h"
@@ -69,8 +70,10 @@ Resync::Resync(Pair pair, WorkOptions options, ScanOptions scan)
     : state_(std::make_unique<State>(State{std::move(pair), std::move(options), std::move(scan)})) {}
 Resync::~Resync() = default;
 
-Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& keyspace, const std::string& table) const {
-    const auto& pair = state_->pair;
+Result<ShapePtr> shape_for_resync(const Schemas& schemas, const routing::Scope& scope,
+                                  const routing::TenantColumns& tenant_column, const OwedResync& rows) {
+    const auto& keyspace = rows.keyspace;
+    const auto& table = rows.table;
     const auto* primary = table_of(schemas.from, keyspace, table);
     const auto* shadow = table_of(schemas.to, keyspace, table);
     if (primary == nullptr || shadow == nullptr) {
@@ -78,7 +81,7 @@ Result<ShapePtr> Resync::shape_of(const Schemas& schemas, const std::string& key
                     keyspace + "." + table + " does not exist on the " + (primary == nullptr ? "primary" : "shadow"));
     }
     // A tenant scope requires a table with the tenant column. Anything else is a caller error.
-    TRY(auto shape, TableShape::make(*primary, *shadow, pair.scope, pair.tenant_column));
+    TRY(auto shape, TableShape::make(*primary, *shadow, scope, tenant_column));
     // A copy may leave out what only one cluster has; who owes the shadow a write may not.
     if (!shape->left_out().empty()) {
         return fail(Errc::conflict, fmt::format("{}: the column {} is missing on the shadow, or has a different type",
@@ -154,28 +157,25 @@ Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
     co_return done;
 }
 
-Task<Status> Resync::ready(ShapePtr shape, OwedResync order, StopSignal& stop, SharedDrain* drain) {
+Task<Status> Resync::finish_conditional(ShapePtr shape, OwedResync order, StopSignal& stop) {
+    if (!order.first_read || !cql::is_serial(*order.first_read)) co_return ok();
     Work work(state_->pair, state_->options, stop);
-    if (order.first_read && cql::is_serial(*order.first_read)) {
-        // LOCAL_SERIAL has one Paxos in each data centre, and the request does not record which one ran the write.
-        std::set<std::string> datacenters;
-        if (order.first_read == cql::Consistency::local_serial && work.pair.from.has_remote_writers())
-            datacenters = work.pair.from.remote_datacenters(order.keyspace, cql::murmur3_token(order.partition_key));
-        datacenters.emplace();  // the local one
-        for (const auto& datacenter : datacenters) {
-            work.from.read_in(datacenter);
-            AWAIT_OK(State::finish_conditional(&work.from, shape, order, *order.first_read));
-        }
+    // LOCAL_SERIAL has one Paxos in each data centre, and the request does not record which one ran the write.
+    std::set<std::string> datacenters;
+    if (order.first_read == cql::Consistency::local_serial && work.pair.from.has_remote_writers())
+        datacenters = work.pair.from.remote_datacenters(order.keyspace, cql::murmur3_token(order.partition_key));
+    datacenters.emplace();  // the local one
+    for (const auto& datacenter : datacenters) {
+        work.from.read_in(datacenter);
+        AWAIT_OK(State::finish_conditional(&work.from, shape, order, *order.first_read));
     }
-    const auto tokens = order.partition_key.empty() ? order.range.value_or(TokenRange{})
-                                                    : TokenRange::of(cql::murmur3_token(order.partition_key));
-    auto arrived = co_await work.all_arrived(shape, tokens, drain);
-    co_return arrived;
+    co_return ok();
 }
 
 Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& stop) {
     if (shape->is_foreign(order.partition_key, order.clustering)) co_return Report();
     Work work(state_->pair, state_->options, stop);
+    AWAIT_OK(work.await_readers(shape, tokens_of(order)));
     if (order.partition_key.empty()) {
         auto options = state_->scan;
         options.range = order.range.value_or(TokenRange{});

@@ -14,8 +14,6 @@
 
 namespace penumbra::sync {
 
-class SharedDrain;
-
 /// Both clusters' schemas, seen at one time.
 struct Schemas {
     cql::SchemaPtr from, to;
@@ -27,6 +25,12 @@ struct Schemas {
     bool lack(const std::string& keyspace, const std::string& table) const;
 };
 
+/// The table as a resync needs it: with all columns that the primary has. Errc::not_found: a cluster lacks the table;
+/// Errc::conflict: they have it otherwise, or the shadow lacks a column. Either may be a schema change that has not
+/// come to both yet.
+Result<ShapePtr> shape_for_resync(const Schemas& schemas, const routing::Scope& scope,
+                                  const routing::TenantColumns& tenant_column, const OwedResync& rows);
+
 /// Makes a part of the shadow equal to the primary, deletions included. Report::differences is what was found,
 /// Report::repaired what is equal now. Lives on the shard of the pair.
 class Resync {
@@ -36,16 +40,10 @@ class Resync {
     ~Resync();
     Resync(const Resync&) = delete;
 
-    /// The table as a resync needs it: with all columns that the primary has. Errc::not_found: a cluster lacks the
-    /// table; Errc::conflict: they have it otherwise, or the shadow lacks a column. Either may be a schema change that
-    /// has not come to both yet.
-    Result<ShapePtr> shape_of(const Schemas& schemas, const std::string& keyspace, const std::string& table) const;
-
-    /// Before run(): makes the primary finish what conditional writes of unknown fate have left there, if the order
-    /// says so, and waits until what was sent to the clusters or read on the primary before has arrived. What is
-    /// missing on the shadow then is either owed as a statement or run()'s to find.
-    Task<Status> ready(ShapePtr shape, OwedResync order, StopSignal& stop, SharedDrain* drain = nullptr);
-    /// The rows of the scope that the order is about.
+    /// Makes the primary finish what conditional writes of unknown outcome have left there, if the order says so.
+    Task<Status> finish_conditional(ShapePtr shape, OwedResync order, StopSignal& stop);
+    /// Repairs the rows of the scope that the order is about. It first waits until other work has written what it has
+    /// read of them. The caller waits for the clients' requests and for pending statements.
     Task<Result<Report>> run(ShapePtr shape, OwedResync order, StopSignal& stop);
     /// Whether run() has failed in the middle of repairing a row or a partition.
     bool is_half_done() const { return is_half_done_; }

@@ -70,6 +70,8 @@ Result<Checkpoint::Tables::value_type> decode_table(Reader& in) {
 bool ResyncCheckpoints::may_resume(journal::EntryId id, std::int64_t appended_at) const {
     const auto order = pending_.released(id);
     if (!order || order->appended_at != appended_at) return false;
+    if (const auto spilled = pending_.spilled(stream_, order->scope).untagged; spilled && spilled->id < id)
+        return false;
     return std::ranges::none_of(pending_.owed_by_scope(stream_, order->scope),
                                 [id](const auto& entry) { return entry.id < id && (entry.tags & tag::kResync) == 0; });
 }

@@ -16,10 +16,13 @@
 #include "runtime/gate.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
+#include "sync/pending/at_risk_log.h"
 #include "sync/pending/owed_write.h"
 #include "sync/reconcile/resync.h"
 #include "sync/replay/replayer.h"
 #include "sync/tests/accepted.h"
+#include "sync/tests/fake_control.h"
+#include "sync/tests/permissive_guard.h"
 
 namespace penumbra::sync {
 namespace {
@@ -136,7 +139,7 @@ void show(const Report& report) {
 // ---- driven from outside: the data is there already
 
 Task<void> copy_body(Clusters* clusters) {
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     options.page_size = 100;
     Copy copy(clusters->pair(scope_from_environment()), options);
     StopSignal stop;
@@ -155,6 +158,7 @@ TEST_F(Live, Copy) {
 
 Task<void> verify_body(Clusters* clusters) {
     VerifyOptions options;
+    options.work = testing::permissive_work();
     options.work.page_size = 100;
     options.repair = setting("PENUMBRA_TEST_REPAIR").empty() ? Repair::no : Repair::yes;
     Verify verify(clusters->pair(scope_from_environment()), options);
@@ -211,6 +215,7 @@ routing::Scope own_scope() {
 
 Task<Report> verified(Clusters* clusters, Repair repair) {
     VerifyOptions options;
+    options.work = testing::permissive_work();
     options.repair = repair;
     Verify verify(clusters->pair(own_scope()), options);
     StopSignal stop;
@@ -307,7 +312,7 @@ Task<void> repeat_body(Clusters* clusters) {
                      9'000'000'000'000);
     co_await on_both(clusters, "DELETE FROM KS.t WHERE k = 1 AND c = 1", 9'000'000'000'000);
     ScanOptions scan;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     options.page_size = 20;
     for (int times = 0; times < 2; ++times) {
         scan.checkpoint = std::make_shared<Checkpoint>();
@@ -360,11 +365,34 @@ Task<journal::EntryId> owe(journal::Journal* journal, Bytes payload) {
 Task<void> replay_body(Clusters* clusters) {
     co_await prepare_keyspace(clusters);
     const auto directory = std::filesystem::temp_directory_path() / keyspace_name();
-    auto journal = journal::Journal::open({directory}, Clock::system()).value();
-    ReplayOptions options;
-    options.request_timeout = 3s;
-    options.scope_of = [](routing::ScopeId) { return std::optional(ReplayScope{own_scope(), "", 1}); };
-    Replayer replayer(*journal, *clusters->to, *clusters->from, clusters->traffic, clusters->range_lock, options);
+    journal::Options tagged{directory};
+    tag_entries(tagged);
+    auto journal = journal::Journal::open(tagged, Clock::system()).value();
+    auto records = journal::Journal::open({directory / "records"}, Clock::system()).value();
+    RangeOrders ranges(*journal, UINT64_MAX);
+    FollowUps follow_ups(*journal);
+    Senders senders;
+    Coverage coverage(*journal, *records);
+    AtRiskLog at_risk(*records);
+    testing::FakeControl control;
+    control.scope_of = [](routing::ScopeId) { return std::optional(ReplayScope{own_scope(), "", 1}); };
+    auto evidence = testing::permissive_evidence();
+    evidence.coverage = &coverage;
+    evidence.at_risk = &at_risk;
+    Replayer replayer({routing::Side::target,
+                       *clusters->to,
+                       *clusters->from,
+                       *journal,
+                       *records,
+                       ranges,
+                       follow_ups,
+                       senders,
+                       clusters->traffic,
+                       clusters->range_lock,
+                       control,
+                       evidence,
+                       std::make_shared<Scanner>(),
+                       {.request_timeout = 3s}});
     replayer.start();
 
     const auto keyspace = keyspace_name();
@@ -423,7 +451,7 @@ Task<void> replay_body(Clusters* clusters) {
     show(after);
     EXPECT_EQ(after.differences, 0U);
 
-    // How fast it wakes: released to settled, with the poll in between.
+    // How fast it wakes: released to settled.
     payload.clear();
     encode_owed_statement(testing::kAccepted, keyspace, prepared, {}, execute, payload);
     co_await owe(journal.get(), payload);
@@ -435,6 +463,7 @@ Task<void> replay_body(Clusters* clusters) {
 
     co_await replayer.stop();
     journal.reset();
+    records.reset();
     std::filesystem::remove_all(directory);
     co_await drop_keyspace(clusters);
 }

@@ -1,17 +1,20 @@
 #pragma once
 
-#include <unistd.h>
-
 #include <chrono>
 #include <filesystem>
 #include <memory>
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "cluster/tests/support/loop.h"
 #include "journal/journal.h"
+#include "routing/router.h"
+#include "sync/pending/at_risk_log.h"
 #include "sync/replay/replayer.h"
+#include "sync/tests/fake_control.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 
 namespace penumbra::sync::testing {
 
@@ -32,37 +35,107 @@ inline cql::SchemaPtr no_tables() {
     return std::make_shared<cql::Schema>();
 }
 
-/// A replayer with a journal on disk between two clusters that a test plays, all on the test's own thread.
+/// The requests of clients. They end when a drain asks for it.
+struct EndingTraffic final : LiveTraffic {
+    std::function<void()> on_drain = [] {};
+
+    Task<Status> settle(routing::ScopeId, Deadline) override {
+        on_drain();
+        co_return ok();
+    }
+    Task<Status> hold(routing::ScopeId, Deadline) override { co_return ok(); }
+    Task<void> release(routing::ScopeId) override { co_return; }
+    Task<Status> hold(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
+    Task<void> release(routing::ScopeId, PlacePtr) override { co_return; }
+};
+
+/// The target's replayer with a journal on disk between two clusters that a test plays, all on the test's own thread.
 class Replaying : public ::testing::Test {
   protected:
     Replaying() {
         std::filesystem::remove_all(directory);
-        loop.on([this] { journal = journal::Journal::open({directory}, Clock::system()).value(); });
-        options.stream = 1;
-        options.poll = std::chrono::milliseconds(1);
-        options.longest_pause = std::chrono::milliseconds(2);
-        options.scope_of = [](routing::ScopeId) { return std::optional(ReplayScope{routing::Scope{}, "", 1}); };
+        reopen();
+        options.retry.first_pause = options.drain_interval = Millis(1);
+        options.retry.longest_pause = Millis(2);
     }
     ~Replaying() override {
-        stop();
-        loop.on([this] { journal.reset(); });
+        close();
         std::filesystem::remove_all(directory);
     }
     void both_have(const cql::SchemaPtr& schema) {
         source.schema_now = target.schema_now = [schema] { return schema; };
     }
-    void owe(const OwedResync& owed) {
+    /// As after a restart of the process. It applies `window` and `late_window`.
+    void reopen() {
+        close();
+        journal::Options tagged{directory};
+        tag_entries(tagged);
+        tagged.window = window;
         loop.on([&] {
-            Bytes payload;
-            encode_owed_resync(owed, payload);
-            journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); });
+            journal = journal::Journal::open(tagged, Clock::system()).value();
+            records = journal::Journal::open({directory / "records"}, Clock::system()).value();
+            orders = std::make_unique<RangeOrders>(*journal, UINT64_MAX);
+            follow_ups = std::make_unique<FollowUps>(*journal, late_window);
+            evidence.coverage = &coverage.emplace(*journal, *records);
+            evidence.at_risk = &at_risk.emplace(*records);
+        });
+    }
+    void close() {
+        stop();
+        if (!journal) return;
+        for (auto* one : {journal.get(), records.get()}) loop.run_void([one] { return flush(one); });
+        loop.on([this] {
+            orders->stop();
+            follow_ups->stop();
+            journal.reset();
+            records.reset();
+        });
+    }
+    /// The entry is released once it is on disk: see await_appends().
+    void append(const Bytes& payload, std::uint32_t in_scope = kScope) {
+        ++appending;
+        loop.on([&] {
+            journal->append(1, in_scope, payload, [this](auto id) {
+                if (journal) journal->release(id.value());
+                --appending;
+            });
+        });
+    }
+    void await_appends() {
+        loop.until([this] { return appending == 0; });
+    }
+    void owe(const OwedResync& owed) {
+        Bytes payload;
+        encode_owed_resync(owed, payload);
+        append(payload);
+    }
+    void follow_up(const Rows& rows) {
+        loop.run_void([&] {
+            return follow_ups->add(routing::Side::target, routing::ScopeId(kScope), follow_ups->terms(), rows);
+        });
+    }
+    /// Tells the guard and the replay that the scope, which has all tables, is in that phase.
+    void enter(routing::Phase phase) {
+        routing::Router::Input routes;
+        routes.schema = source.schema();
+        routes.migrations = {{routing::ScopeId(kScope), "all", phase, {}}};
+        evidence.guard->set_router(routing::Router::build(routes));
+        control.scope_of = [phase](routing::ScopeId) {
+            return std::optional(ReplayScope{{}, "", 1, routing::primary_of(phase)});
+        };
+        loop.on([this] { control.changed.notify(); });
+    }
+    /// The replayer only runs promotions until it is started.
+    void create() {
+        loop.on([this] {
+            replayer = std::make_unique<Replayer>(ReplayContext{routing::Side::target, target, source, *journal,
+                                                                *records, *orders, *follow_ups, senders, traffic,
+                                                                range_lock, control, evidence, scanner, options});
         });
     }
     void start() {
-        loop.on([this] {
-            replayer = std::make_unique<Replayer>(*journal, target, source, traffic, range_lock, options);
-            replayer->start();
-        });
+        create();
+        loop.on([this] { replayer->start(); });
     }
     void stop() {
         if (replayer) loop.run_void([this] { return replayer->stop(); });
@@ -76,9 +149,20 @@ class Replaying : public ::testing::Test {
     std::filesystem::path directory =
         std::filesystem::path(::testing::TempDir()) /
         (::testing::UnitTest::GetInstance()->current_test_info()->name() + std::to_string(::getpid()));
-    std::unique_ptr<journal::Journal> journal;
+    std::size_t window = SIZE_MAX;
+    Nanos late_window = FollowUps::kWindow;
+    std::size_t appending = 0;
+    std::unique_ptr<journal::Journal> journal, records;
+    std::unique_ptr<RangeOrders> orders;
+    std::unique_ptr<FollowUps> follow_ups;
+    std::optional<Coverage> coverage;
+    std::optional<AtRiskLog> at_risk;
+    Senders senders;
+    FakeControl control;
+    Evidence evidence = permissive_evidence();
+    std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
     FakeSession source, target;
-    NoTraffic traffic;
+    EndingTraffic traffic;
     RangeLock range_lock;
     ReplayOptions options;
     std::unique_ptr<Replayer> replayer;

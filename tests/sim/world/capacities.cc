@@ -21,9 +21,8 @@ std::string draw_capacities(Dice dice) {
     draw("users", values.users, 1, 2);
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
-    draw("pending_lookup_entries", values.pending_lookup_entries, 1, 4);
-    draw("replay_batch_entries", values.replay_batch_entries, 1, 4);
-    draw("resync_named_rows", values.resync_named_rows, 1, 1);
+    draw("pending_window", values.pending_window, 1, 4);
+    draw("remembered_resyncs", values.remembered_resyncs, 1, 4);
     draw("pending_entries", values.pending_entries, 4, 32);
     draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);
     draw("row_marker_expiries", values.row_marker_expiries, 1, 2);

@@ -45,6 +45,7 @@ struct SchemaRows {
         std::int64_t at = 0;
     };
     std::vector<DroppedRow> dropped;
+    std::int32_t default_ttl = 0;  ///< of every table
 
     void drop_table(const std::string& keyspace, const std::string& table) {
         std::erase_if(columns, [&](const auto& one) { return one.keyspace == keyspace && one.table == table; });
@@ -85,7 +86,7 @@ struct SchemaRows {
             seen.push_back(key);
             rows.add(cql::encode_text(key.first));
             rows.add(cql::encode_text(key.second));
-            rows.add(cql::encode_int(0));
+            rows.add(cql::encode_int(default_ttl));
             rows.add(cql::encode_int(864000));
             const auto known = flags.find(key.second);
             rows.add(

@@ -262,7 +262,7 @@ TEST(Intent, WhatTheShadowDoesNotTakeIsOwedOnce) {
     // An intent has no effect, so the applied write gets an entry of its own.
     EXPECT_TRUE(Client::is_result(client->run(insert(2) + " IF NOT EXISTS")));
     world.settle();
-    EXPECT_EQ(world.journal->figures().records, 4U);
+    EXPECT_EQ(world.journal->figures().records, 4U + world.follow_ups_for(Side::target).size());
     owed = world.owed(Side::target);
     ASSERT_EQ(owed.size(), 2U);
     EXPECT_EQ(std::get<sync::OwedResync>(owed[1]),

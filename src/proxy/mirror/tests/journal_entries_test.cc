@@ -12,10 +12,10 @@ class EntryBuilder : public PlannedRequest {
     static WriteOutcome ended(LegOutcome primary, LegOutcome shadow) {
         return {.primary = {Side::source, primary}, .shadow = {Side::target, shadow}};
     }
-    static std::string batch_of_rows(int rows) {
+    static std::string batch_of_rows(int statements, int rows) {
         std::string text = "BEGIN BATCH ";
-        for (int id = 0; id < rows; ++id)
-            text += fmt::format("UPDATE app.rows SET v = 'x' WHERE tenant = 'acme' AND id = {}; ", id);
+        for (int i = 0; i < statements; ++i)
+            text += fmt::format("UPDATE app.rows SET v = 'x' WHERE tenant = 'acme' AND id = {}; ", i % rows);
         return text + "APPLY BATCH";
     }
     std::vector<sync::OwedResync> resyncs(const WriteOutcome& outcome) {
@@ -41,14 +41,14 @@ TEST_F(EntryBuilder, AStatementCarriesTheProxysTimestampAndItsRow) {
     EXPECT_EQ(query.parameters.consistency, cql::Consistency::local_quorum);
 }
 
-TEST_F(EntryBuilder, ALargeBatchResyncsItsPartitionOnce) {
+TEST_F(EntryBuilder, ABatchResyncsEachRowOnce) {
     const auto outcome = ended(LegOutcome::ok, LegOutcome::refused);
-    plan(batch_of_rows(8));
+    plan(batch_of_rows(8, 8));
     EXPECT_EQ(resyncs(outcome).size(), 8U);
-    plan(batch_of_rows(9));
-    const auto partitions = resyncs(outcome);
-    ASSERT_EQ(partitions.size(), 1U);
-    EXPECT_TRUE(partitions[0].clustering.empty());
+    plan(batch_of_rows(30, 20));
+    const auto rows = resyncs(outcome);
+    ASSERT_EQ(rows.size(), 20U);
+    EXPECT_EQ(rows.back().clustering, std::vector<Bytes>{cql::encode_int(19)});
     EXPECT_EQ(ring_ranges(request, scratch).size(), 1U);
 }
 
@@ -63,8 +63,9 @@ TEST_F(EntryBuilder, AResyncOfAnUnknownOutcomeBeginsWithAStrongerRead) {
 TEST_F(EntryBuilder, AnEffectSaysWhatTheShadowMayHave) {
     using State = sync::Effect::State;
     plan(kAcmeAppend).timestamp = 42;
-    const auto state = [this](LegOutcome shadow, EffectRisks risks) {
-        return effect_of(request, ended(LegOutcome::ok, shadow), risks, timestamps).state;
+    Loop loop;  // The sequence of an effect comes from the shard's clock.
+    const auto state = [&](LegOutcome shadow, EffectRisks risks) {
+        return loop.on([&] { return effect_of(request, ended(LegOutcome::ok, shadow), risks, timestamps).state; });
     };
     EXPECT_EQ(state(LegOutcome::ok, {}), State::delivered);
     EXPECT_EQ(state(LegOutcome::refused, {}), State::unsent);

@@ -371,6 +371,32 @@ TEST_F(MergeTest, AnAppendThatTheShadowMayStillTakeIsUncertainToo) {
     EXPECT_GT(world.uncertain_for(), 29s);
 }
 
+TEST_F(MergeTest, AWriteThatTimedOutHasItsFollowUpInTheJournalWhenItsRequestEnds) {
+    world.set_phase(Phase::shadow_sync);
+    world.source->on_request = [](const auto& asked) { act(Does::times_out, asked); };
+    auto client = world.client();
+    const auto answer = client->run("UPDATE app.rows SET tags = tags + ['a'] WHERE tenant = 'acme' AND id = 1");
+    EXPECT_EQ(Client::error(answer), ErrorCode::write_timeout);
+    world.settle();
+    const auto follow_ups = world.follow_ups_for(Side::target);
+    ASSERT_EQ(follow_ups.size(), 1U);
+    EXPECT_EQ(follow_ups[0].kind, sync::Item::Kind::follow_up);
+    EXPECT_EQ(follow_ups[0].rows.at(0).clustering, row_of_acme(1).clustering);
+    EXPECT_EQ(world.journal->owed_total().entries, 1U) << "only the first resync counts as a pending write";
+}
+
+TEST(PendingStatement, StoresTheDefaultTtlOfItsTable) {
+    World world(6s, 2s, {}, {}, [](World& made, ProxyContext&) { made.source->schema.default_ttl = 600; });
+    world.set_phase(Phase::shadow_sync);
+    world.target->on_request = [](const auto& asked) { act(Does::times_out, asked); };
+    auto client = world.client();
+    EXPECT_TRUE(Client::is_result(client->run("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')")));
+    world.settle();
+    const auto defaults = std::get<sync::OwedStatement>(world.owed(Side::target).at(0)).default_ttls;
+    EXPECT_EQ(defaults.of("app", "rows"), 600);
+    EXPECT_EQ(defaults.of("app", "settings"), std::nullopt);
+}
+
 TEST_F(MergeTest, ABatchOfSeveralPartitionsMayBeHalfDoneWhereReplicasAreMissing) {
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
@@ -557,7 +583,7 @@ TEST_F(MergeTest, AConditionalDeletionOfARowIsOwedAsADeletion) {
     EXPECT_EQ(world.owed(Side::target).size(), 3U);
 }
 
-TEST_F(MergeTest, AConditionalBatchOwesItsRowsOrTheirPartition) {
+TEST_F(MergeTest, AConditionalBatchResyncsItsRows) {
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
     cql::Parameters parameters;
@@ -579,8 +605,8 @@ TEST_F(MergeTest, AConditionalBatchOwesItsRowsOrTheirPartition) {
     EXPECT_TRUE(Client::is_result(client->run(batch(9), parameters)));
     world.settle();
     owed = world.owed(Side::target);
-    ASSERT_EQ(owed.size(), 9U);
-    EXPECT_EQ(std::get<sync::OwedResync>(owed.back()), (sync::OwedResync{"app", "rows", cql::encode_text("acme")}));
+    ASSERT_EQ(owed.size(), 8U + 9U);
+    EXPECT_EQ(std::get<sync::OwedResync>(owed.back()), row_of_acme(9));
 }
 
 TEST_F(MergeTest, WhatPaxosMayStillFinishIsFinishedBeforeItIsCopied) {

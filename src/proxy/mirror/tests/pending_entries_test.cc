@@ -11,6 +11,7 @@ class EntriesOfAWrite : public RequestParts, public PendingEntries::Listener {
   public:
     void on_intents_end(const Error* failure) override { has_intents = failure == nullptr; }
     void on_append_end() override { ++append_ends; }
+    void on_follow_ups_end() override {}
 
   protected:
     void SetUp() override {

@@ -9,7 +9,8 @@ inline ProxyContext peer_context(const ProxyContext& first) {
     return {.options = first.options,
             .clusters = {first.clusters[0], first.clusters[1]},
             .journal = first.journal,
-            .range_orders = first.range_orders};
+            .range_orders = first.range_orders,
+            .follow_ups = first.follow_ups};
 }
 
 }  // namespace penumbra::proxy::testing

@@ -71,6 +71,8 @@ class World {
         context_.range_orders = range_orders.get();
         context_.prepared = &prepared_;
         if (before) before(*this, context_);
+        follow_ups = std::make_unique<sync::FollowUps>(*journal);  // `before` may have replaced the journal
+        context_.follow_ups = follow_ups.get();
         for (const auto side : {Side::source, Side::target}) {
             cluster::ClusterOptions cluster_options;
             cluster_options.pool.cluster = routing::to_string(side);
@@ -112,6 +114,7 @@ class World {
         loop.on([this] {
             for (auto& cluster : clusters_) cluster.reset();
         });
+        follow_ups->stop();
         journal.reset();
         std::filesystem::remove_all(directory_);
     }
@@ -175,13 +178,17 @@ class World {
         }
         return found;
     }
+    /// The released follow-ups of the tenant.
+    std::vector<sync::Item> follow_ups_for(Side shadow) {
+        return loop.on([this, shadow] { return follow_ups->rows().follow_ups(shadow, kAcme).known; });
+    }
     const std::string& journal_directory() const { return directory_; }
     void set_max_hold(Nanos longest) { context_.options.max_hold = longest; }
     void set_journal_quota(std::uint64_t bytes) { context_.options.journal_quota = bytes; }
     void set_journal_most_entries(std::uint64_t entries) { context_.options.journal_most_entries = entries; }
     /// How long the tenant's rows are uncertain, in all phases.
-    std::optional<Nanos> uncertain_for() const {
-        return context_.late_writes->uncertain_for(kAcme, Clock::system().now());
+    std::optional<Nanos> uncertain_for() {
+        return loop.on([this] { return follow_ups->uncertain_for(kAcme); });
     }
     std::string served() const {
         metrics::MetricWriter out;
@@ -199,6 +206,7 @@ class World {
     /// The next set_phase() publishes these two.
     routing::Scope scope{{"acme"}, {routing::TablePattern::parse("app.*").value()}, {}};
     routing::Closures closures;
+    std::unique_ptr<sync::FollowUps> follow_ups;  ///< outlives the shard
     Loop loop;
     std::unique_ptr<LyingServer> source;
     std::unique_ptr<LyingServer> target;

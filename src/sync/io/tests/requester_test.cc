@@ -8,6 +8,7 @@
 #include "sync/io/row_writer.h"
 #include "sync/rows/expiry.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -43,7 +44,7 @@ struct RequesterTest : ::testing::Test {
 
     cluster::testing::Loop loop;
     testing::FakeSession session;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
     Report report;
 };

@@ -7,6 +7,7 @@
 #include "cluster/tests/support/loop.h"
 #include "sync/jobs/copy.h"
 #include "sync/tests/fake_table.h"
+#include "sync/tests/permissive_guard.h"
 
 namespace penumbra::sync {
 namespace {
@@ -79,7 +80,7 @@ class CopyShardsTest : public ::testing::Test {
     Clusters here, there;
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     ScanOptions scan;
     StopSignal stop;
     std::unique_ptr<Copy> copy;

@@ -6,6 +6,7 @@
 #include "cluster/tests/support/loop.h"
 #include "sync/jobs/verify.h"
 #include "sync/tests/fake_table.h"
+#include "sync/tests/permissive_guard.h"
 
 namespace penumbra::sync {
 namespace {
@@ -63,7 +64,7 @@ class CopyTest : public ::testing::Test {
     cql::SchemaPtr schema;
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     ScanOptions scan;
     std::unique_ptr<StopSignal> stop;
     std::unique_ptr<Copy> copy;

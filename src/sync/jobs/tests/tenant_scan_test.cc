@@ -7,6 +7,7 @@
 #include "sync/jobs/copy.h"
 #include "sync/jobs/row_watch.h"
 #include "sync/jobs/verify.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shared_table.h"
 
 namespace penumbra::sync {
@@ -38,13 +39,14 @@ class TenantScanTest : public ::testing::Test {
     }
     Run& start_copy(routing::Scope scope, const ScanOptions& scan) {
         auto& run = runs.emplace_back();
-        run.copy = std::make_unique<Copy>(pair(std::move(scope)), WorkOptions(), scan);
+        run.copy = std::make_unique<Copy>(pair(std::move(scope)), testing::permissive_work(), scan);
         loop.on([&] { gate.spawn(drive(&run)); });
         return run;
     }
     Report verify(routing::Scope scope, const ScanOptions& scan, Repair repair = Repair::no) {
         auto& run = runs.emplace_back();
-        run.verify = std::make_unique<Verify>(pair(std::move(scope)), VerifyOptions{{}, scan, repair});
+        run.verify =
+            std::make_unique<Verify>(pair(std::move(scope)), VerifyOptions{testing::permissive_work(), scan, repair});
         loop.on([&] { gate.spawn(drive(&run)); });
         return finish(run);
     }
@@ -198,6 +200,7 @@ TEST_F(TenantScanTest, TheWatchServesAllScopesWithOnePass) {
     std::vector<std::uint32_t> ended, differing;
     Nanos verify_period{0};
     RowWatchOptions watching;
+    watching.evidence = testing::permissive_evidence();
     watching.scopes = [] {
         WatchedScopes scopes;
         for (std::uint32_t id = 0; id < 3; ++id)

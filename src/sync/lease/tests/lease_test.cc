@@ -1,5 +1,8 @@
 // A leader and one member on one shard. Each has its own connections to the two clusters.
+#include <filesystem>
+
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "cluster/tests/support/loop.h"
 #include "routing/router.h"
@@ -7,6 +10,7 @@
 #include "sync/jobs/verify.h"
 #include "sync/lease/lease_runner.h"
 #include "sync/lease/lease_table.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shared_table.h"
 
 namespace penumbra::sync {
@@ -28,6 +32,9 @@ class LeaseTest : public ::testing::Test {
 
     LeaseTest() {
         source.fill(1, 100);
+        std::filesystem::remove_all(directory);
+        journal = journal::Journal::open({directory}, Clock::system()).value();
+        follow_ups.emplace(*journal);
         LeaseRunner::Options running;
         running.shards = {&loop.shard()};
         running.open_session = [this](Side side) { return open(side == Side::source ? source : target); };
@@ -40,7 +47,7 @@ class LeaseTest : public ::testing::Test {
         leasing.lead_left = [this] { return lead_left; };
         leasing.request_life = Seconds(15);
         leasing.pacer = scan.scanner->pacer();
-        leasing.late_writes = late_writes;
+        leasing.follow_ups = &*follow_ups;
         loop.on([&] {
             runner.emplace(std::move(running)).start();
             table.emplace(std::move(leasing)).start();
@@ -55,6 +62,9 @@ class LeaseTest : public ::testing::Test {
         scan.lessor.reset();
         loop.run_void([&] { return table->stop(); });
         loop.run_void([&] { return runner->stop(); });
+        follow_ups->stop();
+        loop.on([&] { journal.reset(); });
+        std::filesystem::remove_all(directory);
     }
 
     static Task<std::vector<LeaseTable::MemberId>> only_member() { co_return std::vector<LeaseTable::MemberId>(1, 7); }
@@ -84,7 +94,7 @@ class LeaseTest : public ::testing::Test {
     Task<void> drive(Task<Result<Report>> job) { result = co_await std::move(job); }
     void start_copy() {
         loop.until([&] { return scan.lessor->members() == 1; });
-        copy.emplace(pair(), WorkOptions(), scan);
+        copy.emplace(pair(), testing::permissive_work(), scan);
         loop.on([&] { jobs.spawn(drive(copy->run(stop))); });
     }
     Report finish() {
@@ -106,7 +116,10 @@ class LeaseTest : public ::testing::Test {
     routing::RouterPtr router = shadowing(source.session.schema());
     NoTraffic traffic;
     RangeLock range_lock;
-    std::shared_ptr<LateWrites> late_writes = std::make_shared<LateWrites>();
+    std::filesystem::path directory =
+        std::filesystem::path(::testing::TempDir()) / ("lease_test" + std::to_string(::getpid()));
+    std::unique_ptr<journal::Journal> journal;
+    std::optional<FollowUps> follow_ups;
     ScanOptions scan;
     std::optional<LeaseRunner> runner;
     std::optional<LeaseTable> table;
@@ -137,7 +150,7 @@ TEST_F(LeaseTest, TheMemberCopiesAndTheLeaderCountsIt) {
 TEST_F(LeaseTest, TheLeaderRepairsWhatTheMemberFinds) {
     target.fill(1, 97);
     loop.until([&] { return scan.lessor->members() == 1; });
-    Verify verify(pair(), {{}, scan, Repair::yes});
+    Verify verify(pair(), {testing::permissive_work(), scan, Repair::yes});
     loop.on([&] { jobs.spawn(drive(verify.run(stop))); });
     const auto report = finish();
     EXPECT_EQ(report.rows, 100U);
@@ -179,7 +192,7 @@ TEST_F(LeaseTest, TheRangesOfALostMemberAreCopiedAgainAndStayLocked) {
     EXPECT_EQ(finish().rows, 100U);
     EXPECT_EQ(target.rows.size(), 100U);
     EXPECT_FALSE(may_resync());
-    EXPECT_GE(late_writes->uncertain_for(kScope, Clock::system().now()), Seconds(15));
+    EXPECT_GE(loop.on([&] { return follow_ups->uncertain_for(kScope); }), Seconds(15));
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "sync/jobs/copy.h"
 #include "sync/reconcile/resync.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -59,19 +60,6 @@ struct Row {
 
 class RangeLockTest : public ::testing::Test {
   protected:
-    /// Requests of clients: they have ended once settle() says so.
-    struct Traffic final : LiveTraffic {
-        std::function<void()> ends = [] {};
-        Task<Status> settle(routing::ScopeId, Deadline) override {
-            ends();
-            co_return ok();
-        }
-        Task<Status> hold(routing::ScopeId, Deadline) override { co_return ok(); }
-        Task<void> release(routing::ScopeId) override { co_return; }
-        Task<Status> hold(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
-        Task<void> release(routing::ScopeId, PlacePtr) override { co_return; }
-    };
-
     RangeLockTest() {
         auto schema = std::make_shared<cql::Schema>();
         schema->add_keyspace("ks", "");
@@ -134,19 +122,9 @@ class RangeLockTest : public ::testing::Test {
         Resync one(self->pair(), self->options);
         auto shape = TableShape::make(table(), table(), self->scope, "").value();
         const OwedResync order{"ks", "t", kKey};
-        const auto ready = co_await one.ready(shape, order, *self->stop);
-        EXPECT_TRUE(ready);
         auto report = co_await one.run(std::move(shape), order, *self->stop);
         run->report.emplace(std::move(report));
         run->done = true;
-    }
-
-    static Task<Status> ready(RangeLockTest* self) {
-        Resync one(self->pair(), self->options);
-        auto shape = TableShape::make(table(), table(), self->scope, "").value();
-        OwedResync order{"ks", "t", kKey};
-        auto ready = co_await one.ready(std::move(shape), std::move(order), *self->stop);
-        co_return ready;
     }
 
     static Task<void> await(RangeLockTest* self, RangeLock::Range place, Run* run) {
@@ -160,10 +138,10 @@ class RangeLockTest : public ::testing::Test {
     Gate gate;
     FakeSession from, to;
     Row primary, shadow;
-    Traffic traffic;
+    NoTraffic traffic;
     RangeLock range_lock;
     routing::Scope scope;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
     std::optional<OneShot<Unit>> held;
     bool is_held = false;
@@ -198,16 +176,6 @@ TEST_F(RangeLockTest, WhatAnotherResyncReadBeforeAConditionalDeletionIsDeletedAf
     let_go();
     loop.until([&] { return earlier.done && later.done; });
     EXPECT_TRUE(later.report->has_value());
-    EXPECT_FALSE(shadow.is_there());
-}
-
-TEST_F(RangeLockTest, WhatWasSentBeforeAConditionalDeletionIsDeletedAfterIt) {
-    // The primary has had both, the INSERT and the deletion; the shadow gets the INSERT only now.
-    traffic.ends = [this] { shadow.write(10); };
-    primary.erase(20);
-    Run order;
-    start_resync(order);
-    loop.until([&] { return order.done; });
     EXPECT_FALSE(shadow.is_there());
 }
 
@@ -246,7 +214,10 @@ TEST_F(RangeLockTest, AnOrderDoesNotWaitForAJobThatWaitsOutAnOutage) {
     const TokenRange tokens = TokenRange::of(cql::murmur3_token(kKey));
     const auto job = range_lock.lock_shared({routing::Side::target, routing::ScopeId(1), "ks", "t", tokens});
     options.request_timeout = Millis(5);
-    const auto waited = loop.run<Status>([this] { return ready(this); });
+    Run order;
+    start_resync(order);
+    ASSERT_TRUE(loop.until([&] { return order.done; }));
+    const auto& waited = *order.report;
     ASSERT_FALSE(waited);
     EXPECT_EQ(classify(waited.error()), Failure::passing) << "it is tried again, and others are meanwhile";
 }

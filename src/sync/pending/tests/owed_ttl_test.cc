@@ -34,6 +34,67 @@ std::string query_after(std::string_view text, Seconds elapsed, std::string keys
     return std::string(cql::decode_query(frame).value().query);
 }
 
+/// The default TTL that a table of ks had when the primary applied the write.
+DefaultTtls stored_ttl(std::string_view table, std::int32_t ttl) {
+    Bytes head;
+    DefaultTtls::append(head, "ks", table, ttl);
+    return DefaultTtls::decode(head).value();
+}
+
+/// What an INSERT without a TTL has gained after 30 seconds.
+std::string added_to_insert(const std::string& table, DefaultTtls stored, SchemaState state = SchemaState::stable) {
+    const auto text = "INSERT INTO ks." + table + " (k) VALUES (1)";
+    OwedStatement statement;
+    statement.default_ttls = std::move(stored);
+    cql::encode_query(statement.frame, {}, text, {});
+    const auto known = schema();
+    const auto changed = with_ttl_left(std::move(statement), 30s, &known, nullptr, state).value();
+    const auto frame = cql::view_frame(changed.frame, cql::Direction::request).value();
+    return std::string(cql::decode_query(frame).value().query.substr(text.size()));
+}
+
+TEST(OwedTtl, TheStoredDefaultWinsOverThePresentOne) {
+    EXPECT_EQ(added_to_insert("brief", stored_ttl("brief", 500)), " USING TTL 470");
+    EXPECT_EQ(added_to_insert("t", stored_ttl("t", 500)), " USING TTL 470");
+    EXPECT_EQ(added_to_insert("brief", stored_ttl("t", 500)), " USING TTL 70") << "of another table";
+}
+
+TEST(OwedTtl, AWriteWithoutOneGetsNoLaterDefault) {
+    EXPECT_EQ(added_to_insert("brief", stored_ttl("brief", 0)), " USING TTL 0");
+    EXPECT_EQ(added_to_insert("unknown", stored_ttl("unknown", 0)), " USING TTL 0");
+    EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0), SchemaState::changing), " USING TTL 0");
+    EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0)), "");
+    EXPECT_EQ(added_to_insert("t", {}, SchemaState::changing), "") << "an earlier release stored no default";
+}
+
+TEST(OwedTtl, AnUnsetMarkerStandsForTheDefault) {
+    const auto one = cql::encode_int(1);
+    const std::vector<cql::CellView> values{BytesView(one), cql::CellView::unset(), BytesView(one)};
+    cql::Parameters parameters;
+    parameters.values = values;
+    OwedStatement statement;
+    statement.prepared = {{kId, "INSERT INTO brief (k) VALUES (?) USING TTL ? AND TIMESTAMP ?", "ks"}};
+    cql::encode_execute(statement.frame, {}, kId, {}, parameters);
+    const auto known = schema();
+    for (const auto& [stored, left] : {std::pair(500, 470), std::pair(10, 1), std::pair(0, 0)}) {
+        statement.default_ttls = stored_ttl("brief", stored);
+        bool has_expired = false;
+        const auto changed = with_ttl_left(statement, 30s, &known, &has_expired).value();
+        const auto execute =
+            cql::decode_execute(cql::view_frame(changed.frame, cql::Direction::request).value()).value();
+        EXPECT_EQ(cql::decode_int(execute.parameters.values.nth(1)->value.bytes()).value(), left);
+        EXPECT_TRUE(equal(execute.parameters.values.nth(2)->value.bytes(), one));
+        EXPECT_EQ(has_expired, left == 1);
+    }
+}
+
+TEST(OwedTtl, ItJoinsATimeout) {
+    EXPECT_EQ(query_after("INSERT INTO ks.brief (k) VALUES (1) USING TIMEOUT 5s", 30s),
+              "INSERT INTO ks.brief (k) VALUES (1) USING TIMEOUT 5s AND TTL 70");
+    EXPECT_EQ(query_after("UPDATE ks.brief USING TIMEOUT 500ms SET v = 1 WHERE k = 1", 30s),
+              "UPDATE ks.brief USING TIMEOUT 500ms AND TTL 70 SET v = 1 WHERE k = 1");
+}
+
 TEST(OwedTtl, WhatIsLeftOfALiteral) {
     EXPECT_EQ(query_after("INSERT INTO ks.t (k, c) VALUES (1, 'a') USING TTL 60", 20s),
               "INSERT INTO ks.t (k, c) VALUES (1, 'a') USING TTL 40");

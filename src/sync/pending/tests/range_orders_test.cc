@@ -72,7 +72,7 @@ class RangeOrdersTest : public ::testing::Test {
         }
         return found;
     }
-    void replay_begins(const OwedResync& order) { orders->begins(1, ScopeId(1), order, newest()); }
+    void replay_begins(const OwedResync& order) { orders->begins(1, ScopeId(1), order); }
     void replay_is_put_off(const OwedResync& order, EntryId newest_then) {
         orders->put_off(1, ScopeId(1), order, newest_then);
     }
@@ -135,19 +135,18 @@ TEST_F(RangeOrdersTest, WhoComesAfterAReplayBeganNeedsAnother) {
     EXPECT_EQ(owed(), (std::vector{part("t", 5), part("t", 6), part("t", 5)}));
     EXPECT_TRUE(order("t", slice(5)));
     EXPECT_EQ(owed().size(), 3U);
-    orders->begins(1, ScopeId(1), {"ks", "t", {1, 2}}, newest());
+    orders->begins(1, ScopeId(1), {"ks", "t", {1, 2}});
     EXPECT_TRUE(order("t", slice(5)));
     EXPECT_EQ(owed().size(), 3U) << "of one partition: the slice's order still stands";
 }
 
-TEST_F(RangeOrdersTest, AReplayOfOlderOrdersLeavesTheNewOneStanding) {
-    EXPECT_TRUE(order("t", slice(5)));
-    const auto first = newest();
-    replay_begins(part("t", 5));
-    EXPECT_TRUE(order("t", slice(5)));
-    orders->begins(1, ScopeId(1), part("t", 5), first);
-    EXPECT_TRUE(order("t", slice(5)));
-    EXPECT_EQ(owed().size(), 2U);
+TEST_F(RangeOrdersTest, AResyncThatBeginsEndsEveryStandingOrderOfItsRange) {
+    for (std::size_t begun = 0; begun < 3; ++begun) {
+        EXPECT_TRUE(order("t", slice(5)));
+        EXPECT_TRUE(order("t", slice(5)));
+        EXPECT_EQ(owed().size(), begun + 1);
+        replay_begins(part("t", 5));
+    }
 }
 
 TEST_F(RangeOrdersTest, AClusterThatIsAwayIsOwedNoMoreOrdersHoweverOftenItIsTried) {
@@ -183,22 +182,6 @@ TEST_F(RangeOrdersTest, WhatIsPutOffAfterItsScopeWasForgottenStandsForNothing) {
         on_shard([&] { journal->forget_scope(1); });
         orders->forget(ScopeId(1));
     }
-}
-
-TEST_F(RangeOrdersTest, ItIsToldWhetherAnOrderThatWasPutOffStoodForMore) {
-    EXPECT_TRUE(order("t", slice(5)));
-    const auto first = newest();
-    const auto begins = [&] { return orders->begins(1, ScopeId(1), part("t", 5), first); };
-    EXPECT_FALSE(begins());
-    replay_is_put_off(part("t", 5), first);
-    EXPECT_FALSE(begins());
-    replay_is_put_off(part("t", 5), first);
-    EXPECT_TRUE(order("t", slice(5)));
-    EXPECT_TRUE(begins());
-    EXPECT_TRUE(order("t", slice(5))) << "on its own while the first is tried";
-    replay_is_put_off(part("t", 5), first);
-    EXPECT_TRUE(begins());
-    EXPECT_FALSE(begins());
 }
 
 TEST_F(RangeOrdersTest, OrdersOfAnEarlierProcessStandOnceTheyWereTried) {

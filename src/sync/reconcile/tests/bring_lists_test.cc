@@ -10,6 +10,7 @@
 #include "cql/types/token.h"
 #include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -152,7 +153,7 @@ class BringListsTest : public ::testing::Test {
     ListTable source{from}, target{to};
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
 };
 

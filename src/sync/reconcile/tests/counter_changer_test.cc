@@ -9,6 +9,7 @@
 #include "cql/types/scalars.h"
 #include "cql/types/value.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -69,7 +70,7 @@ class CounterChanger : public ::testing::Test {
     testing::FakeSession from, to;
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
     std::unique_ptr<Work> work;
     RowKey key;

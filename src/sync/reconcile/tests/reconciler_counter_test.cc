@@ -11,6 +11,7 @@
 #include "sync/reconcile/counter_changer.h"
 #include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -121,7 +122,7 @@ class ReconcilerCounterTest : public ::testing::Test {
     testing::FakeSession from, to;
     Counting traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
     std::unique_ptr<Work> work;
     std::unique_ptr<Reconciler> reconciler;

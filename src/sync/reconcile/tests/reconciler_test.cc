@@ -8,6 +8,7 @@
 #include "cluster/tests/support/loop.h"
 #include "cql/types/scalars.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -114,7 +115,7 @@ class ReconcilerTest : public ::testing::Test {
     testing::FakeSession from, to;
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
 };
 

@@ -7,6 +7,7 @@
 #include "cql/types/scalars.h"
 #include "sync/reconcile/resync.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -43,7 +44,8 @@ class ResyncRowTest : public ::testing::Test {
         std::unique_ptr<Resync> one;
         auto done = loop.run<Result<Report>>([&] {
             one = std::make_unique<Resync>(
-                Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1});
+                Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1},
+                testing::permissive_work());
             return one->run(shape, order, *stop);
         });
         EXPECT_TRUE(done);
@@ -164,7 +166,7 @@ TEST_F(ResyncRowTest, ALocalSerialWriteIsFinishedInEveryDataCentre) {
     order.first_read = cql::Consistency::local_serial;
     const auto shape = TableShape::make(table(false), table(false), {}, "").value();
     Resync one(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", routing::Side::source, 1});
-    ASSERT_TRUE(loop.run<Status>([&] { return one.ready(shape, order, *stop); }));
+    ASSERT_TRUE(loop.run<Status>([&] { return one.finish_conditional(shape, order, *stop); }));
     std::set<std::string> datacenters;
     for (const auto& asked : from.asked) {
         if (asked.consistency == cql::Consistency::local_serial) datacenters.insert(asked.datacenter);

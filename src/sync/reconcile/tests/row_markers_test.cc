@@ -13,6 +13,7 @@
 #include "sync/evidence/undo_log.h"
 #include "sync/reconcile/reconciler.h"
 #include "sync/tests/fake_session.h"
+#include "sync/tests/permissive_guard.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -152,7 +153,7 @@ class RowMarkersTest : public ::testing::Test {
     std::map<const testing::FakeSession*, std::int64_t> truncated;  ///< when, microseconds
     NoTraffic traffic;
     RangeLock range_lock;
-    WorkOptions options;
+    WorkOptions options = testing::permissive_work();
     std::unique_ptr<StopSignal> stop;
     std::unique_ptr<Work> work;
     std::unique_ptr<Reconciler> reconciler;

@@ -45,7 +45,7 @@ TEST_F(ReplayPace, NeverFasterThanAllowed) {
 }
 
 TEST_F(ReplayPace, OneAtATimeToAClusterThatIsSlow) {
-    options.scanner = std::make_shared<Scanner>(
+    scanner = std::make_shared<Scanner>(
         std::make_shared<Pacer>(Pacer::Sources{{}, {}, [] { return Window::Limits{.background_mean = 2ms}; }}));
     target.takes = 20ms;
     owe(1000);
@@ -55,7 +55,7 @@ TEST_F(ReplayPace, OneAtATimeToAClusterThatIsSlow) {
 }
 
 TEST_F(ReplayPace, DistanceWidensTheWindow) {
-    options.scanner = std::make_shared<Scanner>(
+    scanner = std::make_shared<Scanner>(
         std::make_shared<Pacer>(Pacer::Sources{{}, [](routing::Side) { return Nanos(150ms); }, {}}));
     target.takes = 150ms;
     owe(2000);

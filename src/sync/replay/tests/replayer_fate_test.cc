@@ -4,8 +4,6 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
-#include "routing/router.h"
-#include "sync/pending/late_writes.h"
 #include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
@@ -40,8 +38,8 @@ class ReplayerFateTest : public Replaying {
     void name_sender(std::optional<ErrorCode> response) {
         loop.until([this] { return !journal->owed(1, 1).empty(); });
         const auto alice = cluster::plain_login({"alice", "a"});
-        options.retries.senders->add(journal->owed(1, 1).front().id, {alice, alice});
-        options.retries.open_session = [this, response](routing::Side side, const cluster::LoginPtr& login) {
+        senders.add(journal->owed(1, 1).front().id, {alice, alice});
+        control.session_of = [this, response](routing::Side side, const cluster::LoginPtr& login) {
             auto session = std::make_unique<FakeSession>();
             answers(*session, response);
             session->on_send = [this, side, login] { retried_as.emplace_back(side, login->user); };
@@ -91,10 +89,7 @@ TEST_F(ReplayerFateTest, AWriteWithoutAnAcceptanceOrASenderIsResynced) {
 }
 
 TEST_F(ReplayerFateTest, ALoggedBatchOfAnEarlierReleaseIsResynced) {
-    routing::Router::Input routes;
-    routes.schema = source.schema();
-    routes.migrations = {{routing::ScopeId(kScope), "all", routing::Phase::shadow_sync, {}}};
-    options.evidence.guard->set_router(routing::Router::build(routes));
+    enter(routing::Phase::shadow_sync);
     Bytes frame, payload;
     cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
     encode_owed_batch(testing::kAccepted.value(), {order}, frame, frame, {}, payload);
@@ -119,7 +114,7 @@ TEST_F(ReplayerFateTest, TheShadowGetsNothingBeforeThePrimaryHasIt) {
 }
 
 TEST_F(ReplayerFateTest, WhatThePrimaryRefusesIsReadBackAndNeverSetAside) {
-    options.attempts_when_unclear = 3;
+    options.retry.unclear_attempts = 3;
     for (const auto code : {ErrorCode::invalid, ErrorCode::server_error}) {
         source.asked.clear();
         answers(source, code);
@@ -133,28 +128,33 @@ TEST_F(ReplayerFateTest, WhatThePrimaryRefusesIsReadBackAndNeverSetAside) {
 }
 
 TEST_F(ReplayerFateTest, RowsAreLookedAtOnceMore) {
-    LateWrites late(Millis(30));
-    options.late = &late;
-    loop.on([&] { late.expect({1, routing::ScopeId(kScope), order}, Shard::here().now()); });
+    late_window = Millis(30);
+    reopen();
+    const auto due = Clock::system().now() + late_window;
+    follow_up(order);
     start();
-    loop.until([&] { return !source.asked.empty() && !late.uncertain_for(routing::ScopeId(kScope), SteadyTime{}); });
+    loop.until([&] { return !source.asked.empty(); });
+    EXPECT_GE(Clock::system().now() + Millis(1), due);
+    loop.until([&] { return !follow_ups->uncertain_for(routing::ScopeId(kScope)); });
     EXPECT_TRUE(paid());
     EXPECT_EQ(replayer->counts().resyncs, 1U);
 }
 
 TEST_F(ReplayerFateTest, AndAgainWhileAReplicaIsAway) {
-    LateWrites late(Millis(10));
-    options.late = &late;
+    late_window = Millis(10);
+    reopen();
     source.answer = [](const FakeSession::Asked& asked) -> Result<cql::Rows> {
         if (asked.consistency == cql::Consistency::all) return fail(server_says(ErrorCode::unavailable));
         return cql::Rows();
     };
     auto everywhere = order;
     everywhere.first_read = cql::Consistency::all;
-    loop.on([&] { late.expect({1, routing::ScopeId(kScope), everywhere}, Shard::here().now()); });
+    follow_up(everywhere);
     start();
-    loop.until([this] { return replayer->counts().resyncs > 2; });
-    EXPECT_FALSE(late.uncertain_for(routing::ScopeId(kScope), SteadyTime::max())) << "one replica holds up no switch";
+    EXPECT_TRUE(loop.until([this] {
+        return replayer->counts().resyncs > 2 && !follow_ups->uncertain_for(routing::ScopeId(kScope));
+    })) << "one replica holds up no switch";
+    EXPECT_GT(journal->owed_of(follow_up_stream(routing::Side::target), kScope).entries, 0U);
     const auto at_all = std::ranges::count(source.asked, cql::Consistency::all, &FakeSession::Asked::consistency);
     EXPECT_EQ(at_all, 1) << "whoever is away is not asked every time";
 }
@@ -166,15 +166,13 @@ TEST_F(ReplayerFateTest, ACancelTakesWhatWasRememberedOfItsEntries) {
     encode_owed_statement(testing::kAccepted, "app", {}, {order}, frame, payload);
     loop.on([&] { journal->append(1, kScope, payload, [this](auto id) { journal->release(id.value()); }); });
     start();
-    loop.until([this] { return replayer->counts().stuck == 1; });
+    loop.until([this] { return replayer->counts().paused; });
     journal->forget_scope(kScope);
-    loop.until([this] { return replayer->counts().stuck == 0; });
+    loop.until([this] { return !replayer->counts().paused; });
 }
 
 TEST_F(ReplayerFateTest, AnUnconfirmedWriteDoesNotFollowATruncate) {
-    options.was_emptied_since = [](const std::string&, const std::string& table, std::int64_t) {
-        return table == "rows";
-    };
+    control.was_emptied = [](const Rows& rows) { return rows.table == "rows"; };
     owe_insert_for_both();
     start();
     loop.until([this] { return replayer->counts().resyncs == 1 && paid(); });

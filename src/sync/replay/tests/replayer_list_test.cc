@@ -55,7 +55,7 @@ class ReplayerListTest : public Replaying {
   protected:
     ReplayerListTest() {
         both_have(schema_with_list());
-        options.parallelism = 1;  // a few entries at a time: see Replayer
+        options.parallelism = 1;
         source.answer = [](const FakeSession::Asked& asked) -> Result<cql::Rows> {
             const bool is_row = !asked.values.empty() && asked.values[0] == cql::Cell(kKey);
             return rows_of({is_row, is_row});
@@ -150,13 +150,13 @@ TEST_F(LostListTest, ButForAMarkerThatNobodyCanSee) {
 
 TEST_F(ReplayerListTest, AnOverwriteWithoutItsElementsGoesOnlyToAShadow) {
     constexpr auto kOverwrite = "UPDATE app.rows SET l = [5] WHERE k = 3";
-    auto primary = routing::Side::source;
-    options.scope_of = [&](routing::ScopeId) { return std::optional(ReplayScope{{}, "", 1, primary}); };
+    evidence.guard = std::make_shared<WriteGuard>(WriteGuard::Options());
+    enter(routing::Phase::shadow_sync);
     owe_text(kOverwrite, 1'234);
     start();
     loop.until([this] { return replayer->counts().settled == 1; });
     EXPECT_EQ(target.sent_at.size(), 1U);
-    primary = routing::Side::target;
+    enter(routing::Phase::target_primary);
     owe_text(kOverwrite, 1'235);
     loop.until([this] { return replayer->counts().settled == 2; });
     EXPECT_EQ(target.sent_at.size(), 1U) << "nothing would fill the list again";

@@ -87,6 +87,14 @@ TEST_F(ReplayerOrderTest, SoDoesOneThatBecameOwedAfterTheOrder) {
     EXPECT_FALSE(is_there);
 }
 
+TEST_F(ReplayerOrderTest, SoDoesARequestInFlight) {
+    traffic.on_drain = [this] { is_there = true; };
+    owe({"app", "rows", kKey});
+    pay();
+    EXPECT_FALSE(is_there);
+    EXPECT_TRUE(std::ranges::any_of(target.asked, [](const auto& asked) { return asked.text.starts_with("DELETE"); }));
+}
+
 TEST_F(ReplayerOrderTest, HoweverFarBehindItIs) {
     target.on_send = [&] { is_there |= text_of(target.sent).find("(3, 1)") != std::string_view::npos; };
     owe({"app", "rows", kKey});
@@ -200,7 +208,7 @@ TEST_F(ReplayerOrderTest, ARowThatComesBackForAMomentIsNotWrittenForGood) {
 }
 
 TEST_F(ReplayerOrderTest, StatementsOfOtherRowsAreNotAwaited) {
-    options.attempts_when_unclear = 1'000'000;
+    options.retry.unclear_attempts = 1'000'000;
     target.on_send = [&] {
         target.reply.clear();
         cql::encode_error(target.reply, {}, {cql::ErrorCode::server_error, "never"});

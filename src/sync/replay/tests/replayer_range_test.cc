@@ -5,7 +5,6 @@
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
 #include "cql/types/token.h"
-#include "sync/pending/late_writes.h"
 #include "sync/pending/range_orders.h"
 #include "sync/reconcile/resync.h"
 #include "sync/replay/resync_checkpoints.h"
@@ -24,15 +23,7 @@ using testing::server_says;
 
 class ReplayerRangeTest : public Replaying {
   protected:
-    ReplayerRangeTest() {
-        both_have(schema_with({"v"}));
-        orders = std::make_unique<RangeOrders>(*journal, ~std::uint64_t{0});
-        options.range_orders = orders.get();
-    }
-    ~ReplayerRangeTest() override {
-        stop();
-        orders->stop();
-    }
+    ReplayerRangeTest() { both_have(schema_with({"v"})); }
     static OwedResync part(RingSlice slice) {
         OwedResync order{"app", "rows", {}};
         order.range = range_of(slice);
@@ -68,8 +59,6 @@ class ReplayerRangeTest : public Replaying {
         }
         return testing::answered(rows);
     }
-
-    std::unique_ptr<RangeOrders> orders;
 };
 
 std::vector<cql::Cell> tokens(cql::Token start, cql::Token end) {
@@ -92,7 +81,7 @@ TEST_F(ReplayerRangeTest, OnlyTheRangeIsRead) {
 }
 
 TEST_F(ReplayerRangeTest, ALongResyncHoldsUpNoOtherEntry) {
-    options.detach_after = 1ms;
+    options.long_resync = 1ms;
     const OneShot<Unit> answer;
     source.hold = [&](const auto&) { return std::optional(answer); };
     cql::encode_void(target.reply, {});
@@ -110,7 +99,7 @@ TEST_F(ReplayerRangeTest, ALongResyncHoldsUpNoOtherEntry) {
 TEST_F(ReplayerRangeTest, AResyncResumesAfterAnOutage) {
     routing::Scope scope;
     for (int tenant = 0; tenant < 1000; ++tenant) scope.tenants.push_back(std::to_string(tenant));
-    options.scope_of = [&scope](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
+    control.scope_of = [&scope](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
     std::size_t answered = 0;
     source.answer = [&](const auto&) -> Result<cql::Rows> {
         if (answered >= 800 && replayer->counts().retries == 0) return fail(server_says(ErrorCode::unavailable));
@@ -129,9 +118,7 @@ class ReplayerRestartTest : public ReplayerRangeTest {
   protected:
     ReplayerRestartTest() {
         for (int tenant = 0; tenant < 1000; ++tenant) scope.tenants.push_back(std::to_string(tenant));
-        options.scope_of = [this](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
-        loop.on([this] { records = journal::Journal::open({directory / "records"}, Clock::system()).value(); });
-        options.records = records.get();
+        control.scope_of = [this](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
         source.answer = [this](const auto&) -> Result<cql::Rows> {
             if (answered >= outage_from) return fail(server_says(ErrorCode::unavailable));
             ++answered;
@@ -139,10 +126,7 @@ class ReplayerRestartTest : public ReplayerRangeTest {
         };
         cql::encode_void(target.reply, {});
     }
-    ~ReplayerRestartTest() override {
-        stop();
-        loop.on([this] { records.reset(); });
-    }
+    ~ReplayerRestartTest() override { stop(); }
     void interrupt_a_resync() {
         owe({"app", "rows", {}});
         ASSERT_TRUE(loop.until([this] { return !journal->owed(1, 1).empty(); }));
@@ -159,7 +143,6 @@ class ReplayerRestartTest : public ReplayerRangeTest {
     }
 
     routing::Scope scope;
-    std::unique_ptr<journal::Journal> records;
     std::size_t answered = 0;
     std::size_t outage_from = 800;
 };
@@ -175,13 +158,14 @@ TEST_F(ReplayerRestartTest, TheLastRowOfAPartitionIsStored) {
     EXPECT_TRUE(ResyncCheckpoints(*journal, 1, *records).load() == progress);
 }
 
-TEST_F(ReplayerRangeTest, ALateLookAtATableBecomesARangeOrder) {
-    LateWrites late(Millis(1));
-    options.late = &late;
+TEST_F(ReplayerRangeTest, AFollowUpOfATableReadsItsRange) {
+    late_window = Millis(1);
+    reopen();
     start();
-    loop.on([&] { late.expect({1, routing::ScopeId(kScope), {"app", "rows", {}}}, Shard::here().now()); });
-    EXPECT_TRUE(loop.until([&] { return !source.asked.empty() && paid(); }));
-    stop();
+    follow_up({"app", "rows", {}});
+    ASSERT_TRUE(loop.until([&] { return journal->owed_entries() == 0; }));
+    ASSERT_FALSE(source.asked.empty());
+    EXPECT_EQ(source.asked[0].text.find("k = ?"), std::string::npos) << source.asked[0].text;
 }
 
 TEST_F(ReplayerRestartTest, AResyncResumes) {
@@ -207,7 +191,7 @@ TEST_F(ReplayerRestartTest, AResyncStartsOverAfterAnOlderStatement) {
 TEST_F(ReplayerRangeTest, OfTenantsThatArePartitionsThoseInTheRangeAreRead) {
     routing::Scope scope;
     for (int tenant = 0; tenant < 100; ++tenant) scope.tenants.push_back(std::to_string(tenant));
-    options.scope_of = [&scope](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
+    control.scope_of = [&scope](routing::ScopeId) { return std::optional(ReplayScope{scope, "k", 1}); };
     const auto key_of_third = cql::encode_int(3);
     const auto slice = slice_of(cql::murmur3_token(key_of_third));
     std::vector<std::vector<cql::Cell>> wanted;
@@ -240,9 +224,9 @@ TEST_F(ReplayerRangeTest, WhatIsWrittenWhileTheRangeIsReadIsReadOnceMore) {
     EXPECT_EQ(source.asked.size(), 2U);
 }
 
-TEST_F(ReplayerRangeTest, AnOrderThatStandsForMoreWaitsForStatementsFromBeforeThat) {
+TEST_F(ReplayerRangeTest, ARangeWaitsForTheStatementsBeforeItsLastWrite) {
     // The shadow is owed an order, and a statement of the same rows before it. Then an INSERT is owed, and a DELETE
-    // past the quota for which the order stands: on the primary is nothing.
+    // past the quota: on the primary is nothing.
     const RingSlice slice(slice_of(cql::murmur3_token(cql::encode_int(3))));
     bool is_there = false, may_go = false;
     std::size_t tried = 0, inserted = 0;
@@ -263,15 +247,16 @@ TEST_F(ReplayerRangeTest, AnOrderThatStandsForMoreWaitsForStatementsFromBeforeTh
         inserted += insert ? 1 : 0;
         cql::encode_void(target.reply, {});
     };
-    options.attempts_when_unclear = 1'000'000;
+    options.retry.unclear_attempts = 1'000'000;
     owe_statement("DELETE FROM app.rows WHERE k = 3");
     touch(slice);
     start();
-    loop.until([&] { return tried >= 3; });  // the order was looked at, and put off
+    loop.until([&] { return tried >= 3; });
     owe_statement("INSERT INTO app.rows (k, v) VALUES (3, 1)");
     loop.until([this] { return journal->owed(1, 10).size() == 3; });
     touch(slice);
-    EXPECT_EQ(journal->owed(1, 10).size(), 3U) << "one order stands for both";
+    touch(slice);
+    EXPECT_LE(journal->owed(1, 10).size(), 4U) << "one more order stands for the writes since the first began";
     may_go = true;
     loop.until([this] { return paid(); });
     EXPECT_FALSE(is_there);

@@ -116,7 +116,7 @@ TEST_F(ReplayerSchemaTest, AResyncWaitsForANodeThatListsATableBeforeItServesIt) 
     start();
     for (const auto* message : {"table rows does not exist", "unconfigured table rows", "Undefined column name v"}) {
         refusal.what = message;
-        refusals_left = options.attempts_when_unclear + 1;
+        refusals_left = options.retry.unclear_attempts + 1;
         owe(order);
         loop.until([this] { return paid() || replayer->counts().set_aside > 0; });
         ASSERT_EQ(replayer->counts().set_aside, 0U) << message;
@@ -167,10 +167,14 @@ TEST_F(ReplayerSchemaTest, AConditionalWriteOfUnknownFateIsFinishedBeforeItsRows
     start();
     loop.until([this] { return paid(); });
     ASSERT_EQ(source.asked.size(), 3U);
-    EXPECT_EQ(source.asked[0].consistency, cql::Consistency::local_quorum);
-    EXPECT_EQ(source.asked[1].consistency, cql::Consistency::local_serial);
-    EXPECT_EQ(source.asked[1].text, "SELECT k FROM app.rows WHERE k = ? LIMIT 1");
-    EXPECT_EQ(source.asked[2].consistency, cql::Consistency::all);
+    const auto is_of_order = [this](const auto& read) { return read.values.at(0) == cql::Cell(order.partition_key); };
+    const auto plain = std::ranges::find_if(source.asked, is_of_order);
+    ASSERT_TRUE(plain != source.asked.end());
+    EXPECT_EQ(plain->consistency, cql::Consistency::local_quorum);
+    source.asked.erase(plain);
+    EXPECT_EQ(source.asked[0].consistency, cql::Consistency::local_serial);
+    EXPECT_EQ(source.asked[0].text, "SELECT k FROM app.rows WHERE k = ? LIMIT 1");
+    EXPECT_EQ(source.asked[1].consistency, cql::Consistency::all);
     for (const auto& read : target.asked) EXPECT_EQ(read.consistency, cql::Consistency::local_quorum);
 }
 

@@ -100,7 +100,7 @@ TEST_F(ReplayerSendTest, NorDoesOneScopeHoldUpAnother) {
 }
 
 TEST_F(ReplayerSendTest, WhatReplicasFailAtWhileTheyTakeOthersIsSetAside) {
-    options.attempts_when_replicas_fail = 3;
+    options.retry.replica_attempts = 3;
     const cql::WriteFailure failure{cql::Consistency::one, 0, 1, {.count = 1}, "SIMPLE"};
     target.on_send = [&] { was_sent(4) ? answers(ErrorCode::write_failure, failure) : answers_void(); };
     owe_insert(4);
@@ -109,8 +109,9 @@ TEST_F(ReplayerSendTest, WhatReplicasFailAtWhileTheyTakeOthersIsSetAside) {
     loop.until([this] { return replayer->counts().retries >= 10; });
     EXPECT_EQ(replayer->counts().set_aside, 0U) << "they take nothing: it may be they";
     for (int other = 100; replayer->counts().set_aside == 0; ++other) {
+        const auto accepted = replayer->counts().statements;
         owe_insert(other);
-        await_owed(1);
+        loop.until([&] { return replayer->counts().statements > accepted; });
         const auto retries = target.sent_at.size();
         loop.until([&] { return target.sent_at.size() > retries || replayer->counts().set_aside > 0; });
         ASSERT_LT(other, 120);

@@ -1,0 +1,106 @@
+#include "sync/pending/follow_ups.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/inject.h"
+#include "runtime/async.h"
+
+namespace penumbra::sync {
+
+FollowUpTerms FollowUps::terms(Nanos longer) const {
+    const auto in = [now = Shard::here().clock().wall_micros()](Nanos time) {
+        return now + std::chrono::duration_cast<Micros>(time).count();
+    };
+    return {in(window_ + longer), in(kPatience + longer)};
+}
+
+void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,
+                       UniqueFunction<void(bool)> done) {
+    auto respond = [this, scope, done = std::move(done)](const Result<journal::EntryId>& entry) mutable {
+        on_appended(scope, entry);
+        if (done) done(entry.has_value());
+    };
+    if (journal_.bytes_on_disk() < max_journal_bytes_) {
+        const auto head = terms.encode();
+        journal_.append(follow_up_stream(shadow), scope.value(), {head, resync}, std::move(respond));
+        return;
+    }
+    const Result<journal::EntryId> refused = fail(Errc::overloaded, "the journal is full");
+    on_appended(scope, refused);  // At once, because the write may end before `done` runs.
+    Shard::here().post([respond = std::move(respond), refused]() mutable { respond(refused); });
+}
+
+void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, const Rows& rows,
+                       UniqueFunction<void(bool)> done) {
+    Bytes resync;
+    encode_owed_resync(rows, resync);
+    append(shadow, scope, terms, BytesView(resync), std::move(done));
+}
+
+Task<void> FollowUps::add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows) {
+    const OneShot<Unit> responded;
+    append(shadow, scope, terms, rows, [responded](bool /*is_stored*/) { responded.set(Unit{}); });
+    co_await responded;
+}
+
+void FollowUps::on_appended(routing::ScopeId scope, const Result<journal::EntryId>& entry) {
+    const std::lock_guard lock(mutex_);
+    if (entry && !is_stopped_) journal_.release(entry.value());
+    if (entry || !lost_.insert(scope).second) return;
+    log_.warn("the journal lacks the follow-up of a write that timed out; a verify replaces it",
+              {kv("error", entry.error())});
+}
+
+void FollowUps::lose(const journal::EntryInfo& entry, const Error& error) {
+    on_appended(routing::ScopeId(entry.scope), fail(error));
+    journal_.discard(entry);
+}
+
+std::set<routing::ScopeId> FollowUps::take_lost() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(lost_, {});
+}
+
+std::optional<Nanos> FollowUps::uncertain_for(routing::ScopeId scope) {
+    if (const std::lock_guard lock(mutex_); lost_.contains(scope)) return window_;
+    const auto now = Shard::here().clock().now();
+    std::optional<Nanos> longest;
+    for (const auto side : routing::kSides) {
+        const auto open = rows_.follow_ups(side, scope);
+        if (open.has_others) return window_;
+        for (const auto& item : open.known) {
+            if (!item.terms.awaits_replica) longest = std::max(longest.value_or(Nanos(0)), item.due - now);
+        }
+    }
+    return longest;
+}
+
+void FollowUps::expect_unshadowed() {
+    // One entry stands for the timeouts of this long, so a stalled cluster costs few journal writes.
+    const auto period = window_ / 16;
+    const auto until = Shard::here().clock().now() + window_;
+    {
+        const std::lock_guard lock(mutex_);
+        if (until <= unshadowed_until_ || is_stopped_) return;
+        unshadowed_until_ = until + period;
+    }
+    if (INJECT("sync.forget_unshadowed_timeout")) return;
+    append(routing::Side::target, kUnshadowed, terms(period), Rows());
+}
+
+std::optional<Nanos> FollowUps::unshadowed_for() {
+    const auto open = rows_.follow_ups(routing::Side::target, kUnshadowed);
+    const auto now = Shard::here().clock().now();
+    const std::lock_guard lock(mutex_);
+    auto until = open.has_spilled ? std::max(unshadowed_until_, now + window_) : unshadowed_until_;
+    for (const auto& item : open.known) until = std::max(until, item.due);
+    return now < until ? std::optional(until - now) : std::nullopt;
+}
+
+void FollowUps::stop() {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace penumbra::sync {
+
+/// A payload may begin with a head: a kind, and fields as a run. The rest is a payload that earlier releases can read.
+struct Headed {
+    BytesView head;  ///< empty if there is none
+    BytesView rest;
+};
+Headed split_head(BytesView payload);
+
+/// The default TTLs that the tables of a write had when the primary applied it.
+class DefaultTtls {
+  public:
+    /// Adds a table to `head`, which is empty or comes from this function.
+    static void append(Bytes& head, std::string_view keyspace, std::string_view table, std::int32_t ttl);
+    /// Empty if the payload has no such head.
+    static Result<DefaultTtls> decode(BytesView payload);
+
+    std::optional<std::int32_t> of(std::string_view keyspace, std::string_view table) const;
+    bool empty() const { return ttls_.empty(); }
+
+  private:
+    std::vector<std::pair<std::uint32_t, std::int32_t>> ttls_;  ///< by the checksum of the table's name
+};
+
+/// The head of a follow-up. Times are wall clock microseconds.
+struct FollowUpTerms {
+    std::int64_t not_before = 0;
+    std::int64_t give_up_at = 0;  ///< A replica that is down is not awaited after this.
+    /// The timestamp of list elements that the shadow did not confirm. A list that is overwritten above it cannot get
+    /// them twice.
+    std::optional<std::int64_t> list_timestamp = {};
+    bool is_refused = false;      ///< The primary has refused the write for good, so no client may read it.
+    bool awaits_replica = false;  ///< The other replicas have responded, so this follow-up delays no switch.
+
+    Bytes encode() const;
+    /// Nothing if the payload has no such head.
+    static Result<std::optional<FollowUpTerms>> decode(BytesView payload);
+};
+
+}  // namespace penumbra::sync

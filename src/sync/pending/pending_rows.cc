@@ -1,0 +1,71 @@
+#include "sync/pending/pending_rows.h"
+
+#include <algorithm>
+
+#include "runtime/shard.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+bool names_row(const Item& item, const Rows& row) {
+    return std::ranges::any_of(item.rows, [&row](const Rows& own) {
+        return have_common_rows(own, row) &&
+               (own.clustering.empty() || row.clustering.empty() || own.clustering == row.clustering);
+    });
+}
+
+}  // namespace
+
+PendingRows::PendingRows(const journal::Journal& journal)
+    : journal_(journal),
+      streams_{{{ItemIndex(journal, 0)}, {ItemIndex(journal, 1)}, {ItemIndex(journal, 2)}, {ItemIndex(journal, 3)}}} {}
+
+std::unique_lock<std::mutex> PendingRows::refresh(std::uint8_t stream) {
+    std::unique_lock lock(streams_[stream].mutex);
+    streams_[stream].index.refresh(ItemIndex::Sweep::late);  // The replay rejects an entry that cannot be read.
+    return lock;
+}
+
+bool PendingRows::awaits_resync(routing::Side shadow, routing::ScopeId scope, const Rows& rows) {
+    const auto now = Shard::here().clock().now();
+    const ItemIndex::Filter is_awaited = [&](const Item& item) {
+        return item.kind != Item::Kind::mutation && item.due <= now && names_row(item, rows) && is_pending(item);
+    };
+    return std::ranges::any_of(std::array{write_stream(shadow), follow_up_stream(shadow)}, [&](std::uint8_t stream) {
+        if (journal_.owed_of(stream, scope.value()).entries == 0) return false;
+        const auto lock = refresh(stream);
+        const auto& index = streams_[stream].index;
+        return index.find(ItemIndex::Group::resyncs, scope, rows, is_awaited) != nullptr ||
+               index.find(ItemIndex::Group::unacknowledged, scope, rows, is_awaited) != nullptr;
+    });
+}
+
+std::optional<std::int64_t> PendingRows::late_list_write(routing::Side shadow, routing::ScopeId scope,
+                                                         const Rows& row) {
+    const auto stream = follow_up_stream(shadow);
+    std::optional<std::int64_t> newest;
+    if (journal_.owed_of(stream, scope.value()).entries == 0) return newest;
+    const auto lock = refresh(stream);
+    streams_[stream].index.find(ItemIndex::Group::resyncs, scope, row, [&](const Item& item) {
+        if (item.terms.list_timestamp > newest && names_row(item, row) && is_pending(item))
+            newest = item.terms.list_timestamp;
+        return false;
+    });
+    return newest;
+}
+
+PendingRows::OpenFollowUps PendingRows::follow_ups(routing::Side shadow, routing::ScopeId scope) {
+    const auto stream = follow_up_stream(shadow);
+    OpenFollowUps open;
+    if (journal_.owed_of(stream, scope.value()).entries == 0) return open;
+    const auto lock = refresh(stream);
+    for (const auto* item : streams_[stream].index.resyncs_of(scope)) {
+        if (is_pending(*item)) open.known.push_back(*item);
+    }
+    open.has_spilled = journal_.spilled(stream, scope.value()).tagged.has_value();
+    open.has_others = journal_.owed_of(stream, scope.value()).entries > open.known.size();
+    return open;
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <array>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "sync/pending/item_index.h"
+
+namespace penumbra::sync {
+
+/// Tells jobs and gates what the journal has for some rows. It reads the entries that are new since the last question.
+/// Any shard.
+class PendingRows {
+  public:
+    explicit PendingRows(const journal::Journal& journal);
+
+    /// Whether the replay will still compare these rows, or send a write of theirs to both clusters.
+    bool awaits_resync(routing::Side shadow, routing::ScopeId scope, const Rows& rows);
+    /// The newest FollowUpTerms::list_timestamp of the row.
+    std::optional<std::int64_t> late_list_write(routing::Side shadow, routing::ScopeId scope, const Rows& row);
+
+    struct OpenFollowUps {
+        std::vector<Item> known;
+        bool has_spilled = false;
+        bool has_others = false;  ///< Some are spilled, or on their way to the disk.
+    };
+    OpenFollowUps follow_ups(routing::Side shadow, routing::ScopeId scope);
+
+  private:
+    struct Stream {
+        ItemIndex index;
+        std::mutex mutex = {};
+    };
+
+    /// Locks the stream's index, and brings it up to date.
+    std::unique_lock<std::mutex> refresh(std::uint8_t stream);
+    bool is_pending(const Item& item) const { return journal_.released(item.id()).has_value(); }
+
+    const journal::Journal& journal_;
+    std::array<Stream, 4> streams_;
+};
+
+}  // namespace penumbra::sync

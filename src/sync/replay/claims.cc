@@ -1,0 +1,83 @@
+#include "sync/replay/claims.h"
+
+#include "base/capacities.h"
+#include "base/inject.h"
+
+namespace penumbra::sync {
+
+std::optional<journal::EntryId> Claims::claimant(const ItemPtr& item) const {
+    const auto found = item->is_statement() ? holders_.end() : holders_.find(item);
+    if (found == holders_.end() || found->first == item) return std::nullopt;
+    return found->first->id();
+}
+
+bool Claims::is_held_by(const QueuedItem& queued) const {
+    const auto found = queued.item->is_statement() ? holders_.end() : holders_.find(queued.item);
+    return found != holders_.end() && found->second == &queued;
+}
+
+void Claims::claim(const QueuedPtr& queued) {
+    const auto& item = *queued->item;
+    queued->progress.stage = ItemProgress::Stage::claimed;
+    queued->is_probed = false;
+    if (!item.is_statement()) holders_[queued->item] = queued.get();
+    // A range that resumes stands only for the writes from before its first attempt.
+    if (queued->checkpoint) return;
+    queued->mark = {queue_.tick(), Shard::here().clock().now(),
+                    context_.journal.first_under_way(context_.stream(), item.entry.scope)};
+    if (item.is_range()) context_.ranges.begins(context_.stream(), item.scope(), item.rows.front());
+}
+
+void Claims::release(const QueuedItem& queued) {
+    if (!is_held_by(queued)) return;
+    holders_.erase(queued.item);
+    queue_.wake({Queue::Signal::Kind::item, queued.item->id().value()});
+}
+
+void Claims::share_result(const QueuedItem& resynced) {
+    if (resynced.item->is_statement()) return;
+    const auto& mark = resynced.mark;
+    for (const auto* index : {&queue_.writes(), &queue_.follow_ups()}) {
+        for (const auto* item : index->with_same_rows(*resynced.item)) {
+            const auto other = queue_.find(*item);
+            const bool was_pending = other->changed_at < mark.tick && item->due <= mark.at;
+            if (other.get() == &resynced || other->state == QueuedItem::State::running ||
+                other->progress.stage == ItemProgress::Stage::resynced ||
+                (!was_pending && !INJECT("sync.coalesce_later_writes")))
+                continue;
+            if (resynced.progress.is_rejected) {
+                other->progress.is_rejected = true;
+                other->progress.error = resynced.progress.error;
+            } else {
+                other->progress.stage = ItemProgress::Stage::resynced;
+            }
+            other->progress.not_before = {};
+            queue_.check(other);
+        }
+    }
+    if (!resynced.progress.is_rejected) remember(resynced);
+}
+
+void Claims::remember(const QueuedItem& resynced) {
+    const auto spilled = context_.journal.spilled(context_.stream(), resynced.item->entry.scope).tagged;
+    if (!spilled || spilled->id >= resynced.mark.released_below) return;
+    const auto [result, is_new] = results_.insert_or_assign(resynced.item, resynced.mark.released_below);
+    if (is_new) result_order_.push_back(result);
+    if (results_.size() <= capacities().remembered_resyncs) return;
+    results_.erase(result_order_.front());
+    result_order_.pop_front();
+}
+
+void Claims::admit(QueuedItem& loaded) const {
+    const auto& item = *loaded.item;
+    if (item.is_statement() || item.is_range() || item.kind == Item::Kind::follow_up || item.entry.is_retried) return;
+    const auto found = results_.find(loaded.item);
+    if (found != results_.end() && item.id() < found->second) loaded.progress.stage = ItemProgress::Stage::resynced;
+}
+
+void Claims::forget_results() {
+    results_.clear();
+    result_order_.clear();
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,235 @@
+#include "sync/replay/executor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/inject.h"
+#include "sync/io/requester.h"
+#include "sync/pending/owed_frame.h"
+#include "sync/pending/owed_ttl.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+constexpr std::int64_t kMicrosPerSecond = 1'000'000;
+constexpr int kPrepareAttempts = 4;
+
+bool is_unprepared_error(const Error& error) {
+    return error.code == Errc::server && error.detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);
+}
+
+}  // namespace
+
+const GuardedSession& Executor::session(routing::Side side) const {
+    return side == context_.side ? context_.own : context_.other;
+}
+
+Executor::Transmission Executor::transmission(const Item& item, const Statement& statement, routing::Side to) const {
+    return {&item, &statement, to, item.entry.appended_at, context_.options.request_timeout};
+}
+
+Result<Statement> Executor::with_remaining_ttls(const Transmission& request, bool* has_expired) const {
+    // Servers count TTLs in whole seconds of their clock.
+    const Seconds elapsed(Shard::here().clock().wall_micros() / kMicrosPerSecond -
+                          request.written_at / kMicrosPerSecond);
+    const bool is_changing = std::ranges::any_of(
+        request.item->rows, [&](const Rows& rows) { return context_.control.is_changing(request.to, rows); });
+    const auto schema = session(request.to).schema();
+    return with_ttl_left(*request.statement, std::max(elapsed, Seconds(0)), schema.get(), has_expired,
+                         is_changing ? SchemaState::changing : SchemaState::stable);
+}
+
+Result<WritePermit> Executor::permit(const Transmission& request) const {
+    const auto& item = *request.item;
+    const auto& guard = *context_.evidence.guard;
+    if (!request.is_repair) {
+        const bool is_for_both = item.kind == Item::Kind::unconfirmed || item.kind == Item::Kind::batch;
+        return guard.permit_pending({item.scope(), context_.side, is_for_both}, request.to);
+    }
+    std::vector<WrittenRow> written;
+    written.reserve(item.rows.size());
+    for (const auto& rows : item.rows)
+        written.push_back({rows.keyspace, rows.table, rows.partition_key, rows.clustering});
+    return guard.permit(WritePurpose::repair(item.scope(), request.to), written);
+}
+
+Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const GuardedSession* to,
+                                            Statement statement) {
+    std::optional<Endpoint> node;  // A node that lacks a prepared statement gets it, and then the next attempt.
+    for (int attempt = 1;; ++attempt) {
+        const auto by = Deadline::in(Shard::here().clock(), request->timeout);
+        std::vector<Bytes> ids;
+        for (const auto& prepared : statement.prepared) {
+            const auto& keyspace = prepared.keyspace.empty() ? statement.keyspace : prepared.keyspace;
+            AWAIT_VALUE(auto id, to->prepare(prepared.text, keyspace, node, by));
+            ids.push_back(std::move(id));
+        }
+        CO_TRY(auto frame, translate_frame(statement, ids));
+        CO_TRY(auto permitted, permit(*request));
+        auto sending = to->send_to(std::move(permitted), &node, std::move(frame), statement.keyspace, by);
+        const auto reply = co_await std::move(sending);
+        if (const auto accepted = Acceptance::of(reply)) co_return *accepted;
+        const auto response = reply ? answer_of(reply.value()) : Status(fail(reply.error()));
+        if (response) co_return fail(Errc::malformed, "the response to a write is neither a result nor an error");
+        if (!is_unprepared_error(response.error()) || attempt == kPrepareAttempts) co_return fail(response.error());
+    }
+}
+
+Task<Result<Acceptance>> Executor::transmit(Transmission* request) {
+    std::unique_ptr<cluster::Session> as_sender;
+    if (!request->statement->acceptance && !INJECT("sync.replay_without_acceptance")) {
+        auto sender = context_.senders.find(request->item->id(), request->to);
+        if (!sender) co_return fail(Errc::not_found, "the sender of the write is not known any more");
+        as_sender = context_.control.open_session(request->to, std::move(sender));
+    }
+    const auto to = as_sender ? GuardedSession(*as_sender) : session(request->to);
+    bool has_expired = false;
+    CO_TRY(auto statement, with_remaining_ttls(*request, &has_expired));
+    const auto& clock = Shard::here().clock();
+    const auto began = clock.now();
+    auto exchanging = exchange(request, &to, std::move(statement));
+    auto sent = co_await std::move(exchanging);
+    if (sent || is_late(sent.error())) context_.pacer().record(request->to, clock.now() - began);
+    if (sent) ++accepted_statements_;
+    if (has_expired) request->visible_for = Micros(kMicrosPerSecond - clock.wall_micros() % kMicrosPerSecond);
+    // Only Penumbra's own login can become right again.
+    if (!sent && as_sender && is_refused_login(sent.error()))
+        co_return fail(Errc::not_found, "the password of the write's sender has changed");
+    co_return sent;
+}
+
+Task<StepOutcome> Executor::send(RunningStep step) {
+    auto statement = read_statement(context_.journal, step.item());
+    if (!statement) co_return outcome_of(statement.error());
+    if (step.queued->acceptance) statement.value().acceptance = step.queued->acceptance;
+    auto request = transmission(step.item(), statement.value(), context_.side);
+    const auto sent = co_await transmit(&request);
+    // An expired write stays pending while it is visible, so a switch or a failover waits for its end.
+    co_return sent ? StepOutcome{.delay = request.visible_for} : outcome_of(sent.error());
+}
+
+std::optional<Executor::Delays> Executor::delay_removals(const Item& item) const {
+    Delays delays;
+    for (const auto& rows : item.rows) {
+        delays.push_back(context_.control.delay_removals(rows, item.entry.appended_at));
+        if (context_.control.was_emptied_since(rows, item.entry.appended_at) && !INJECT("sync.replay_after_truncate"))
+            return std::nullopt;
+    }
+    return delays;
+}
+
+Task<StepOutcome> Executor::send_to_primary(RunningStep step) {
+    const auto statement = read_statement(context_.journal, step.item());
+    if (!statement) co_return outcome_of(statement.error());
+    auto request = transmission(step.item(), statement.value(), routing::other(context_.side));
+    // An expired value would show on the primary for a second.
+    bool has_expired = false;
+    const auto shortened = with_remaining_ttls(request, &has_expired);
+    const auto delays = delay_removals(step.item());
+    if (!shortened || has_expired || !delays) co_return StepOutcome{StepOutcome::Kind::withdrawn};
+    const auto sent = co_await transmit(&request);
+    if (!sent) co_return outcome_of(sent.error());
+    step.queued->acceptance = sent.value();
+    co_return StepOutcome{};
+}
+
+Task<StepOutcome> Executor::send_without_elements(RunningStep step) {
+    auto& queued = *step.queued;
+    auto statement = read_statement(context_.journal, step.item());
+    if (!statement) co_return outcome_of(statement.error());
+    const auto schema = context_.own.schema();
+    const auto emptied = without_list_elements(std::move(statement).value(), schema.get());
+    if (!emptied) co_return StepOutcome{StepOutcome::Kind::withdrawn};
+    queued.list_times = emptied.value().times;
+    // A resync that came after the write has done all that it would do, except for the tombstone of an overwrite.
+    const bool is_needless = queued.progress.stage == ItemProgress::Stage::resynced && !emptied.value().overwrites;
+    if (!emptied.value().complete || is_needless) co_return StepOutcome{StepOutcome::Kind::withdrawn};
+
+    auto request = transmission(step.item(), emptied.value().statement, context_.side);
+    // Only a resync fills the list again, so an overwrite must not reach a primary.
+    request.is_repair = emptied.value().overwrites && !INJECT("sync.empty_lists_on_primary");
+    queued.progress.stage = ItemProgress::Stage::unclaimed;
+    const auto sent = co_await transmit(&request);
+    queued.changed_at = queue_.tick();
+    if (sent) co_return StepOutcome{};
+    // The resync decides by the phase and the owner of each row.
+    const bool is_forbidden = sent.error().code == Errc::conflict || is_withheld(sent.error());
+    co_return is_forbidden ? StepOutcome{StepOutcome::Kind::withdrawn} : outcome_of(sent.error());
+}
+
+Task<Status> Executor::append_batch_resyncs(const Item* item, BatchResyncs* resyncs) {
+    if (resyncs->has_value()) co_return ok();
+    auto& entries = resyncs->emplace();
+    for (const auto& rows : item->rows) {
+        Bytes payload;
+        encode_owed_resync(rows, payload);
+        const auto shadows = context_.evidence.guard->shadows_of({rows.keyspace, rows.table, rows.partition_key});
+        for (const auto& [scope, shadow] : shadows) {
+            const auto entry = co_await append_entry(&context_.journal, write_stream(shadow), scope.value(), payload);
+            if (!entry) co_return fail(Errc::unavailable, entry.error().what);
+            entries.push_back(entry.value());
+        }
+    }
+    co_return ok();
+}
+
+Task<Status> Executor::send_part(const Item* item, const Statement* batch, BytesView frame, routing::Side to) {
+    const Statement part{.frame = copy_of(frame), .acceptance = batch->acceptance, .default_ttls = batch->default_ttls};
+    auto request = transmission(*item, part, to);
+    AWAIT_OK(transmit(&request));
+    co_return ok();
+}
+
+Task<Status> Executor::send_list_writes(const Item* item, const Statement* batch, BatchResyncs* resyncs) {
+    for (const auto& write : batch->list_writes) {
+        const auto to = write.is_for_source ? routing::Side::source : routing::Side::target;
+        bool is_applied = false;
+        for (std::size_t i = 0; i < write.probes.size() && !is_applied; ++i) {
+            auto probing = session(to).select_frame(std::nullopt, write.probes[i], context_.request_deadline());
+            AWAIT_VALUE(const auto found, std::move(probing));
+            is_applied = !found.empty();
+        }
+        if (is_applied) continue;
+        if (!INJECT("sync.trust_batch_lists")) AWAIT_OK(append_batch_resyncs(item, resyncs));
+        AWAIT_OK(send_part(item, batch, write.frame, to));
+    }
+    co_return ok();
+}
+
+Task<StepOutcome> Executor::complete_batch(RunningStep step) {
+    const auto* item = &step.item();
+    const auto statement = read_statement(context_.journal, *item);
+    if (!statement) co_return outcome_of(statement.error());
+    const auto* batch = &statement.value();
+    const auto delays = delay_removals(*item);
+    if (!delays) co_return StepOutcome{StepOutcome::Kind::not_yet};
+    // The frames empty the lists that the batch overwrites, so the elements go first. An older element can mislead a
+    // probe until then, so the lists are probed again afterwards.
+    BatchResyncs resyncs;
+    auto sent = co_await send_list_writes(item, batch, &resyncs);
+    if (sent) sent = co_await send_part(item, batch, batch->source_frame, routing::Side::source);
+    if (sent) sent = co_await send_part(item, batch, batch->frame, routing::Side::target);
+    if (sent) sent = co_await send_list_writes(item, batch, &resyncs);
+    for (const auto entry : resyncs.value_or(std::vector<journal::EntryId>())) context_.journal.release(entry);
+    if (sent) co_return StepOutcome{};
+    auto outcome = outcome_of(sent.error());
+    const bool may_arrive = item->has_list_elements && sent.error().code != Errc::unavailable && outcome.is_failure();
+    if (may_arrive) outcome.delay = context_.follow_ups.window();
+    co_return outcome;
+}
+
+Task<StepOutcome> Executor::abandon_batch(RunningStep step) {
+    BatchResyncs resyncs;
+    const auto appended = co_await append_batch_resyncs(&step.item(), &resyncs);
+    for (const auto entry : *resyncs) context_.journal.release(entry);
+    if (!appended) co_return outcome_of(appended.error());
+    log_.warn(
+        step.item().is_accepted
+            ? "a logged batch is not completed, because a TRUNCATE or DROP has come after it"
+            : "a logged batch of an earlier release is not completed, because its sender's permissions are unknown",
+        {kv("entry", step.item().id())});
+    co_return StepOutcome{};
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,128 @@
+#include "sync/replay/fact_finder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/inject.h"
+
+namespace penumbra::sync {
+
+FactFinder::FactFinder(const ReplayContext& context, const Queue& queue, const Claims& claims)
+    : context_(context), queue_(queue), claims_(claims), notifiers_(context.control.notifiers()) {}
+
+std::shared_ptr<const ReplayScope> FactFinder::scope(routing::ScopeId id) {
+    const auto version = Notifier::version_of(notifiers_);
+    if (std::exchange(scopes_version_, version) != version) scopes_.clear();
+    const auto [known, is_new] = scopes_.try_emplace(id);
+    if (!is_new) return known->second;
+    if (auto found = context_.control.scope(id)) known->second = std::make_shared<const ReplayScope>(*std::move(found));
+    return known->second;
+}
+
+ItemFacts FactFinder::facts_of(const QueuedItem& queued, ItemFacts::Mode mode, journal::EntryId promoted_below) {
+    using enum ItemFacts::Scope;
+    const auto& item = *queued.item;
+    ItemFacts facts{.now = Shard::here().clock().now(), .mode = mode};
+    if (mode == ItemFacts::Mode::suspended) return facts;
+    if (mode == ItemFacts::Mode::promotion) {
+        facts.awaits_schema = awaits_schema(item);
+        if (!item.effect) return facts;
+        find_statements(item, item.id(), facts);
+        // A younger entry with an older effect belongs to the next promotion.
+        find_older_effect(
+            item, [=](const Item& one) { return one.id() < promoted_below; }, facts);
+        return facts;
+    }
+    const auto known = scope(item.scope());
+    facts.scope = !known ? gone : known->is_shadowed ? shadowed : unshadowed;
+    facts.is_primary = known && known->primary == context_.side;
+    const bool has_frame = item.is_statement() || item.kind == Item::Kind::list_write;
+    if (has_frame && queued.progress.delivery <= ItemProgress::Delivery::on_primary) describe_statement(item, facts);
+    describe_resync(queued, facts);
+    return facts;
+}
+
+bool FactFinder::awaits_schema(const Item& item) const {
+    return std::ranges::any_of(item.rows, [&](const Rows& rows) {
+        return context_.control.awaits_change(context_.side, rows, item.entry.appended_at);
+    });
+}
+
+void FactFinder::describe_statement(const Item& item, ItemFacts& facts) const {
+    const auto written_at = item.entry.appended_at;
+    facts.age = Micros(Shard::here().clock().wall_micros() - written_at);
+    facts.late_window = context_.follow_ups.window();
+    facts.is_recovered = written_at <= started_at_;
+    facts.awaits_schema = awaits_schema(item);
+    // A write may take a request's time to arrive. A batch gets no such margin, since no resync can complete it.
+    const auto age_on_arrival =
+        facts.age + (item.kind == Item::Kind::batch ? Nanos(0) : context_.options.request_timeout);
+    const bool is_for_both = item.kind == Item::Kind::unconfirmed || item.kind == Item::Kind::batch;
+    const std::array schemas{context_.own.schema(), context_.other.schema()};
+    for (const auto& rows : item.rows) {
+        facts.is_overtaken |= is_for_both ? context_.control.was_emptied_since(rows, written_at)
+                                          : context_.control.was_emptied_on(context_.side, rows, written_at);
+        for (const auto& schema : schemas) {
+            const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
+            facts.is_too_old |= table != nullptr && age_on_arrival >= Seconds(table->gc_grace_seconds);
+        }
+    }
+    if (INJECT("sync.replay_after_truncate")) facts.is_overtaken = false;
+}
+
+void FactFinder::describe_resync(const QueuedItem& queued, ItemFacts& facts) const {
+    const auto& item = *queued.item;
+    switch (queued.progress.stage) {
+        case ItemProgress::Stage::unclaimed:
+            facts.claimant = claims_.claimant(queued.item);
+            return;
+        case ItemProgress::Stage::claimed:
+            facts.is_counter = std::ranges::any_of(item.rows, [schema = context_.own.schema()](const Rows& rows) {
+                const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
+                return table != nullptr && table->is_counter;
+            });
+            return;
+        case ItemProgress::Stage::prepared:
+            return;
+        case ItemProgress::Stage::drained:
+            // Two statements that are resynced instead must not wait for each other.
+            find_statements(item, item.is_statement() ? item.id() : queued.barrier, facts);
+            return;
+        case ItemProgress::Stage::resynced:
+            break;
+    }
+    if (item.effect) find_older_effect(item, {}, facts);
+    if (item.kind != Item::Kind::resync || !item.has(tag::kAtRisk)) return;
+    const auto* refused = queue_.follow_ups().find(ItemIndex::Group::resyncs, item.scope(), item.rows.front(),
+                                                   [&](const Item& one) { return one.terms.is_refused; });
+    if (refused != nullptr) facts.refused_follow_up = refused->id();
+}
+
+void FactFinder::find_statements(const Item& item, journal::EntryId below, ItemFacts& facts) const {
+    const ItemIndex::Filter is_unsent = [&](const Item& statement) {
+        // A promotion leaves logged batches to the replay.
+        if (facts.mode == ItemFacts::Mode::promotion && statement.kind == Item::Kind::batch) return false;
+        return queue_.find(statement)->progress.delivery != ItemProgress::Delivery::sent;
+    };
+    for (const auto& rows : item.rows) {
+        const auto* found =
+            queue_.writes().find(ItemIndex::Group::statements, item.scope(), rows, is_unsent, {0, below});
+        if (found == nullptr) continue;
+        facts.older_statement = found->id();
+        return;
+    }
+    // Spilled statements are younger than one in memory, and may wait for its room.
+    if (item.is_statement()) return;
+    const auto spilled = context_.journal.spilled(context_.stream(), item.entry.scope).untagged;
+    facts.has_spilled_statements = spilled && spilled->id < below;
+}
+
+void FactFinder::find_older_effect(const Item& item, const ItemIndex::Filter& accepts, ItemFacts& facts) const {
+    for (const auto& rows : item.rows) {
+        const auto* found =
+            queue_.writes().find(ItemIndex::Group::effects, item.scope(), rows, accepts, {item.sequence, item.id()});
+        if (found != nullptr) facts.older_effect = found->id();
+    }
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "sync/replay/claims.h"
+
+namespace penumbra::sync {
+
+/// Collects the ItemFacts of an item from memory. One shard.
+class FactFinder {
+  public:
+    FactFinder(const ReplayContext& context, const Queue& queue, const Claims& claims);
+
+    /// In Mode::promotion, the failover applies the entries below `promoted_below`.
+    ItemFacts facts_of(const QueuedItem& queued, ItemFacts::Mode mode, journal::EntryId promoted_below);
+    /// Null if the scope is gone.
+    std::shared_ptr<const ReplayScope> scope(routing::ScopeId id);
+
+  private:
+    void describe_statement(const Item& item, ItemFacts& facts) const;
+    void describe_resync(const QueuedItem& queued, ItemFacts& facts) const;
+    void find_statements(const Item& item, journal::EntryId below, ItemFacts& facts) const;
+    void find_older_effect(const Item& item, const ItemIndex::Filter& accepts, ItemFacts& facts) const;
+    bool awaits_schema(const Item& item) const;
+
+    const ReplayContext& context_;
+    const Queue& queue_;
+    const Claims& claims_;
+    const std::int64_t started_at_ = Shard::here().clock().wall_micros();
+    const std::vector<const Notifier*> notifiers_;
+    /// A scope can list thousands of tenants, so it is copied once for each version of the control plane's state.
+    std::map<routing::ScopeId, std::shared_ptr<const ReplayScope>> scopes_;
+    std::uint64_t scopes_version_ = 0;
+};
+
+}  // namespace penumbra::sync

@@ -1,0 +1,395 @@
+#include "sync/replay/resyncer.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+#include "cql/protocol/error_phrases.h"
+#include "sync/io/requester.h"
+#include "sync/pending/at_risk_log.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+using OutcomeKind = StepOutcome::Kind;
+
+/// Whether the item may be for an acknowledged write that the shadow lacks.
+bool stands_for_missing_write(const QueuedItem& queued) {
+    const auto& item = *queued.item;
+    if (item.kind == Item::Kind::unconfirmed) return false;
+    if (item.kind == Item::Kind::mutation) return queued.progress.delivery != ItemProgress::Delivery::sent;
+    return !item.has(tag::kReversed) || item.has(tag::kEffect);
+}
+
+/// WorkOptions::key_only_expires of a row. A replayed write lives for a second at least, so a row may be there shortly
+/// after its expiry. If it stays, another write keeps it alive.
+std::int64_t key_only_expiry(QueuedItem& queued, const Rows& row) {
+    constexpr Nanos kRevived = Seconds(3);
+    const auto& clock = Shard::here().clock();
+    const auto now = clock.wall_micros() / 1'000'000;
+    if (row.expires == 0 || row.expires > now) return row.expires;
+    if (!queued.overdue_since) queued.overdue_since = clock.now();
+    return clock.now() - *queued.overdue_since < kRevived ? now : 0;
+}
+
+std::string describe_refusals(const Rows& rows, const Report& report) {
+    auto text = fmt::format("{}.{}: {} values refused", rows.keyspace, rows.table, report.refused);
+    const auto sample = std::ranges::find(report.samples, DifferenceKind::refused, &Difference::kind);
+    if (sample != report.samples.end()) text += ": " + (sample->source.empty() ? sample->target : sample->source);
+    return text;
+}
+
+StepOutcome outcome_of_append(const Result<journal::EntryId>& entry) {
+    return entry ? StepOutcome{} : StepOutcome{OutcomeKind::outage, to_string(entry.error())};
+}
+
+}  // namespace
+
+Pair Resyncer::pair_of(const RunningStep& step) const {
+    return {context_.other,
+            context_.own,
+            context_.traffic,
+            context_.range_lock,
+            step.item().scope(),
+            step.scope->scope,
+            step.scope->tenant_column,
+            routing::other(context_.side),
+            step.scope->unknown_timestamp};
+}
+
+WorkOptions Resyncer::basic_options() const {
+    WorkOptions work{.evidence = context_.evidence};
+    work.attempts = 3;
+    work.request_timeout = context_.options.request_timeout;
+    work.pacer = context_.scanner->pacer();
+    return work;
+}
+
+StepOutcome Resyncer::await_schema(const Rows& table, std::string error) {
+    const auto now = Shard::here().clock().now();
+    const auto patience = context_.options.schema_patience;
+    auto& mismatch = mismatches_.try_emplace({table.keyspace, table.table}, Mismatch{now, now}).first->second;
+    const bool is_new = now - mismatch.last_seen > std::max(patience, 2 * context_.options.retry.longest_pause);
+    if (is_new || context_.control.is_changing(context_.side, table)) mismatch.since = now;
+    mismatch.last_seen = now;
+    if (now - mismatch.since >= patience) return {OutcomeKind::refused, std::move(error)};
+    if (std::uint64_t dropped = 0; schema_limit_.pass(now, dropped))
+        log_.info("resync paused until both clusters have the same schema",
+                  {kv("error", error), kv("dropped", dropped)});
+    return {OutcomeKind::schema_differs, std::move(error)};
+}
+
+/// Cassandra lists a new table before it serves it, so a loaded schema does not prove that such a refusal is final.
+StepOutcome Resyncer::outcome_on(const Rows& table, const Error& error) {
+    const bool lacks_schema = error.code == Errc::server && cql::reports_unknown_name(error.what);
+    return lacks_schema ? await_schema(table, to_string(error)) : outcome_of(error);
+}
+
+Task<StepOutcome> Resyncer::for_each_table(RunningStep step, TableStep run) {
+    if (!step.scope) co_return StepOutcome{OutcomeKind::not_yet};
+    // A write may be in a column that was added a moment before it.
+    const auto seen =
+        co_await Schemas::as_of(context_.other, context_.own, step.queued->mark.at, context_.request_deadline());
+    if (!seen) co_return outcome_of(seen.error());
+    const auto& schemas = seen.value();
+    const auto primary = routing::other(context_.side);
+    StepOutcome last;
+    for (const auto& rows : step.item().rows) {
+        if (step.stop->requested()) co_return StepOutcome{OutcomeKind::outage};
+        const auto* table = schemas.from ? schemas.from->table(rows.keyspace, rows.table) : nullptr;
+        // A batch over several scopes is pending for each of them, and each resyncs only its own tables.
+        if (table != nullptr && !step.scope->scope.moves(*table, step.scope->tenant_column)) continue;
+        if (schemas.lack(rows.keyspace, rows.table)) continue;
+        // A failover can leave the only copy of a table on the shadow. Its resyncs would block the way back.
+        if (table == nullptr && !context_.control.is_changing(primary, rows) && !stands_for_missing_write(*step.queued))
+            continue;
+        auto shape = shape_for_resync(schemas, step.scope->scope, step.scope->tenant_column, rows);
+        if (!shape) co_return await_schema(rows, to_string(shape.error()));
+        const Target target{step, rows, schemas, std::move(shape).value()};
+        last = co_await (this->*run)(&target);
+        if (last.kind != OutcomeKind::done) break;
+    }
+    co_return last;
+}
+
+Task<StepOutcome> Resyncer::finish_paxos(const Target* target) {
+    Resync resync(pair_of(target->step), basic_options());
+    const auto finished = co_await resync.finish_conditional(target->shape, target->rows, *target->step.stop);
+    co_return finished ? StepOutcome{} : outcome_on(target->rows, finished.error());
+}
+
+/// A counter update of unknown outcome may lie in the buffer of a frozen node. Once every replica has responded, it
+/// arrives within ReplayOptions::counter_quiet or never.
+Task<StepOutcome> Resyncer::probe(const Target* target) {
+    const auto& rows = target->rows;
+    const auto& shape = *target->shape;
+    const auto range = rows.range.value_or(TokenRange{});
+    const bool is_range = rows.partition_key.empty();
+    const auto text =
+        is_range ? shape.select_range(range, ElementTimes::hidden, {}) : shape.select_partition(ElementTimes::hidden);
+    const auto values = is_range ? shape.range_values(range) : shape.key_values(rows.partition_key, {});
+    for (const auto* session : {&context_.other, &context_.own}) {
+        cluster::QueryOptions read;
+        read.consistency = cql::Consistency::all;
+        read.page_size = 1;
+        read.by = context_.request_deadline();
+        auto response = co_await session->select(text, values, read);
+        if (!response && rules_out_all(response.error())) {
+            read.consistency = cql::Consistency::local_quorum;
+            response = co_await session->select(text, values, read);
+        }
+        if (!response) co_return outcome_on(rows, response.error());
+    }
+    target->step.queued->is_probed = true;
+    co_return StepOutcome{.delay = context_.options.counter_quiet};
+}
+
+bool Resyncer::has_unacknowledged(const Item& item, const Rows& rows) const {
+    const ItemIndex::Filter has_own_resync = [&](const Item& other) {
+        return !other.is_statement() || &other == &item;
+    };
+    return item.is_unacknowledged ||
+           queue_.writes().find(ItemIndex::Group::unacknowledged, item.scope(), rows, has_own_resync) != nullptr;
+}
+
+/// A pending write explains what differs in its own partition. A range may also hold values of other origin, and so may
+/// the former primary after a failover. A repair saves those.
+void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
+    const auto& item = target.step.item();
+    const auto& rows = target.rows;
+    const bool has_spilled = context_.journal.spilled(context_.stream(), item.entry.scope).tagged.has_value();
+    const auto same_rows = queue_.writes().with_same_rows(item);
+    const auto any_has = [&same_rows](journal::Tags tags, journal::Tags without) {
+        return std::ranges::any_of(same_rows, [=](const Item* one) { return one->has(tags) && !one->has(without); });
+    };
+    const bool follows_failover =
+        any_has(tag::kReversed, 0) || context_.evidence.at_risk->count(item.scope()) > 0 ||
+        (has_spilled && context_.journal.owed_of(context_.stream(), item.entry.scope).tagged(tag::kReversed) > 0);
+    const bool is_unexplained = target.step.scope->has_unexplained_values && !INJECT("sync.resync_without_undo");
+    if (!rows.partition_key.empty() && !follows_failover && !is_unexplained) work.evidence.undo = nullptr;
+
+    const bool may_have_failed = any_has(tag::kCompares, tag::kReversed) || has_unacknowledged(item, rows);
+    // A TRUNCATE also removes values with a later timestamp, and reaches a shadow that missed it as this resync.
+    const bool may_be_truncate = rows.partition_key.empty() && !rows.range &&
+                                 context_.control.was_emptied_since(rows, 0) && !INJECT("sync.undo_truncate");
+    const bool is_counter = target.shape->table().is_counter;
+    work.includes_pending = [=, this, scope = item.scope()](const Rows& partition) {
+        if (may_have_failed || may_be_truncate || !is_counter) return may_have_failed || may_be_truncate;
+        queue_.refresh();
+        const auto has_change = [](const Item& one) { return one.has(tag::kEffect | tag::kAtRisk); };
+        return has_spilled || queue_.writes().find(ItemIndex::Group::resyncs, scope, partition, has_change) != nullptr;
+    };
+}
+
+/// Clients are held meanwhile, so it looks at a bounded number of items.
+ListTimes Resyncer::pending_list_times(routing::ScopeId scope, const Rows& partition) {
+    constexpr std::size_t kMaxItems = 4096;
+    queue_.refresh();
+    const auto now = Shard::here().clock().wall_micros();
+    const auto schema = context_.own.schema();
+    ListTimes times;
+    // A range also stands for the writes since it was appended. Spilled writes are not known.
+    if (context_.journal.spilled(context_.stream(), scope.value()).tagged) times.otherwise(now);
+    std::size_t seen = 0;
+    queue_.writes().find(ItemIndex::Group::resyncs, scope, partition, [&](const Item& item) {
+        times.otherwise(item.is_range() ? now : item.entry.appended_at);
+        const auto queued = queue_.find(item);
+        if (item.kind == Item::Kind::list_write && queued->progress.delivery == ItemProgress::Delivery::unsent) {
+            auto statement = read_statement(context_.journal, item);
+            const auto emptied = statement ? without_list_elements(std::move(statement).value(), schema.get())
+                                           : Result<ListsEmptied>(fail(statement.error()));
+            if (emptied) queued->list_times = emptied.value().times;  // Its own step reports an error.
+        }
+        times.merge(queued->list_times);
+        return ++seen == kMaxItems;
+    });
+    return times;
+}
+
+/// No SELECT shows when a key-only row ends. Before Cassandra 5.0, none shows when a list element was written.
+void Resyncer::add_hidden_times(const Target& target, WorkOptions& work, Findings& findings) {
+    const auto& item = target.step.item();
+    const auto& clock = Shard::here().clock();
+    const bool is_range = target.rows.partition_key.empty();
+    // The elements of a range must lie above what the statements since then have deleted.
+    work.list_times.otherwise(is_range ? clock.wall_micros() : item.entry.appended_at);
+    if (!is_range)
+        work.further_list_times = [this, &target] {
+            return pending_list_times(target.step.item().scope(), target.rows);
+        };
+    work.late_list_write = [this, scope = item.scope()](const Rows& row) {
+        return context_.follow_ups.rows().late_list_write(context_.side, scope, row);
+    };
+    const auto own_expiry = key_only_expiry(*target.step.queued, target.rows);
+    work.key_only_expires = [this, is_range, own_expiry, &clock, &findings](const TableShape& shape,
+                                                                            const RowKey& key) {
+        const auto& table = shape.table();
+        const auto expiry = is_range ? context_.ranges.ends().of(table.keyspace, table.name, key) : own_expiry;
+        findings.expires_now |= expiry != 0 && expiry <= clock.wall_micros() / 1'000'000;
+        return expiry;
+    };
+}
+
+bool Resyncer::is_undecided(const Item& item, const Rows& partition) {
+    queue_.refresh();
+    const ItemIndex::Filter may_reach_primary = [this](const Item& other) {
+        const auto& progress = queue_.find(other)->progress;
+        return other.is_statement() && progress.delivery == ItemProgress::Delivery::unsent &&
+               progress.stage == ItemProgress::Stage::unclaimed;
+    };
+    if (queue_.writes().find(ItemIndex::Group::unacknowledged, item.scope(), partition, may_reach_primary)) return true;
+    // Spilled statements may wait for the room of this one.
+    return !item.is_statement() && context_.journal.spilled(context_.stream(), item.entry.scope).untagged.has_value();
+}
+
+Task<StepOutcome> Resyncer::compare_rows(const Target* target) {
+    auto& queued = *target->step.queued;
+    const auto& rows = target->rows;
+    const bool is_counter = target->shape->table().is_counter;
+    // The table was not known to be a counter table when the resync began.
+    if (is_counter && !queued.is_probed)
+        co_return StepOutcome{OutcomeKind::not_yet, {}, context_.options.retry.first_pause};
+    Findings findings;
+    AllReplicas replicas(replicas_away_until_);
+    auto work = basic_options();
+    choose_undo(*target, work);
+    add_hidden_times(*target, work, findings);
+    work.is_undecided = [&](const Rows& partition) {
+        const bool found = is_undecided(*queued.item, partition);
+        findings.awaits_primary |= found;
+        return found;
+    };
+    if (is_counter) {
+        work.read_consistency = cql::Consistency::all;
+        work.counted_replicas = &replicas;
+    } else if (rows.first_read) {
+        work.all_replicas = &replicas;
+    }
+    if (queued.item->is_range() && !queued.checkpoint) queued.checkpoint = std::make_shared<Checkpoint>();
+    Resync resync(pair_of(target->step), std::move(work),
+                  {.scanner = context_.scanner, .checkpoint = queued.checkpoint});
+    const auto result = co_await resync.run(target->shape, rows, *target->step.stop);
+
+    auto outcome = co_await judge(target, &result, findings);
+    if (!is_counter && resync.is_half_done() && outcome.kind != OutcomeKind::refused) co_await keep_at_risk(target);
+    if (!is_counter && (resync.is_half_done() || (result && result.value().statements > 0)))
+        co_await resync_partition(target);
+    if (outcome.kind != OutcomeKind::done) co_return outcome;
+    if (!replicas.answered()) co_await await_replica(target);
+    mismatches_.erase({rows.keyspace, rows.table});
+    ++resyncs_;
+    co_return outcome;
+}
+
+Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* result, Findings findings) {
+    const auto& rows = target->rows;
+    const bool is_refused =
+        *result ? result->value().refused > 0 : outcome_of(result->error()).kind >= OutcomeKind::unclear;
+    if (is_refused) {
+        // The table may have changed meanwhile.
+        const auto present = co_await Schemas::anew(context_.other, context_.own);
+        if (!present) co_return outcome_of(present.error());
+        if (!present.value().same_table(target->schemas, rows.keyspace, rows.table))
+            co_return StepOutcome{OutcomeKind::schema_differs};
+    }
+    if (!*result) co_return outcome_on(rows, result->error());
+    const auto& report = result->value();
+    rows_read_ += report.rows;
+    if (report.unknown_fate > 0) co_return StepOutcome{OutcomeKind::outage, "the shadow did not confirm a repair"};
+    if (report.refused > 0) {
+        auto why = describe_refusals(rows, report);
+        co_return cql::reports_unknown_name(why) ? await_schema(rows, why) : StepOutcome{OutcomeKind::refused, why};
+    }
+    if (report.repaired >= report.differences) co_return StepOutcome{};
+    if (findings.awaits_primary || findings.expires_now)
+        co_return StepOutcome{OutcomeKind::not_yet, {}, 2 * context_.options.retry.first_pause};
+    // The row was written again meanwhile, or has a timestamp that no write can lower.
+    co_return outcome_of(Error(Errc::conflict, "differences remain after the repair"));
+}
+
+/// The replica may have a write that the others lack.
+Task<void> Resyncer::await_replica(const Target* target) {
+    const auto& item = target->step.item();
+    const auto& rows = target->rows;
+    if (std::uint64_t dropped = 0; replica_limit_.pass(Shard::here().now(), dropped)) {
+        log_.warn("a replica of the primary did not respond; rows were resynced from the other replicas",
+                  {kv("table", rows.keyspace + "." + rows.table), kv("more", dropped)});
+    }
+    auto terms = context_.follow_ups.terms();
+    terms.awaits_replica = true;
+    std::optional<std::int64_t> give_up_at;
+    for (const auto* other : queue_.follow_ups().with_same_rows(item)) {
+        if (other->due > target->step.queued->mark.at) co_return;  // That one comes later anyway.
+        give_up_at = std::max(give_up_at.value_or(0), other->terms.give_up_at);
+    }
+    if (!give_up_at && !target->shape->table().is_counter) co_return;
+    terms.give_up_at = give_up_at.value_or(terms.give_up_at);
+    if (Shard::here().clock().wall_micros() < terms.give_up_at)
+        co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows);
+}
+
+/// An interrupted resync may leave a part of a failed write on the shadow. This entry keeps the rows at risk until a
+/// resync has finished.
+Task<void> Resyncer::keep_at_risk(const Target* target) {
+    auto& queued = *target->step.queued;
+    const auto& item = *queued.item;
+    if (queued.is_half_done || !has_unacknowledged(item, target->rows) || INJECT("sync.forget_half_resync")) co_return;
+    Bytes resync;
+    encode_owed_resync(target->rows, resync);
+    Bytes payload;
+    encode_with_effect(resync, {Effect::State::delivered, next_effect_sequence(), {{.row = target->rows}}}, payload);
+    const auto appended = co_await append_released(&context_.journal, context_.stream(), item.entry.scope, payload);
+    queued.is_half_done = appended.has_value();
+    if (std::uint64_t dropped = 0; !appended && journal_limit_.pass(Shard::here().now(), dropped))
+        log_.warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});
+}
+
+/// A crash can leave a write of several rows on one cluster, and the resync of one row then copies a part of it. Its
+/// partition is therefore resynced too, until the verify after the crash.
+Task<void> Resyncer::resync_partition(const Target* target) {
+    constexpr std::size_t kMaxRemembered = 20'000;
+    const auto& row = target->rows;
+    const auto scope = target->step.item().scope();
+    const auto crashed_at = target->step.scope->crashed_at;
+    if (crashed_at == 0 || row.clustering.empty() || INJECT("sync.copy_half_a_crashed_write")) co_return;
+    if (partitions_since_crash_.size() >= kMaxRemembered) partitions_since_crash_.clear();
+    const Rows partition{row.keyspace, row.table, row.partition_key};
+    if (!partitions_since_crash_.emplace(scope, crashed_at, partition).second) co_return;
+    const auto appended = co_await append_resync(&context_.journal, context_.stream(), scope.value(), partition);
+    if (appended) co_return;
+    partitions_since_crash_.erase({scope, crashed_at, partition});
+    if (std::uint64_t dropped = 0; journal_limit_.pass(Shard::here().now(), dropped)) {
+        log_.warn("cannot request the resync of a partition; the verify after the crash repairs it",
+                  {kv("error", appended.error()), kv("dropped", dropped)});
+    }
+}
+
+Task<StepOutcome> Resyncer::reverse(RunningStep step) {
+    const auto& item = step.item();
+    const auto other_stream = write_stream(routing::other(context_.side));
+    if (item.is_range()) context_.ranges.begins(context_.stream(), item.scope(), item.rows.front());
+    for (const auto& rows : item.rows) {
+        const auto payload = encode_reversed(rows, item.is_unacknowledged ? item.entry.appended_at : 0);
+        const auto entry = co_await append_released(&context_.journal, other_stream, item.entry.scope, payload);
+        if (!entry) co_return outcome_of_append(entry);
+    }
+    co_return StepOutcome{};
+}
+
+Task<StepOutcome> Resyncer::requeue(RunningStep step) {
+    const auto& item = step.item();
+    const auto entry =
+        co_await append_resync(&context_.journal, context_.stream(), item.entry.scope, item.rows.front());
+    co_return outcome_of_append(entry);
+}
+
+Task<StepOutcome> Resyncer::add_follow_up(RunningStep step) {
+    const auto terms = context_.follow_ups.terms();
+    for (const auto& rows : step.item().rows)
+        co_await context_.follow_ups.add(context_.side, step.item().scope(), terms, rows);
+    co_return StepOutcome{};
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,195 @@
+#include "sync/replay/promotion_mode.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cql/protocol/requests.h"
+#include "cql/types/scalars.h"
+#include "sync/tests/accepted.h"
+#include "sync/tests/replaying.h"
+
+namespace penumbra::sync {
+
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+/// A failover to the target. The text of each statement is its name.
+class PromotionTest : public testing::Replaying {
+  protected:
+    PromotionTest() {
+        both_have(testing::schema_with({"v"}));
+        cql::encode_void(target.reply, {});
+        target.on_send = [this] {
+            applied.emplace_back(
+                cql::decode_query(cql::view_frame(target.sent, cql::Direction::request).value()).value().query);
+            if (applied.size() == stop_after) control.changed.notify();
+        };
+    }
+
+    std::int64_t next_sequence() {
+        return loop.on([] { return next_effect_sequence(); });
+    }
+    static OwedResync row(int key) { return {"app", "rows", cql::encode_int(key)}; }
+    static Bytes frame(const std::string& text) {
+        Bytes out;
+        cql::encode_query(out, {}, text, {});
+        return out;
+    }
+    Bytes entry(int key, const std::string& text, EffectWrite::Kind kind = EffectWrite::Kind::counter,
+                Effect::State state = Effect::State::unsent) {
+        Bytes request;
+        encode_owed_resync(row(key), request);
+        const auto rest = kind == EffectWrite::Kind::list ? frame("rest of " + text) : Bytes();
+        Bytes payload;
+        encode_with_effect(request, {state, next_sequence(), {{kind, row(key), true, frame(text), rest}}}, payload);
+        return payload;
+    }
+    void append(const Bytes& payload) {
+        Replaying::append(payload);
+        await_appends();
+    }
+    Coverage::Rows begin_resync(int key) {
+        Coverage::Rows rows{routing::Side::target, routing::ScopeId(kScope), next_sequence(), {row(key)}};
+        loop.run_void([&] { return coverage->begin(rows); });
+        return rows;
+    }
+    Result<Promotion> promote(std::size_t statements = SIZE_MAX) {
+        stop_after = statements;
+        create();
+        auto result = loop.run<Result<Promotion>>([&] {
+            return replayer->promote(routing::ScopeId(kScope), [this] { return applied.size() < stop_after; });
+        });
+        stop();
+        return result;
+    }
+    std::vector<std::string> keys_at_risk() const {
+        std::vector<std::string> keys;
+        const auto listed = AtRiskLog(*records).list(std::nullopt, 0, 100);
+        for (const auto& write : listed.value()) keys.push_back(write.key);
+        return keys;
+    }
+
+    std::size_t stop_after = SIZE_MAX;
+    std::vector<std::string> applied;
+};
+
+TEST_F(PromotionTest, DeltasAreAppliedOnceInTheirOriginalOrderWithoutTheSource) {
+    const auto first = entry(1, "first");
+    append(entry(1, "second"));
+    append(first);
+    append(first);
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("first", "second"));
+    EXPECT_TRUE(source.asked.empty() && source.sent_at.empty());
+    reopen();
+    EXPECT_TRUE(paid());
+    EXPECT_THAT(keys_at_risk(), IsEmpty());
+    EXPECT_EQ(journal->owed_of(0, kScope).tagged(tag::kReversed), 1U);
+}
+
+TEST_F(PromotionTest, OnlyAnAcceptedWriteIsAppliedAsPenumbrasUser) {
+    for (const auto acceptance : {std::optional<Acceptance>(), std::optional(testing::kAccepted)}) {
+        Bytes payload;
+        encode_owed_statement(acceptance, "app", {}, {row(1)}, frame(acceptance ? "accepted" : "unknown"), payload,
+                              AddsToLists::no, ForBoth::yes);
+        append(payload);
+    }
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("accepted"));
+    EXPECT_THAT(keys_at_risk(), IsEmpty()) << "neither was acknowledged";
+}
+
+TEST_F(PromotionTest, AnExpiredWriteIsPendingWhileItIsVisible) {
+    const auto second = [] { return Clock::system().wall_micros() / 1'000'000; };
+    std::int64_t sent_in = 0;
+    target.on_send = [&] { sent_in = second(); };
+    const auto append_expired = [&] {
+        Bytes payload;
+        encode_owed_statement(testing::kAccepted, "app", {}, {row(1)},
+                              frame("INSERT INTO app.rows (k) VALUES (1) USING TTL 3"), payload);
+        const auto release = [this](auto id) { journal->release(id.value()); };
+        const auto written_at = (second() - 10) * 1'000'000;
+        loop.on(
+            [&] { journal->append(1, kScope, payload, release, journal::Journal::Stays::until_settled, written_at); });
+        ASSERT_TRUE(loop.until([this] { return !journal->owed(1, 1).empty(); }));
+    };
+    append_expired();
+    ASSERT_TRUE(promote());
+    EXPECT_GT(second(), sent_in);
+    EXPECT_NE(std::exchange(sent_in, 0), 0);
+
+    append_expired();
+    start();
+    ASSERT_TRUE(loop.until([this] { return paid(); }));
+    EXPECT_GT(second(), sent_in);
+    EXPECT_EQ(replayer->counts().statements, 1U);
+}
+
+TEST_F(PromotionTest, ADeltaInDoubtIsCountedBeforeAndListedAfter) {
+    append(entry(1, "append", EffectWrite::Kind::list, Effect::State::in_doubt));
+    append(entry(2, "insert", EffectWrite::Kind::idempotent, Effect::State::in_doubt));
+    reopen();
+    EXPECT_EQ(journal->owed_of(1, kScope).tagged(tag::kAtRisk), 1U);
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ::testing::UnorderedElementsAre("insert", "rest of append"));
+    reopen();
+    EXPECT_THAT(keys_at_risk(), ElementsAre("k=1"));
+}
+
+TEST_F(PromotionTest, AResyncCoversOlderDeltasOfItsRowAcrossARestart) {
+    append(entry(1, "covered"));
+    append(entry(2, "interrupted"));
+    const auto rows = begin_resync(1);
+    loop.on([&] { coverage->done(rows); });
+    begin_resync(2);
+    append(entry(1, "later"));
+    reopen();
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("later"));
+    EXPECT_THAT(keys_at_risk(), ElementsAre("k=2"));
+}
+
+TEST_F(PromotionTest, AnInterruptedFailoverCountsNothingTwice) {
+    append(entry(1, "delta"));
+    ASSERT_FALSE(promote(1));
+    reopen();
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("delta"));
+    EXPECT_THAT(keys_at_risk(), ElementsAre("k=1"));
+}
+
+TEST_F(PromotionTest, ARangeIsListedAndDoesNotDeleteItsRowsOnTheFormerPrimary) {
+    Bytes table;
+    encode_owed_resync({"app", "rows"}, table);
+    append(table);
+    EXPECT_TRUE(promote().value().has_gaps);
+    EXPECT_THAT(keys_at_risk(), ElementsAre(""));
+    EXPECT_EQ(journal->owed_total().entries, 0U);
+}
+
+TEST_F(PromotionTest, AnEffectStaysWhileAnOlderOneOfItsPartitionIsPending) {
+    Bytes request, older;
+    auto serial = row(1);
+    serial.first_read = cql::Consistency::serial;
+    encode_owed_resync(serial, request);
+    const EffectWrite insert{EffectWrite::Kind::idempotent, row(1), true, frame("insert")};
+    encode_with_effect(request, {Effect::State::unsent, next_sequence(), {insert}}, older);
+    append(older);
+    append(entry(1, "delete", EffectWrite::Kind::idempotent));
+    append(entry(2, "other", EffectWrite::Kind::idempotent));
+    const OneShot<Unit> responds;
+    source.hold = [&](const auto& asked) {
+        return asked.consistency == cql::Consistency::serial ? std::optional(responds) : std::nullopt;
+    };
+    start();
+    loop.until([this] { return replayer->counts().resyncs == 2 && replayer->counts().settled > 0; });
+    EXPECT_EQ(journal->owed_of(1, kScope).entries, 2U);
+    loop.on([&] { responds.set(Unit{}); });
+    EXPECT_TRUE(loop.until([this] { return paid(); }));
+}
+
+}  // namespace
+
+}  // namespace penumbra::sync
