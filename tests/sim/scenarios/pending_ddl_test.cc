@@ -82,6 +82,26 @@ TEST(PendingDdl, TheNextLeaderReplaysNoWriteOverATruncate) {
     });
 }
 
+TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        auto& first = scenario.leader();
+        auto& partition = scenario.partition("acme");
+        scenario.set_links(Side::target, network::cut);
+        fill(world, partition);
+        scenario.deployment().kill(first);
+        scenario.set_links(Side::target, network::open);
+        auto& second = scenario.leader();
+        std::this_thread::sleep_for(Seconds(3));  // It connects to the target.
+        ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
+        ASSERT_TRUE(scenario.deployment().stop(second));
+        EXPECT_NE(&scenario.leader(), &second);
+        expect_no_row_returns(scenario);
+        EXPECT_TRUE(world.rows_on(Side::target, partition).empty());
+    });
+}
+
 TEST(PendingDdl, ASchemaChangeOutlivesTheLeadersDisk) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& former = lose_the_authority(scenario);

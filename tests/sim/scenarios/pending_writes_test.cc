@@ -1,0 +1,139 @@
+// A pending write keeps the effect that it had when it was acknowledged, and a follow-up outlives its process.
+
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+/// Shorter than kLateWrites, and longer than a restart.
+constexpr Millis kAppliedAfter{4500};
+
+void await_in_step(Scenario& scenario) {
+    Scenario::await("the shadow is in step", Seconds(90), [&] { return scenario.migration("acme").sync == "in_step"; });
+}
+
+void restart_gracefully(Scenario& scenario, Deployment::Proxy& proxy) {
+    ASSERT_TRUE(scenario.deployment().stop(proxy));
+    scenario.deployment().start_all();
+}
+
+/// The source applies a conditional INSERT of a new row long after the client's error.
+void time_out_an_insert(Scenario& scenario, Partition& partition) {
+    auto& world = scenario.world();
+    world.disturbances.mark();
+    world.site(Side::source).cluster().time_out_writes(1, kAppliedAfter);
+    Dice dice(1);
+    auto mutation = insertion(partition.table(), kRows, dice);
+    mutation.condition = " IF NOT EXISTS";
+    ASSERT_FALSE(world.session.write(partition, mutation, dice));
+}
+
+void expect_the_row_on_both(Scenario& scenario, const Partition& partition) {
+    for (const auto side : routing::kSides) EXPECT_TRUE(scenario.world().rows_on(side, partition).contains(kRows));
+}
+
+TEST(PendingWrites, AFollowUpOutlivesARestartWithoutAVerify) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::shadow_sync);
+        const auto verify = scenario.get("/v1/migrations/acme").at("verify");
+        auto& partition = scenario.partition("acme");
+        time_out_an_insert(scenario, partition);
+        restart_gracefully(scenario, scenario.deployment().proxies().front());
+        ASSERT_FALSE(scenario.world().rows_on(Side::source, partition).contains(kRows));
+        std::this_thread::sleep_for(3 * kLateWrites);
+        expect_the_row_on_both(scenario, partition);
+        EXPECT_EQ(scenario.get("/v1/migrations/acme").at("verify"), verify);
+    });
+}
+
+TEST(PendingWrites, TheNextLeaderRunsAFollowUp) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::shadow_sync);
+        const auto verify = scenario.get("/v1/migrations/acme").at("verify");
+        auto& former = scenario.leader();
+        scenario.avoid(former);
+        auto& partition = scenario.partition("acme");
+        time_out_an_insert(scenario, partition);
+        ASSERT_TRUE(scenario.deployment().stop(former));
+        EXPECT_NE(&scenario.leader(), &former);
+        std::this_thread::sleep_for(3 * kLateWrites);
+        expect_the_row_on_both(scenario, partition);
+        EXPECT_EQ(scenario.get("/v1/migrations/acme").at("verify"), verify);
+    });
+}
+
+/// A write times out before acme is shadowed, and the proxy that saw it restarts.
+void copy_after_a_restart(Scenario& scenario, Deployment::Proxy& proxy) {
+    auto& world = scenario.world();
+    succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+    auto& partition = scenario.partition("acme");
+    scenario.use(proxy);
+    time_out_an_insert(scenario, partition);
+    restart_gracefully(scenario, proxy);
+    ASSERT_FALSE(world.rows_on(Side::source, partition).contains(kRows));
+    succeed(world, {"run", "acme", "--until", "shadow_sync"});
+    std::this_thread::sleep_for(kLateWrites);
+    expect_the_row_on_both(scenario, partition);
+}
+
+TEST(PendingWrites, ACopyWaitsForATimeoutFromBeforeARestart) {
+    Scenario::play({},
+                   [](Scenario& scenario) { copy_after_a_restart(scenario, scenario.deployment().proxies().front()); });
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& proxies = scenario.deployment().proxies();
+        copy_after_a_restart(scenario, &scenario.leader() == &proxies.front() ? proxies.back() : proxies.front());
+    });
+}
+
+TEST(PendingWrites, AWriteKeepsTheDefaultTtlThatThePrimaryApplied) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        scenario.set_links(Side::target, network::cut);
+        fill(world, partition);
+        world.has_default_ttls = true;
+        ASSERT_TRUE(
+            world.session.change_schema(partition.table(), "ALTER TABLE shop.orders WITH default_time_to_live = 5"));
+        scenario.set_links(Side::target, network::open);
+        await_in_step(scenario);
+        std::this_thread::sleep_for(Seconds(20));
+        scenario.change_primary("acme");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        scenario.set_links(Side::target, network::cut);
+        fill(world, partition);
+        // The replay pauses for seconds by now, so the schema changes are ready first.
+        std::this_thread::sleep_for(Seconds(7));
+        for (const std::string change : {"DROP item", "ADD extra int"})
+            ASSERT_TRUE(world.session.change_schema(partition.table(), "ALTER TABLE shop.orders " + change));
+        Dice dice(1);
+        ASSERT_TRUE(
+            world.session.write(partition, {"UPDATE shop.orders SET extra = 7 WHERE tenant_id = ? AND id = 0"}, dice));
+        scenario.set_links(Side::source, network::cut);
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(10));
+        succeed(world, {"failover", "acme", "--to", "target"});
+        EXPECT_EQ(scenario.migration("acme").rejected, 0);
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
