@@ -35,41 +35,55 @@ Task<Unit> stop_shard(std::unique_ptr<ProxyShard>* proxy) {
     co_return Unit{};
 }
 // A shard that has stopped has no requests under way.
-Task<Status> hold_gate(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, Deadline by) {
-    if (!*proxy) co_return ok();
+Task<Status> wait_on_shard(ProxyShard* proxy, std::function<Task<Status>(ProxyShard*)> wait) {
+    if (!proxy) co_return ok();
     // A stop waits for us, or the gate would go away under the wait.
-    const auto alive = (*proxy)->services().tasks().try_hold();
+    const auto alive = proxy->services().tasks().try_hold();
     if (!alive) co_return ok();
-    auto held = co_await (*proxy)->services().gate(scope).hold(by);
-    co_return held;
-}
-Task<Status> hold_place(std::unique_ptr<ProxyShard>* proxy, routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
-    if (!*proxy) co_return ok();
-    const auto alive = (*proxy)->services().tasks().try_hold();
-    if (!alive) co_return ok();
-    auto held = co_await (*proxy)->exchanges().hold(scope, std::move(place), by);
-    co_return held;
-}
-Task<Status> pause_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, routing::Side lost,
-                         Nanos grace) {
-    const auto alive = *proxy ? (*proxy)->services().tasks().try_hold() : std::nullopt;
-    if (!alive) co_return ok();
-    auto paused = co_await (*proxy)->exchanges().pause(std::move(scopes), lost, grace);
-    co_return paused;
+    auto waiting = wait(proxy);
+    auto waited = co_await std::move(waiting);
+    co_return waited;
 }
 
-Task<Status> settle_gates(std::unique_ptr<ProxyShard>* proxy, std::vector<routing::ScopeId> scopes, Deadline by) {
-    if (!*proxy) co_return ok();
-    const auto alive = (*proxy)->services().tasks().try_hold();
-    if (!alive) co_return ok();
+Task<Status> settle_gates(ProxyShard* proxy, std::vector<routing::ScopeId> scopes, Deadline by) {
     for (const auto scope : scopes) {
-        auto& gate = (*proxy)->services().gate(scope);
+        auto& gate = proxy->services().gate(scope);
         if (gate.in_flight() == 0) continue;
         AWAIT_OK(gate.settle(by));
     }
     co_return ok();
 }
 }  // namespace
+
+Task<void> Proxy::visit_shards(ShardVisit visit) {
+    for (auto& one : shards_) {
+        auto call = [slot = &one, visit] {
+            if (slot->proxy) visit(*slot->proxy);
+            return Unit{};
+        };
+        co_await call_on(*one.shard, std::move(call));
+    }
+}
+
+void Proxy::post_to_shards(const ShardVisit& visit) {
+    for (auto& one : shards_) {
+        one.shard->post([slot = &one, visit] {
+            if (slot->proxy) visit(*slot->proxy);
+        });
+    }
+}
+
+Task<Status> Proxy::await_shards(ShardWait wait) {
+    std::vector<Task<Status>> waits;
+    for (auto& one : shards_)
+        waits.push_back(
+            run_on<Status>(*one.shard, [slot = &one, wait] { return wait_on_shard(slot->proxy.get(), wait); }));
+    const auto ended = co_await when_all(std::move(waits));
+    for (const auto& status : ended) {
+        if (!status) co_return status;
+    }
+    co_return ok();
+}
 
 Task<void> Proxy::stop(Deadline by) {
     stopped_ = true;
@@ -121,67 +135,42 @@ Task<void> Proxy::take_part(FleetPart part) {
         const std::lock_guard lock(mutex_);
         part_ = part;
     }
-    for (auto& one : shards_) {
-        auto set = [slot = &one, part] {
-            if (slot->proxy) slot->proxy->take_part(part);
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(set));
-    }
+    ShardVisit set = [part](ProxyShard& proxy) { proxy.take_part(part); };
+    co_await visit_shards(std::move(set));
 }
 
 void Proxy::allow_writes(const std::vector<routing::ScopeId>& scopes) {
-    for (auto& one : shards_) {
-        one.shard->post([slot = &one, scopes] {
-            if (!slot->proxy) return;
-            slot->proxy->services().written_scopes().allow(scopes);
-            slot->proxy->services().fleet_changed().notify();
-            slot->proxy->services().leader().look_again(slot->shard->now());
-        });
-    }
+    post_to_shards([scopes](ProxyShard& proxy) {
+        proxy.services().written_scopes().allow(scopes);
+        proxy.services().fleet_changed().notify();
+        proxy.services().leader().look_again(Shard::here().now());
+    });
 }
 
 Task<std::set<routing::ScopeId>> Proxy::sweep_writes() {
     std::set<routing::ScopeId> written;
-    for (auto& one : shards_) {
-        auto sweep = [slot = &one] {
-            if (!slot->proxy) return std::vector<routing::ScopeId>();
-            // The sweep forgets the announcements that were asked for, so their waiters have to ask again.
-            slot->proxy->services().fleet_changed().notify();
-            return slot->proxy->services().written_scopes().sweep();
-        };
-        const auto there = co_await call_on(*one.shard, sweep);
+    ShardVisit sweep = [&written](ProxyShard& proxy) {
+        // The sweep forgets the announcements that were asked for, so their waiters have to ask again.
+        proxy.services().fleet_changed().notify();
+        const auto there = proxy.services().written_scopes().sweep();
         written.insert(there.begin(), there.end());
-    }
+    };
+    co_await visit_shards(std::move(sweep));
     co_return written;
 }
 
 Task<void> Proxy::hang_up() {
-    for (auto& one : shards_) {
-        auto close = [slot = &one] {
-            if (slot->proxy) slot->proxy->hang_up();
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(close));
-    }
+    return visit_shards([](ProxyShard& proxy) { proxy.hang_up(); });
 }
 
 Task<void> Proxy::lead_timestamps(Nanos lead) {
-    for (auto& one : shards_) {
-        auto set = [slot = &one, lead] {
-            if (slot->proxy) slot->proxy->services().timestamps().set_lead(lead);
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(set));
-    }
+    return visit_shards([lead](ProxyShard& proxy) { proxy.services().timestamps().set_lead(lead); });
 }
 
 Task<Traffic> Proxy::traffic() {
     Traffic sum;
-    for (auto& one : shards_) {
-        auto* slot = &one;
-        const auto part =
-            co_await call_on(*one.shard, [slot] { return slot->proxy ? slot->proxy->traffic() : Traffic{}; });
+    ShardVisit add = [&sum](ProxyShard& proxy) {
+        const auto part = proxy.traffic();
         sum.connections += part.connections;
         sum.connections_total += part.connections_total;
         sum.requests += part.requests;
@@ -199,7 +188,8 @@ Task<Traffic> Proxy::traffic() {
         sum.writes_not_understood += part.writes_not_understood;
         sum.overloaded += part.overloaded;
         sum.memory_used += part.memory_used;
-    }
+    };
+    co_await visit_shards(std::move(add));
     co_return sum;
 }
 
@@ -213,75 +203,45 @@ Task<Status> Proxy::settle(routing::ScopeId scope, Deadline by) {
 }
 
 Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by) {
-    std::vector<Task<Status>> waits;
-    for (auto& one : shards_) {
-        auto* proxy = &one.proxy;
-        waits.push_back(run_on<Status>(*one.shard, [proxy, scopes, by] { return settle_gates(proxy, scopes, by); }));
-    }
-    const auto ended = co_await when_all(std::move(waits));
-    for (const auto& status : ended) {
-        if (!status) co_return status;
-    }
-    co_return ok();
+    return await_shards([scopes, by](ProxyShard* proxy) { return settle_gates(proxy, scopes, by); });
 }
 
 Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
-    std::vector<Task<Status>> pauses;
-    for (auto& one : shards_)
-        pauses.push_back(run_on<Status>(
-            *one.shard, [proxy = &one.proxy, scopes, lost, grace] { return pause_gates(proxy, scopes, lost, grace); }));
-    const auto paused = co_await when_all(std::move(pauses));
-    for (const auto& status : paused) {
-        CO_TRY(status);
-    }
-    co_return ok();
+    return await_shards(
+        [scopes, lost, grace](ProxyShard* proxy) { return proxy->exchanges().pause(scopes, lost, grace); });
 }
 
 Task<void> Proxy::resume(routing::ScopeId scope) {
-    for (auto& one : shards_) {
-        one.shard->post([slot = &one, scope] {
-            if (!slot->proxy) return;
-            slot->proxy->services().gate(scope).resume();
-            slot->proxy->services().progress().note();
-        });
-    }
+    post_to_shards([scope](ProxyShard& proxy) {
+        proxy.services().gate(scope).resume();
+        proxy.services().progress().note();
+    });
     co_await traffic();  // behind them in every shard's queue
 }
 
 Task<std::map<routing::ScopeId, ScopeErrors>> Proxy::failures() {
     std::map<routing::ScopeId, ScopeErrors> sum;
-    for (auto& one : shards_) {
-        auto add = [slot = &one, &sum] {
-            if (slot->proxy) slot->proxy->services().gates().add_failures(sum);
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(add));
-    }
+    ShardVisit add = [&sum](ProxyShard& proxy) { proxy.services().gates().add_failures(sum); };
+    co_await visit_shards(std::move(add));
     co_return sum;
 }
 
 Task<TenantRates> Proxy::tenant_rates() {
     TenantRates sum;
-    for (auto& one : shards_) {
-        auto add = [slot = &one, &sum] {
-            if (slot->proxy) slot->proxy->services().stats().tenant_traffic.add_rates(sum, Shard::here().now());
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(add));
-    }
+    ShardVisit add = [&sum](ProxyShard& proxy) {
+        proxy.services().stats().tenant_traffic.add_rates(sum, Shard::here().now());
+    };
+    co_await visit_shards(std::move(add));
     co_return sum;
 }
 
 Task<std::vector<ScopeOutcomes>> Proxy::outcomes(std::vector<routing::ScopeId> scopes, Nanos slow_after) {
     std::vector<ScopeOutcomes> sums(scopes.size());
-    for (auto& one : shards_) {
-        auto add = [slot = &one, &scopes, &sums, slow_after] {
-            for (std::size_t i = 0; slot->proxy && i < scopes.size(); ++i)
-                slot->proxy->services().gate(scopes[i]).add_outcomes(sums[i], slow_after);
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(add));
-    }
+    ShardVisit add = [&scopes, &sums, slow_after](ProxyShard& proxy) {
+        for (std::size_t i = 0; i < scopes.size(); ++i)
+            proxy.services().gate(scopes[i]).add_outcomes(sums[i], slow_after);
+    };
+    co_await visit_shards(std::move(add));
     co_return sums;
 }
 
@@ -356,17 +316,10 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
     const bool in_time = co_await holds_changed_.wait_until(by, take);
     if (!in_time) co_return fail(Errc::timeout, "timed out waiting for another operation to release the rows");
     if (taken == Taken::shared) co_return ok();
-    std::vector<Task<Status>> holds;
-    for (auto& one : shards_) {
-        auto* proxy = &one.proxy;
-        holds.push_back(
-            run_on<Status>(*one.shard, [proxy, scope, place, by] { return hold_place(proxy, scope, place, by); }));
-    }
-    const auto held = co_await when_all(std::move(holds));
-    const auto failed = std::ranges::find_if(held, [](const auto& status) { return !status.has_value(); });
-    if (failed == held.end()) co_return ok();
-    co_await release(scope, place);
-    co_return fail(failed->error());
+    ShardWait hold_place = [scope, place, by](ProxyShard* proxy) { return proxy->exchanges().hold(scope, place, by); };
+    auto held = co_await await_shards(std::move(hold_place));
+    if (!held) co_await release(scope, place);
+    co_return held;
 }
 
 Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
@@ -374,13 +327,8 @@ Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
     for (const auto token : place->partitions())
         context_.partition_order->raise(token, Shard::here().clock().wall_micros());
     if (return_hold(scope, place)) co_return;
-    for (auto& one : shards_) {
-        auto let_go = [slot = &one, scope, place] {
-            if (slot->proxy) slot->proxy->services().gate(scope).release(place);
-            return Unit{};
-        };
-        co_await call_on(*one.shard, std::move(let_go));
-    }
+    ShardVisit let_go = [scope, place](ProxyShard& proxy) { proxy.services().gate(scope).release(place); };
+    co_await visit_shards(std::move(let_go));
     const std::lock_guard lock(mutex_);
     const auto held = places_.find(scope);
     std::erase(held->second, place);
@@ -399,31 +347,21 @@ Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
         co_await release(scope);
         co_return fail(Errc::timeout, "timed out waiting for a repair to release the migration's rows");
     }
-    std::vector<Task<Status>> holds;
-    for (auto& one : shards_) {
-        auto* proxy = &one.proxy;
-        holds.push_back(run_on<Status>(*one.shard, [proxy, scope, by] { return hold_gate(proxy, scope, by); }));
-    }
-    const auto held = co_await when_all(std::move(holds));
-    const auto failed = std::ranges::find_if(held, [](const auto& status) { return !status.has_value(); });
-    if (failed == held.end()) co_return ok();
-    co_await release(scope);
-    co_return fail(failed->error());
+    ShardWait hold_gate = [scope, by](ProxyShard* proxy) { return proxy->services().gate(scope).hold(by); };
+    auto held = co_await await_shards(std::move(hold_gate));
+    if (!held) co_await release(scope);
+    co_return held;
 }
 
 Task<void> Proxy::release(routing::ScopeId scope) {
     end_loans(scope);
     HoldReport report;
-    for (auto& one : shards_) {
-        auto* slot = &one;
-        report.requests_held += co_await call_on(*one.shard, [slot, scope] {
-            if (!slot->proxy) return std::uint64_t{0};
-            auto& gate = slot->proxy->services().gate(scope);
-            const auto waited = gate.waited();
-            if (gate.is_held()) gate.release();
-            return waited;
-        });
-    }
+    ShardVisit let_go = [scope, &report](ProxyShard& proxy) {
+        auto& gate = proxy.services().gate(scope);
+        report.requests_held += gate.waited();
+        if (gate.is_held()) gate.release();
+    };
+    co_await visit_shards(std::move(let_go));
     const std::lock_guard lock(mutex_);
     if (const auto hold = holds_.find(scope); hold != holds_.end()) {
         report.waited = Clock::system().now() - hold->second.since;
@@ -434,21 +372,11 @@ Task<void> Proxy::release(routing::ScopeId scope) {
 }
 
 void Proxy::push_schema_event(const Bytes& frame) {
-    for (auto& one : shards_) {
-        auto* slot = &one;
-        one.shard->post([slot, frame] {
-            if (slot->proxy) slot->proxy->push_schema_event(frame);
-        });
-    }
+    post_to_shards([frame](ProxyShard& proxy) { proxy.push_schema_event(frame); });
 }
 
 void Proxy::set_peers(const ProxiesUp& up, const PeerChange& change) {
-    for (auto& one : shards_) {
-        auto* slot = &one;
-        one.shard->post([slot, up, change] {
-            if (slot->proxy) slot->proxy->set_peers(up, change);
-        });
-    }
+    post_to_shards([up, change](ProxyShard& proxy) { proxy.set_peers(up, change); });
 }
 
 }  // namespace penumbra::proxy

@@ -64,6 +64,15 @@ class Proxy final : public DataPlane {
     void set_peers(const ProxiesUp& up, const PeerChange& change);
 
   private:
+    using ShardVisit = std::function<void(ProxyShard&)>;
+    using ShardWait = std::function<Task<Status>(ProxyShard*)>;
+
+    /// Runs `visit` on one shard after the other. These three skip a shard that has no routes yet, or has stopped.
+    Task<void> visit_shards(ShardVisit visit);
+    /// Does not wait for the shards.
+    void post_to_shards(const ShardVisit& visit);
+    /// Runs `wait` on all shards at once, and returns the first error.
+    Task<Status> await_shards(ShardWait wait);
     std::optional<FleetPart> fleet_part() const;
 
     struct PerShard {
