@@ -65,14 +65,6 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
     return question;
 }
 
-Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, const RowKey* key,
-                        std::optional<cql::Consistency> level, std::optional<RowImage>* into) {
-    auto read = co_await read_row(std::move(shape), from, times, *key, level);
-    if (!read) co_return fail(std::move(read.error()));
-    *into = std::move(read.value());
-    co_return ok();
-}
-
 /// `into`: the run's places in the answer.
 Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
                       std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into) {
@@ -101,14 +93,19 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
             alone.push_back(read_alone(shape, from, times, &run[i], level, &into[i]));
         }
     }
-    auto results = co_await when_all(std::move(alone));
-    for (auto& result : results) {
-        CO_TRY(std::move(result));
-    }
+    AWAIT_OK(all_succeed(std::move(alone)));
     co_return ok();
 }
 
 }  // namespace
+
+Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, const RowKey* key,
+                        std::optional<cql::Consistency> level, std::optional<RowImage>* into) {
+    auto read = co_await read_row(std::move(shape), from, times, *key, level);
+    if (!read) co_return fail(std::move(read.error()));
+    *into = std::move(read.value());
+    co_return ok();
+}
 
 Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, ElementTimes times, std::vector<RowKey> keys,
                                      std::optional<cql::Consistency> level) {
@@ -122,10 +119,7 @@ Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, ElementTim
                                                std::span(images).subspan(begin, length)));
         begin += length;
     }
-    auto results = co_await when_all(std::move(tasks));
-    for (auto& result : results) {
-        CO_TRY(std::move(result));
-    }
+    AWAIT_OK(all_succeed(std::move(tasks)));
     co_return images;
 }
 

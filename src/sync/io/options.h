@@ -95,7 +95,6 @@ struct WorkOptions {
     cql::Consistency read_consistency = cql::Consistency::local_quorum;
     AllReplicas* all_replicas = nullptr;      ///< with it reads of the primary are at ALL where they can be
     AllReplicas* counted_replicas = nullptr;  ///< told when counters are read without a replica
-    cql::Consistency write_consistency = cql::Consistency::local_quorum;
     Evidence evidence;
     /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.
     std::optional<std::int64_t> newer_since;

@@ -249,7 +249,8 @@ Task<std::optional<Result<cql::Rows>>> Requester::read_at_all(const std::string*
 }
 
 Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
-                                        std::int32_t page_size, std::optional<cql::Consistency> consistency) {
+                                        std::int32_t page_size, std::optional<cql::Consistency> consistency,
+                                        TooMuch too_much) {
     auto options = observed();
     options.page_size = page_size;
     options.paging_state = std::move(paging_state);
@@ -259,22 +260,7 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
     }
     options.consistency = consistency.value_or(default_read_level(session_, options_));
     Write query{std::move(text), std::move(values), {}};
-    auto rows = co_await attempt(std::move(query), std::move(options));
-    co_return received(std::move(rows));
-}
-
-Task<Result<cql::Rows>> Requester::read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
-                                             std::int32_t page_size, std::optional<cql::Consistency> consistency) {
-    auto options = observed();
-    options.page_size = page_size;
-    options.paging_state = std::move(paging_state);
-    if (!consistency) {
-        auto whole = co_await read_at_all(&text, &values, options);
-        if (whole) co_return received(std::move(*whole));
-    }
-    options.consistency = consistency.value_or(default_read_level(session_, options_));
-    Write query{std::move(text), std::move(values), {}};
-    auto rows = co_await attempt(std::move(query), std::move(options), TooMuch::tell);
+    auto rows = co_await attempt(std::move(query), std::move(options), too_much);
     co_return received(std::move(rows));
 }
 

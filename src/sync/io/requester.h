@@ -49,6 +49,8 @@ std::int64_t wall_seconds();
 /// RowWriter. Lives on the shard of its session.
 class Requester {
   public:
+    enum class TooMuch : std::uint8_t { try_on, tell };
+
     /// `side`: which of the two clusters it is, for the report.
     Requester(GuardedSession session, routing::Side side, const WorkOptions& options, StopSignal& stop, Report& report)
         : session_(session), side_(side), options_(options), stop_(stop), report_(report) {}
@@ -62,12 +64,15 @@ class Requester {
     /// At the consistency of the options, unless another one is named. If the cluster has remote writers, the
     /// options' LOCAL_QUORUM becomes a quorum of every data centre.
     Task<Result<cql::Rows>> read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
-                                 std::int32_t page_size, std::optional<cql::Consistency> consistency = std::nullopt);
+                                 std::int32_t page_size, std::optional<cql::Consistency> consistency = std::nullopt,
+                                 TooMuch too_much = TooMuch::try_on);
     /// A page of several rows. What the replicas fail at, or do not answer in time though others do, comes back at
     /// once: the caller asks for less.
     Task<Result<cql::Rows>> read_page(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                       std::int32_t page_size,
-                                      std::optional<cql::Consistency> consistency = std::nullopt);
+                                      std::optional<cql::Consistency> consistency = std::nullopt) {
+        return read(std::move(text), std::move(values), std::move(paging_state), page_size, consistency, TooMuch::tell);
+    }
     /// One attempt on this node and no other, without paging.
     Task<Result<cql::Rows>> read_on(Endpoint node, std::string text, std::vector<cql::Cell> values);
 
@@ -83,7 +88,6 @@ class Requester {
 
   protected:
     static constexpr Nanos kFirstPause = Millis(50);
-    enum class TooMuch : std::uint8_t { try_on, tell };
     using Send = std::function<Task<Result<cql::Rows>>(const Write&, cluster::QueryOptions)>;
 
     /// Repeats a request that may be repeated. Without `send` it is a read: a `statement` without a timestamp and TTL.

@@ -83,7 +83,7 @@ Task<Status> RowWriter::write(KeyedWrite one) {
         return send(one, statement, std::move(how));
     };
     auto options = observed();
-    options.consistency = options_.write_consistency;
+    options.consistency = cql::Consistency::local_quorum;
     options.timestamp = write.timestamp;
     ++report_.statements;
     const auto sooner = capped_ttl(write, wall_seconds());
@@ -124,7 +124,7 @@ Task<Status> RowWriter::write_once(KeyedWrite one, cql::WriteKind kind) {
 Task<Status> RowWriter::write_once(std::span<const KeyedWrite> writes, cql::WriteKind kind) {
     const auto& one = writes.front();
     auto options = observed();
-    options.consistency = options_.write_consistency;
+    options.consistency = cql::Consistency::local_quorum;
     options.timestamp = one.write.timestamp;
     report_.statements += writes.size();
     const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
@@ -201,7 +201,7 @@ Task<RowWriter::Fate> RowWriter::write_together(std::span<const KeyedWrite> writ
     }
     const WriteBatch batch(writes, wall_seconds());
     auto options = observed();
-    options.consistency = options_.write_consistency;
+    options.consistency = cql::Consistency::local_quorum;
     options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
     auto sending = session_.batch(std::move(permitted.value()), batch.statements(), std::move(options));
     auto done = co_await std::move(sending);

@@ -22,6 +22,19 @@ bool is_key_alone(const RowItem* row) {
 
 }  // namespace
 
+Pair WatchedClusters::pair_of(routing::ScopeId id, const ReplayScope& scope) const {
+    const bool is_forward = scope.primary == routing::Side::source;
+    return {is_forward ? source : target,
+            is_forward ? target : source,
+            traffic,
+            range_lock,
+            id,
+            scope.scope,
+            scope.tenant_column,
+            scope.primary,
+            scope.unknown_timestamp};
+}
+
 bool WatchPass::watches(routing::ScopeId id, const ReplayScope& scope) const {
     return kind_ == Kind::verify ? options_.is_copied(id) : scope.source_known_until.has_value();
 }
@@ -50,19 +63,6 @@ std::vector<WatchPass::Group> WatchPass::groups_of(const cql::Table& table) cons
         if (!group.by_tenant.empty()) groups.push_back(std::move(group));
     }
     return groups;
-}
-
-Pair WatchPass::pair_of(routing::ScopeId id, const ReplayScope& scope) const {
-    const bool is_forward = scope.primary == routing::Side::source;
-    return {is_forward ? clusters_.source : clusters_.target,
-            is_forward ? clusters_.target : clusters_.source,
-            clusters_.traffic,
-            clusters_.range_lock,
-            id,
-            scope.scope,
-            scope.tenant_column,
-            scope.primary,
-            scope.unknown_timestamp};
 }
 
 Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
@@ -95,7 +95,7 @@ Task<Status> WatchPass::scan(const Group* group, const cql::Table* source, const
     work_options.evidence = options_.evidence;
     work_options.budgets.push_back(options_.budget);
     const ReplayScope all{group->scope, group->tenant_column, 0, group->primary};
-    Work work(pair_of(routing::kDefaultScope, all), std::move(work_options), *stop);
+    Work work(clusters_.pair_of(routing::kDefaultScope, all), std::move(work_options), *stop);
     const bool is_verify = kind_ == Kind::verify;
     const auto handler = [this, group, is_verify](SplitRun* run) {
         return is_verify ? compare(run, group) : search(run, group);
@@ -188,7 +188,7 @@ Task<Status> WatchPass::examine_scope(SplitRun* run, routing::ScopeId id, std::v
     } else {
         options.source_known_until = scopes_.at(id).source_known_until;
     }
-    Work work(pair_of(id, scopes_.at(id)), std::move(options), run->work.stop);
+    Work work(clusters_.pair_of(id, scopes_.at(id)), std::move(options), run->work.stop);
     const auto began = work.wall_micros();
     Reconciler reconciler(work, kWatchTolerance, is_verify ? Fix::report : Fix::markers);
     auto examined = co_await reconciler.examine(run->split.shape, std::move(suspects));

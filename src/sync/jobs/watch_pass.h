@@ -20,6 +20,8 @@ struct WatchedClusters {
     GuardedSession target;
     LiveTraffic& traffic;
     RangeLock& range_lock;
+
+    Pair pair_of(routing::ScopeId id, const ReplayScope& scope) const;
 };
 
 struct RowWatchOptions {
@@ -75,7 +77,6 @@ class WatchPass {
 
     bool watches(routing::ScopeId id, const ReplayScope& scope) const;
     std::vector<Group> groups_of(const cql::Table& table) const;
-    Pair pair_of(routing::ScopeId id, const ReplayScope& scope) const;
     Task<Status> scan(const Group* group, const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> search(SplitRun* run, const Group* group);
     Task<Status> compare(SplitRun* run, const Group* group);

@@ -107,16 +107,7 @@ Task<Result<std::string>> WriteAudit::compare(const WriteSample* sample) {
     const auto scope = options_.whole_scope(sample->scope);
     if (!scope || scope->primary != sample->primary || Shard::here().now() - sample->taken_at > kOldestSample)
         co_return fail(Errc::cancelled, "the sample is outdated");
-    const bool is_forward = sample->primary == routing::Side::source;
-    Pair pair{is_forward ? clusters_.source : clusters_.target,
-              is_forward ? clusters_.target : clusters_.source,
-              clusters_.traffic,
-              clusters_.range_lock,
-              sample->scope,
-              scope->scope,
-              scope->tenant_column,
-              sample->primary,
-              scope->unknown_timestamp};
+    auto pair = clusters_.pair_of(sample->scope, *scope);
     const auto from = pair.from.schema();
     const auto to = pair.to.schema();
     const auto* primary = from ? from->table(sample->row.keyspace, sample->row.table) : nullptr;

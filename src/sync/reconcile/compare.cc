@@ -14,8 +14,7 @@ constexpr std::size_t kSuspectsAtOnce = 64;
 constexpr std::int64_t kSuspectsWaitSeconds = 2;
 
 Task<Status> fill(SplitReader* reader) {
-    auto filled = co_await reader->fill();
-    if (!filled) co_return fail(std::move(filled.error()));
+    AWAIT_OK(reader->fill());
     co_return ok();
 }
 

@@ -36,10 +36,7 @@ Task<Status> look_up_rows(Work* work, ShapePtr shape, std::span<const RowRef> ro
         const auto some = rows.first(std::min(rows.size(), kRowsPerLookup));
         std::vector<Task<Status>> lookups;
         for (const auto& row : some) lookups.push_back(look_up_elements(work, shape, row));
-        auto results = co_await when_all(std::move(lookups));
-        for (auto& result : results) {
-            CO_TRY(std::move(result));
-        }
+        AWAIT_OK(all_succeed(std::move(lookups)));
         rows = rows.subspan(some.size());
     }
     co_return ok();

@@ -15,8 +15,6 @@ struct ListSteps {
     std::size_t remove_first = 0, remove_count = 0;  ///< places in the list as it is
     std::size_t add_first = 0, add_count = 0;        ///< places in the list as it shall be
     ListWrite how = ListWrite::append;
-
-    bool nothing() const { return remove_count == 0 && add_count == 0; }
 };
 ListSteps list_steps(const cql::DataType& element_type, const std::vector<BytesView>& wanted,
                      const std::vector<BytesView>& there);

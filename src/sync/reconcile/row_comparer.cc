@@ -33,11 +33,6 @@ OwedResync resync_of(const TableShape& shape, const RowKey& key) {
             .clustering = key.clustering};
 }
 
-const WholeImage* whole_of(const RowImage& row, std::size_t column) {
-    const auto found = std::ranges::find(row.wholes, column, &WholeImage::column);
-    return found == row.wholes.end() ? nullptr : &*found;
-}
-
 // ---- reading
 
 std::optional<cql::Consistency> RowComparer::level_of(const TableShape& shape) const {
@@ -50,10 +45,7 @@ std::optional<cql::Consistency> RowComparer::level_of(const TableShape& shape) c
 Task<Status> RowComparer::read_one(ShapePtr shape, Requester* side, ElementTimes times, const RowKey* key,
                                    std::optional<RowImage>* into) {
     const auto level = level_of(*shape);
-    auto read = co_await read_row(std::move(shape), side, times, *key, level);
-    if (!read) co_return fail(std::move(read.error()));
-    *into = std::move(read.value());
-    co_return ok();
+    return read_alone(std::move(shape), side, times, key, level, into);
 }
 
 Task<Status> RowComparer::read_primary(ShapePtr shape, Suspects suspects) {

@@ -38,8 +38,6 @@ using Suspects = std::shared_ptr<std::vector<Suspect>>;
 const RowImage& image_or_nothing(const std::optional<RowImage>& image);
 /// The row as the journal names it.
 OwedResync resync_of(const TableShape& shape, const RowKey& key);
-/// The row's list or counter in that column, or null.
-const WholeImage* whole_of(const RowImage& row, std::size_t column);
 
 /// Reads suspects from both clusters, compares them and reports their differences. It writes nothing.
 class RowComparer {

@@ -117,13 +117,9 @@ bool differ_by_expiring_elements(const cql::DataType& type, const WholeImage* pr
 void compare_wholes(const TableShape& shape, const RowImage& primary, const RowImage& shadow, DiffLimits limits,
                     std::vector<CellDifference>& out) {
     if (primary.wholes.empty() && shadow.wholes.empty()) return;
-    const auto of = [](const RowImage& row, std::size_t column) -> const WholeImage* {
-        const auto found = std::ranges::find(row.wholes, column, &WholeImage::column);
-        return found == row.wholes.end() ? nullptr : &*found;
-    };
     for (std::size_t column = 0; column < shape.columns().size(); ++column) {
-        const auto* p = of(primary, column);
-        const auto* s = of(shadow, column);
+        const auto* p = whole_of(primary, column);
+        const auto* s = whole_of(shadow, column);
         if (p == nullptr && s == nullptr) continue;
         CellDifference difference{DifferenceKind::value, nullptr, nullptr, p, s};
         const bool is_equal =
@@ -145,6 +141,11 @@ void compare_wholes(const TableShape& shape, const RowImage& primary, const RowI
 }
 
 }  // namespace
+
+const WholeImage* whole_of(const RowImage& row, std::size_t column) {
+    const auto found = std::ranges::find(row.wholes, column, &WholeImage::column);
+    return found == row.wholes.end() ? nullptr : &*found;
+}
 
 bool CellDifference::is_conflict() const {
     if (primary == nullptr || shadow == nullptr || !primary->written || !shadow->written) return false;

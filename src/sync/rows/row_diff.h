@@ -37,6 +37,9 @@ struct DiffLimits {
     std::int64_t* ignored_until = nullptr;
 };
 
+/// The row's list or counter in that column, or null.
+const WholeImage* whole_of(const RowImage& row, std::size_t column);
+
 /// What differs. An image is null where the cluster has no such row; one without cells is a row that is its key alone.
 /// A row that one side lacks is one difference, of kind missing or extra. Times are compared where both clusters show
 /// them. Of lists only values and expiries: one that had to be written whole has other write times for good.

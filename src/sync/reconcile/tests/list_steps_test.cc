@@ -47,7 +47,8 @@ TEST(ListSteps, WhatIsTooMuchGoesAndNothingElse) {
     EXPECT_EQ(steps.add_count, 0U);
     EXPECT_EQ(after({}, {1, 2}, &steps), Values{});
     EXPECT_EQ(steps.add_count, 0U);
-    EXPECT_TRUE((after({1, 1}, {1, 1}, &steps), steps.nothing()));
+    after({1, 1}, {1, 1}, &steps);
+    EXPECT_EQ(steps.remove_count + steps.add_count, 0U);
 }
 
 TEST(ListSteps, AnyListFromAnyOther) {
