@@ -40,12 +40,10 @@ Task<Status> WriteParts::divide() {
         const bool is_batch = whole.kind == cql::StatementKind::batch;
         if (whole.parts().size() != piece.plan->parts.size() || (is_batch && !whole.complete))
             co_return fail(Errc::unsupported, "the proxy cannot parse it. Send one statement for each tenant");
-        auto made = Binder::make(whole, piece.values);
-        CO_TRY(const auto binder, std::move(made));
+        CO_TRY(const auto binder, Binder::make(whole, piece.values));
         if (is_batch) {
             if (whole.batch_type == cql::BatchKind::logged) type_ = cql::BatchType::logged;
-            auto given = binder.integer(whole.with.timestamp);
-            CO_TRY(const auto timestamp, std::move(given));
+            CO_TRY(const auto timestamp, binder.integer(whole.with.timestamp));
             timestamp_ = timestamp.value_or(timestamp_);
         }
         if (piece.plan->is_counter) type_ = cql::BatchType::counter;

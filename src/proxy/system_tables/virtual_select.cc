@@ -152,8 +152,7 @@ Task<Result<VirtualAnswer>> VirtualSelect::select() {
     }
     if (limit && groups.size() > *limit) groups.resize(*limit);
 
-    auto begin = page_start(groups);
-    CO_TRY(const auto start, std::move(begin));
+    CO_TRY(const auto start, page_start(groups));
     auto end = groups.size();
     const auto page = parameters_.page_size.value_or(0);
     if (page > 0 && !aggregates && end - start > static_cast<std::size_t>(page)) {
@@ -303,8 +302,7 @@ Task<Result<Bytes>> VirtualSelect::ask(std::string text, std::vector<cql::CellVi
 Task<Result<cql::Rows>> VirtualSelect::ask_values(cql::BoundText selection) {
     auto text = fmt::format("SELECT {} FROM system.local WHERE key='local'", selection.text);
     AWAIT_VALUE(const auto reply, ask(std::move(text), selection.values, false));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
     auto read = cql::Rows::from(frame);
     if (read && (read.value().empty() || read.value().columns().empty()))
         co_return refuse_select(cql::ErrorCode::server_error, "the primary's system.local is empty");
@@ -321,28 +319,24 @@ Task<Result<VirtualAnswer>> VirtualSelect::judge() {
                            std::string_view(text).substr(statement.selectors[0].expression.range.begin));
     }
     AWAIT_VALUE(auto reply, ask(std::move(text), {}, true));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
     VirtualAnswer answer;
     if (frame.header.opcode == cql::Opcode::error) {
         if (reworded) {
             // Errors name places in the text: the client's is to be in its own.
             auto original = statement_.text();
             AWAIT_VALUE(reply, ask(std::move(original), {}, true));
-            auto seen = cql::view_frame(reply, cql::Direction::response);
-            CO_TRY(const auto error, std::move(seen));
+            CO_TRY(const auto error, cql::view_frame(reply, cql::Direction::response));
             if (error.header.opcode != cql::Opcode::error)
                 co_return refuse_select(cql::ErrorCode::server_error, "the primary refuses this SELECT without JSON");
         }
         answer.frame = std::move(reply);
         co_return answer;
     }
-    auto prefixed = cql::read_response_prefix(frame);
-    CO_TRY(const auto prefix, std::move(prefixed));
+    CO_TRY(const auto prefix, cql::read_response_prefix(frame));
     answer.tracing_id = prefix.tracing_id;
     for (const auto warning : prefix.warnings) answer.warnings.emplace_back(warning);
-    auto decoded = cql::decode_rows(frame);
-    CO_TRY(const auto rows, std::move(decoded));
+    CO_TRY(const auto rows, cql::decode_rows(frame));
     for (const auto& column : rows.metadata.columns)
         columns_.push_back(
             {std::string(column.keyspace), std::string(column.table), std::string(column.name), column.type});

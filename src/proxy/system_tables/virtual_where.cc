@@ -139,8 +139,7 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
         const bool between = restriction.op == cql::Operator::between || restriction.op == cql::Operator::not_between;
         if (many && restriction.value.is_marker()) {
             const auto element = types.size() == 1 ? types[0] : cql::tuple_of(types);
-            auto listed = parts_of(*cql::list_of(element), bound(restriction.value).bytes());
-            CO_TRY(auto parts, std::move(listed));
+            CO_TRY(auto parts, parts_of(*cql::list_of(element), bound(restriction.value).bytes()));
             for (auto& part : parts) {
                 std::vector<cql::Cell> values{part};
                 if (types.size() > 1) {
@@ -167,8 +166,7 @@ Task<Result<std::optional<std::size_t>>> VirtualSelect::limit_of(const cql::Term
     if (!*term) co_return std::optional<std::size_t>();
     AWAIT_VALUE(const auto bytes, value_of(term, cql::scalar(cql::TypeKind::int_)));
     if (!bytes) co_return std::optional<std::size_t>();
-    auto decoded = cql::decode_int(*bytes);
-    CO_TRY(const auto limit, std::move(decoded));
+    CO_TRY(const auto limit, cql::decode_int(*bytes));
     co_return std::optional(static_cast<std::size_t>(std::max(limit, 0)));
 }
 

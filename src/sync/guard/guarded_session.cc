@@ -24,8 +24,7 @@ Task<Result<cql::Rows>> refuse_read() {
 Task<Result<cql::Rows>> ask_node(cluster::Session* session, std::optional<Endpoint> node, Bytes frame, Deadline by) {
     auto asking = session->send_to(&node, std::move(frame), {}, by);
     AWAIT_VALUE(const auto reply, std::move(asking));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto answer, std::move(viewed));
+    CO_TRY(const auto answer, cql::view_frame(reply, cql::Direction::response));
     co_return cql::Rows::from(answer);
 }
 

@@ -78,8 +78,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
     if (read) {
         TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
         const auto now = Shard::here().clock().wall_micros() / 1'000'000;
-        auto decoded = decoder.page(read.value(), now, items);
-        CO_TRY(std::move(decoded));
+        CO_TRY(decoder.page(read.value(), now, items));
     }
     const bool is_all = read && !read.value().paging_state();
     std::vector<Task<Status>> alone;

@@ -331,8 +331,7 @@ Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, 
     if (!read) co_return fail(std::move(read.error()).in("reading a row of " + shape->cql_name()));
     std::vector<RowItem> items;
     TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
-    auto decoded = decoder.page(read.value(), wall_seconds(), items);
-    CO_TRY(std::move(decoded));
+    CO_TRY(decoder.page(read.value(), wall_seconds(), items));
     std::optional<RowImage> found;
     for (auto& item : items) {
         if (item.key.is_static == key.is_static) found = std::move(item.image);

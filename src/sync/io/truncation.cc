@@ -12,8 +12,7 @@ Task<Result<std::optional<std::int64_t>>> last_truncation(SelectOnNode select, b
         const auto tables,
         select("SELECT id FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?", std::move(name)));
     if (tables.empty()) co_return std::nullopt;
-    auto read_id = tables[0].blob("id");
-    CO_TRY(auto id, std::move(read_id));
+    CO_TRY(auto id, tables[0].blob("id"));
     if (is_scylla) {
         std::vector<cql::Cell> values{std::move(id)};
         AWAIT_VALUE(const auto rows, select("SELECT truncated_at FROM system.truncated WHERE table_uuid = ? LIMIT 1",
@@ -26,12 +25,10 @@ Task<Result<std::optional<std::int64_t>>> last_truncation(SelectOnNode select, b
     AWAIT_VALUE(const auto rows,
                 select("SELECT truncated_at FROM system.local WHERE key = 'local'", std::vector<cql::Cell>()));
     if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
-    auto found = cql::map_entry(*rows.columns()[0].type, rows[0]["truncated_at"].bytes(), id);
-    CO_TRY(const auto entry, std::move(found));
+    CO_TRY(const auto entry, cql::map_entry(*rows.columns()[0].type, rows[0]["truncated_at"].bytes(), id));
     // A position in the commit log, and then the time.
     if (!entry.has_value() || entry.bytes().size() < 8) co_return std::nullopt;
-    auto at = cql::decode_bigint(entry.bytes().last(8));
-    CO_TRY(const auto millis, std::move(at));
+    CO_TRY(const auto millis, cql::decode_bigint(entry.bytes().last(8)));
     co_return millis;
 }
 

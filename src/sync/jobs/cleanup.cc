@@ -69,8 +69,7 @@ Task<Status> DeletePass::reset_counters(const RowItem* row) {
     if (!shape_->table().is_counter || work_.pair.from.is_scylla()) co_return ok();
     std::vector<CounterChange> changes;
     for (const auto& counter : row->image.wholes) {
-        auto decoded = cql::decode_bigint(counter.value);
-        CO_TRY(const auto value, std::move(decoded));
+        CO_TRY(const auto value, cql::decode_bigint(counter.value));
         const auto negated = static_cast<std::int64_t>(0 - static_cast<std::uint64_t>(value));
         if (value != 0) changes.push_back({counter.column, negated});
     }
@@ -153,8 +152,7 @@ Task<Result<Report>> Cleanup::run(StopSignal& stop) {
     const auto schema = pair_.from.schema();
     std::vector<ShapePtr> shapes;
     for (const auto* table : tables_in_scope(*schema, pair_.scope, pair_.tenant_column)) {
-        auto made = TableShape::make(*table, *table, pair_.scope, pair_.tenant_column);
-        CO_TRY(auto shape, std::move(made));
+        CO_TRY(auto shape, TableShape::make(*table, *table, pair_.scope, pair_.tenant_column));
         shapes.push_back(std::move(shape));
     }
     const auto handler = [timestamp = timestamp_](SplitRun* split) { return clean_split(split, timestamp); };

@@ -200,8 +200,7 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
     std::set<std::string> tables;
     for (;;) {
         // Tables that were made meanwhile are of the scope too.
-        auto found = new_tables(pair_, tables);
-        CO_TRY(auto shapes, std::move(found));
+        CO_TRY(auto shapes, new_tables(pair_, tables));
         if (shapes.empty()) co_return std::move(work.report);
         AWAIT_OK(scan.run(std::move(shapes)));
     }

@@ -50,9 +50,8 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     std::vector<UndoEntry> entries;
     for (auto& suspect : *suspects) {
         if (!suspect.shadow) continue;
-        auto made = undo_entries(*shape, suspect.key, *suspect.shadow, rows_.differences_of(*shape, suspect),
-                                 routing::other(work_.pair.primary));
-        CO_TRY(auto of_row, std::move(made));
+        CO_TRY(auto of_row, undo_entries(*shape, suspect.key, *suspect.shadow, rows_.differences_of(*shape, suspect),
+                                         routing::other(work_.pair.primary)));
         for (auto& entry : of_row) {
             const auto& includes_pending = work_.options.includes_pending;
             entry.includes_pending =

@@ -24,8 +24,7 @@ Task<Status> look_up_elements(Work* work, ShapePtr shape, RowRef row) {
         auto lookup = plan_element_lookup(*shape, *row.key, some);
         AWAIT_VALUE(const auto answer,
                     work->from.read(std::move(lookup.text), std::move(lookup.values), first_page, 0));
-        auto taken = take_element_lookup(*shape, answer, work->wall_seconds(), some);
-        CO_TRY(std::move(taken));
+        CO_TRY(take_element_lookup(*shape, answer, work->wall_seconds(), some));
         left = left.subspan(some.size());
     }
     co_return ok();

@@ -135,8 +135,7 @@ Result<std::vector<Write>> ListChanger::plan_whole() {
 
 Task<Status> ListChanger::add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how,
                               std::int64_t after) {
-    auto planned = plan(elements, std::move(times), how, after);
-    CO_TRY(auto writes, std::move(planned));
+    CO_TRY(auto writes, plan(elements, std::move(times), how, after));
     auto done = co_await send(std::move(writes));
     co_return done;
 }
@@ -144,10 +143,8 @@ Task<Status> ListChanger::add(std::vector<BytesView> elements, std::vector<Times
 Task<Status> ListChanger::change(const WholeImage* there) {
     ++tries_;
     const auto& type = *shape_->column(column_).type;
-    auto read_wanted = elements_of(type, primary_);
-    CO_TRY(auto wanted, std::move(read_wanted));
-    auto read_there = elements_of(type, there);
-    CO_TRY(const auto elements, std::move(read_there));
+    CO_TRY(auto wanted, elements_of(type, primary_));
+    CO_TRY(const auto elements, elements_of(type, there));
 
     if (in_doubt_) {
         // What we sent before may come late: below the tombstone of an overwrite above it, it does nothing.

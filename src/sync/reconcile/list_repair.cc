@@ -26,8 +26,7 @@ Task<Status> copy_new_lists(RowComparer* rows, ShapePtr shape, Suspects suspects
             if (suspect.doubts.contains(list.column) ||
                 whole_of(image_or_nothing(suspect.shadow), list.column) != nullptr)
                 continue;
-            auto planned = ListChanger(rows->work, shape, suspect.key, list.column, &list).plan_whole();
-            CO_TRY(auto statements, std::move(planned));
+            CO_TRY(auto statements, ListChanger(rows->work, shape, suspect.key, list.column, &list).plan_whole());
             if (statements.size() != 1) continue;  // one after the other: the list has their order
             writes->push_back({shape, suspect.key, std::move(statements[0])});
             lists.emplace_back(&suspect, &list);

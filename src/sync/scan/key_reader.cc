@@ -40,8 +40,7 @@ Task<Result<KeyPage>> read_keys_of(Requester* cluster, ShapePtr shape, TokenRang
     Bytes paging_state;
     for (int pages = 0; pages < kMaxPages; ++pages) {
         AWAIT_VALUE(const auto rows, cluster->read_page(text, values, paging_state, limit));
-        auto appended = append_keys(*shape, rows, page);
-        CO_TRY(std::move(appended));
+        CO_TRY(append_keys(*shape, rows, page));
         paging_state = rows.paging_state().value_or(Bytes());
         if (paging_state.empty()) co_return page;
         if (page.keys.empty() || page.keys.front().token >= page.keys.back().token) continue;

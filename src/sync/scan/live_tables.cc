@@ -69,8 +69,7 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
             if (primary == nullptr && shadow == nullptr) co_return ShapePtr();
             why = difference(primary, shadow);
             if (why.empty()) {
-                auto made = TableShape::make(*primary, *shadow, work_.pair.scope, work_.pair.tenant_column);
-                CO_TRY(auto shape, std::move(made));
+                CO_TRY(auto shape, TableShape::make(*primary, *shadow, work_.pair.scope, work_.pair.tenant_column));
                 co_return same_columns(*shape, *known) ? known : shape;
             }
             if (give_up.passed(now)) co_return fail(Errc::conflict, "the schemas differ: " + why);
