@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "cql/protocol/response_peeks.h"
+
 namespace penumbra::proxy {
 
 Task<Result<Bytes>> ask_primary(ClientPtr client, routing::Side primary, std::string keyspace, Bytes frame,
@@ -19,6 +21,14 @@ Task<Result<Bytes>> ask_primary(ClientPtr client, routing::Side primary, std::st
     auto result = co_await outcome;
     Shard::here().cancel(timer);
     co_return std::move(result.frame);
+}
+
+std::optional<cql::ErrorCode> refusal_code(const Result<Bytes>& reply) {
+    if (!reply) return std::nullopt;
+    const auto frame = cql::view_frame(reply.value(), cql::Direction::response);
+    if (!frame || frame.value().header.opcode != cql::Opcode::error) return std::nullopt;
+    const auto code = cql::peek_error_code(frame.value());
+    return code ? std::optional(code.value()) : std::nullopt;
 }
 
 void reply_outcome(ClientConnection& client, std::int16_t stream, const Result<Bytes>& reply,

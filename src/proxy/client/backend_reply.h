@@ -37,4 +37,7 @@ Bytes error_frame(cql::ProtocolVersion version, cql::ErrorCode code, std::string
 /// Whether the response says that a condition did not hold.
 bool changed_nothing(const cql::FrameView& frame);
 
+/// Nothing unless the reply is an ERROR frame.
+std::optional<cql::ErrorCode> refusal_code(const Result<Bytes>& reply);
+
 }  // namespace penumbra::proxy

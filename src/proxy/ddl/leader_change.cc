@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cql/protocol/response_peeks.h"
+#include "proxy/client/backend_reply.h"
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
@@ -13,15 +13,6 @@ namespace {
 
 /// Between two attempts at a leader that is unreachable or does not serve yet.
 constexpr Nanos kAskLeaderAgain = 20ms;
-
-bool is_elsewhere(const Result<Bytes>& reply) {
-    const auto frame = reply ? cql::view_frame(reply.value(), cql::Direction::response)
-                             : Result<cql::FrameView>(fail(Errc::closed, ""));
-    const auto code = frame && frame.value().header.opcode == cql::Opcode::error
-                          ? cql::peek_error_code(frame.value())
-                          : Result<cql::ErrorCode>(fail(Errc::malformed, ""));
-    return code && code.value() == cql::ErrorCode::is_bootstrapping;
-}
 
 Task<cluster::CallRequest::Outcome> ask_once(ShardServices* shard, ClientPtr client, std::string keyspace, Bytes frame,
                                              Deadline by) {
@@ -56,7 +47,8 @@ Task<void> ask_leader_to_change(ShardServices* shard, ClientPtr client, std::int
         add_mark(frame, 0, shard->fleet()->standing->mark());
         auto asked = co_await ask_once(shard, client, keyspace, std::move(frame), by);
         const bool refused = !asked.frame && asked.frame.error().code == Errc::server;
-        const bool nothing_done = asked.frame ? is_elsewhere(asked.frame) : asked.applied == cluster::Applied::no;
+        const bool nothing_done = asked.frame ? refusal_code(asked.frame) == cql::ErrorCode::is_bootstrapping
+                                              : asked.applied == cluster::Applied::no;
         if (nothing_done && !refused && !patience.passed(Shard::here().now())) {
             const auto soon = Deadline::in(Shard::here().clock(), kAskLeaderAgain);
             const auto until = shard->leader().pool() != nullptr ? soon : patience;

@@ -9,7 +9,6 @@
 
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
-#include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/login_checks.h"
 #include "proxy/client/login_verifiers.h"
@@ -28,14 +27,6 @@ struct Unmirrored {
     std::string why;
     bool is_harmless = false;  ///< no user gains or loses access there because of it
 };
-
-std::optional<cql::ErrorCode> refusal_code(const Result<Bytes>& reply) {
-    if (!reply || cluster::is_result(reply)) return std::nullopt;
-    const auto frame = cql::view_frame(reply.value(), cql::Direction::response);
-    if (!frame) return std::nullopt;
-    const auto code = cql::peek_error_code(frame.value());
-    return code ? std::optional(code.value()) : std::nullopt;
-}
 
 /// The statement for the other cluster. Empty if it only sets what the login map fixes there.
 Result<std::string> mirrored_text(const std::string& text, const std::string& keyspace, const LoginPolicy& logins,
