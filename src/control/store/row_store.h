@@ -11,7 +11,7 @@ namespace penumbra::control {
 struct Batch {
     RowChanges changes;
     /// Updates of the stores' memory. They run after the changes are stored.
-    std::vector<std::function<void()>> on_commit;
+    std::vector<std::function<void()>> on_commit = {};
     bool raises_version = false;  ///< see RoutingState::version
 
     void add(RowChange change) { changes.push_back(std::move(change)); }

@@ -262,9 +262,7 @@ Result<sync::Observations::Seen> StateStore::observations() {
 }
 
 Status StateStore::set_observations(const sync::Observations::Seen& seen) {
-    Batch batch;
-    batch.add(note_change(kObservationsNote, encode_observations(seen)));
-    return state_->commit(std::move(batch));
+    return state_->commit({.changes = {note_change(kObservationsNote, encode_observations(seen))}});
 }
 
 Result<std::map<std::string, std::string>> StateStore::rollout_notes() {
@@ -287,17 +285,11 @@ Status StateStore::set_cleanup_notes(const std::map<std::string, std::string>& n
 
 Result<std::map<std::string, std::string>> StateStore::usage_notes() {
     TRY(const auto rows, state_->rows.backend().scan(kUsageNoteRows));
-    std::map<std::string, std::string> notes;
-    for (const auto& row : rows) {
-        TRY(notes[row.first.substr(kUsageNoteRows.size())], read_note(rows, row.first));
-    }
-    return notes;
+    return notes_below(rows, kUsageNoteRows);
 }
 
 Status StateStore::set_usage_notes(const std::map<std::string, std::string>& notes) {
-    Batch batch;
-    for (const auto& [name, text] : notes) batch.add(note_change(std::string(kUsageNoteRows) + name, text));
-    return state_->commit(std::move(batch), RowStore::Write::in_steps);
+    return state_->commit(note_batch(kUsageNoteRows, notes), RowStore::Write::in_steps);
 }
 
 Result<std::string> StateStore::new_rights() {
@@ -306,9 +298,7 @@ Result<std::string> StateStore::new_rights() {
 }
 
 Status StateStore::set_new_rights(std::string_view text) {
-    Batch batch;
-    batch.add(note_change(kNewRightsNote, text));
-    return state_->commit(std::move(batch), RowStore::Write::in_steps);
+    return state_->commit({.changes = {note_change(kNewRightsNote, text)}}, RowStore::Write::in_steps);
 }
 
 Result<Adjustments> StateStore::adjustments() {
@@ -316,17 +306,11 @@ Result<Adjustments> StateStore::adjustments() {
 }
 
 Status StateStore::put_adjustment(const Adjustment& adjustment) {
-    Batch batch;
-    batch.add(adjustment_change(adjustment));
-    batch.raises_version = true;
-    return state_->commit(std::move(batch));
+    return state_->commit({.changes = {adjustment_change(adjustment)}, .raises_version = true});
 }
 
 Status StateStore::remove_adjustment(const Adjustment& adjustment) {
-    Batch batch;
-    batch.add(adjustment_removal(adjustment));
-    batch.raises_version = true;
-    return state_->commit(std::move(batch));
+    return state_->commit({.changes = {adjustment_removal(adjustment)}, .raises_version = true});
 }
 
 Result<ClusterRecords> StateStore::clusters() {
@@ -335,10 +319,7 @@ Result<ClusterRecords> StateStore::clusters() {
 }
 
 Status StateStore::set_clusters(const ClusterRecords& records) {
-    Batch batch;
-    batch.add(note_change(kClustersNote, encode_clusters(records)));
-    batch.raises_version = true;
-    return state_->commit(std::move(batch));
+    return state_->commit({.changes = {note_change(kClustersNote, encode_clusters(records))}, .raises_version = true});
 }
 
 Result<FailoverRecord> StateStore::failover() {
