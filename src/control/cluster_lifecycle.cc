@@ -35,13 +35,9 @@ std::vector<std::string> ClusterLifecycle::with_shadow(Side side) const {
 }
 
 Task<Status> ClusterLifecycle::audit(const ClusterOrder* order, std::string command) {
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.command = std::move(command.append(" ").append(routing::to_string(order->cluster)));
+    auto entry = done_entry(command.append(" ").append(routing::to_string(order->cluster)), order->by);
     entry.forced = order->force;
     entry.reason = order->reason;
-    entry.by = order->by;
-    entry.outcome = "done";
     return coordinator_.note_in_audit(std::move(entry));
 }
 

@@ -40,8 +40,7 @@ Task<Status> Coordinator::start() {
     });
     auto continuing = failover_.start(options_.default_phase, {});
     AWAIT_OK(std::move(continuing));
-    auto running_task = book_.on_store([](StateStore& store) { return store.running_jobs(); });
-    AWAIT_VALUE(auto jobs, std::move(running_task));
+    AWAIT_VALUE(auto jobs, book_.on_store(&StateStore::running_jobs));
     for (auto& job : jobs) {
         cleanups_.confine(job);
         auto resumed = co_await jobs_.resume(job);
@@ -87,12 +86,10 @@ Task<Status> Coordinator::load() {
     AWAIT_VALUE(const auto rest, std::move(begun_task));
     book_.epoch = rest.epoch;
     routes_.set_default_since(rest.since);
-    auto read_task = book_.on_store([](StateStore& store) { return store.migrations(); });
-    AWAIT_VALUE(auto all, std::move(read_task));
+    AWAIT_VALUE(auto all, book_.on_store(&StateStore::migrations));
     book_.load(std::move(all));
 
-    auto observed_task = book_.on_store([](StateStore& store) { return store.observations(); });
-    AWAIT_VALUE(const auto seen, std::move(observed_task));
+    AWAIT_VALUE(const auto seen, book_.on_store(&StateStore::observations));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
     auto followed = co_await keep_shared_tables();
     if (followed) followed = co_await failover_.load();
@@ -108,8 +105,7 @@ Task<Status> Coordinator::keep_shared_tables() {
         if (!shares_tables_with_tenants(*schema, migration, book_.all(), options_.tenant_column)) continue;
         auto rest = migration;
         rest.scope.is_rest = true;
-        auto storing = book_.on_store([rest](StateStore& store) { return store.set_scope(rest); });
-        AWAIT_VALUE(book_.epoch, std::move(storing));
+        AWAIT_VALUE(book_.epoch, book_.on_store(&StateStore::set_scope, rest));
         rest.epoch = book_.epoch;
         book_.put(rest);
         // Its jobs took the tenants' rows for their own.
@@ -119,8 +115,7 @@ Task<Status> Coordinator::keep_shared_tables() {
 }
 
 Task<Status> Coordinator::check_tenant_rules(std::string stored, const Migrations* migrations) {
-    auto parsed = routing::TenantColumns::parse(stored);
-    CO_TRY(const auto before, std::move(parsed));
+    CO_TRY(const auto before, routing::TenantColumns::parse(stored));
     const auto& after = options_.tenant_column;
     if (migrations->empty() || before == after) co_return ok();
     const auto has_begun = [](const auto& one) { return one.second.phase != Phase::source_only; };

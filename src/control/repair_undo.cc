@@ -10,8 +10,7 @@
 namespace penumbra::control {
 
 Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::list(std::string migration, std::int64_t after) {
-    auto found = coordinator_.find(migration);
-    CO_TRY(const auto known, std::move(found));
+    CO_TRY(const auto known, coordinator_.find(migration));
     auto entries = co_await log_.list(known.id, after, kPageSize);
     co_return entries;
 }
@@ -20,18 +19,15 @@ Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string m
                                                     std::string by) {
     const auto turn = co_await commands_.take();
     if (!turn) co_return too_many();
-    auto found = coordinator_.find(migration);
-    CO_TRY(const auto known, std::move(found));
+    CO_TRY(const auto known, coordinator_.find(migration));
     Outcome outcome;
     auto applied = co_await apply_to(action, known, std::move(selection), &outcome);
-    AuditEntry audit;
-    audit.at = Shard::here().clock().wall_micros();
-    audit.migration = known.name;
-    audit.command = action == Action::restore ? "undo restore" : "undo drop";
-    audit.by = std::move(by);
+    auto audit = done_entry(action == Action::restore ? "undo restore" : "undo drop", std::move(by), known.name);
     audit.reason = fmt::format("{} values", outcome.done);
-    audit.outcome = applied ? "done" : "failed";
-    if (!applied) audit.error = to_string(applied.error().code);  // the message may quote a value
+    if (!applied) {
+        audit.outcome = "failed";
+        audit.error = to_string(applied.error().code);  // the message may quote a value
+    }
     auto noted = co_await coordinator_.note_in_audit(std::move(audit));
     CO_TRY(std::move(applied));
     CO_TRY(std::move(noted));
@@ -52,8 +48,7 @@ Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::named(const Migration* mi
 }
 
 Task<Result<std::uint64_t>> RepairUndo::count(std::string migration, Selection selection) {
-    auto found = coordinator_.find(migration);
-    CO_TRY(const auto known, std::move(found));
+    CO_TRY(const auto known, coordinator_.find(migration));
     if (!selection.ids.empty()) {
         AWAIT_VALUE(const auto entries, named(&known, selection.ids));
         co_return std::uint64_t{entries.size()};

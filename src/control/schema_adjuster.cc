@@ -44,8 +44,7 @@ void SchemaAdjuster::configure(bool defer_indexes, schema::AcceptedLosses accept
 }
 
 Task<Status> SchemaAdjuster::load() {
-    auto reading = book_.on_store([](StateStore& store) { return store.adjustments(); });
-    AWAIT_VALUE(recorded_, std::move(reading));
+    AWAIT_VALUE(recorded_, book_.on_store(&StateStore::adjustments));
     co_return ok();
 }
 
@@ -147,8 +146,7 @@ Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
     const auto& adjustment = step.adjustment;
     const auto what = to_string(adjustment);
     if (step.suspends) {
-        auto storing = book_.on_store([adjustment](StateStore& store) { return store.put_adjustment(adjustment); });
-        AWAIT_OK(std::move(storing));
+        AWAIT_OK(book_.on_store(&StateStore::put_adjustment, adjustment));
         recorded_.insert_or_assign(adjustment.key(), adjustment);
     }
     if (!step.statement.empty()) {
@@ -158,8 +156,7 @@ Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
         log_.info(fmt::format("schema feature {}", verb), {kv("part", what)});
     }
     if (step.suspends) co_return ok();
-    auto removing = book_.on_store([adjustment](StateStore& store) { return store.remove_adjustment(adjustment); });
-    AWAIT_OK(std::move(removing));
+    AWAIT_OK(book_.on_store(&StateStore::remove_adjustment, adjustment));
     recorded_.erase(adjustment.key());
     co_return ok();
 }

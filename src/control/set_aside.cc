@@ -58,8 +58,7 @@ std::string SetAside::name_of(std::uint32_t scope) const {
 }
 
 Task<Result<std::vector<SetAsideView>>> SetAside::list(std::optional<std::string> migration, std::size_t limit) {
-    auto found = scope_of(migration);
-    CO_TRY(const auto scope, std::move(found));
+    CO_TRY(const auto scope, scope_of(migration));
     const auto number = scope ? std::optional(scope->value()) : std::nullopt;
     std::vector<SetAsideView> views;
     for (auto& entry : journal_.set_aside_entries(number, limit)) {
@@ -118,8 +117,7 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
 
 Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder order) {
     static constexpr std::string_view kNames[] = {"set-aside retry", "set-aside resync", "set-aside drop"};
-    auto found = scope_of(order.migration);
-    CO_TRY(const auto scope, std::move(found));
+    CO_TRY(const auto scope, scope_of(order.migration));
     const auto number = scope ? std::optional(scope->value()) : std::nullopt;
     std::vector<journal::SetAsideEntry> entries;
     SetAsideReport report;
@@ -140,14 +138,9 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
         co_return report;
     }
     // Before anything happens: what an operator gives up must not be gone without a trace.
-    AuditEntry audit;
-    audit.at = Shard::here().clock().wall_micros();
-    audit.migration = order.migration.value_or("");
+    auto audit = done_entry(kNames[static_cast<int>(action)], order.by, order.migration.value_or(""));
     if (scope) audit.migration = name_of(scope->value());
-    audit.command = kNames[static_cast<int>(action)];
     audit.reason = order.reason;
-    audit.by = order.by;
-    audit.outcome = "done";
     std::string ids;
     for (const auto& entry : entries) ids += fmt::format("{}{}", ids.empty() ? "" : ", ", entry.entry.id.value());
     audit.gates.push_back({MoveGate::nothing_set_aside, false, fmt::format("entries {}", ids.empty() ? "none" : ids)});

@@ -82,8 +82,7 @@ Result<std::optional<BacklogItems>> JournalReceiver::assemble(MemberId from, Byt
 Task<Status> JournalReceiver::receive(MemberId from, Bytes part) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return fail(Errc::unavailable, "the leader is stopping");
-    auto assembled = assemble(from, part);
-    CO_TRY(const auto items, std::move(assembled));
+    CO_TRY(const auto items, assemble(from, part));
     if (!items) co_return ok();
     const auto turn = co_await turns_.take(SIZE_MAX);
     // Other members hand over follow-ups at any time.

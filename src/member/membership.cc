@@ -179,8 +179,7 @@ Task<Result<std::string>> Membership::answer_call(std::string body) {
 }
 
 Task<Result<std::string>> Membership::carry_out_call(std::string body) {
-    auto read = links_->read(body);
-    CO_TRY(const auto heard, std::move(read));
+    CO_TRY(const auto heard, links_->read(body));
     auto calling = process_.called(heard.from, Bytes(heard.payload.begin(), heard.payload.end()));
     auto done = co_await std::move(calling);
     co_return done;

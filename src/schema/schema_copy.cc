@@ -142,14 +142,12 @@ Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
         AWAIT_VALUE(const auto rows,
                     from_session_->execute("SELECT * FROM system_schema." + what, std::move(none), options));
         for (const auto& row : rows) {
-            auto keyspace = row.text("keyspace_name");
-            CO_TRY(const auto in, std::move(keyspace));
+            CO_TRY(const auto in, row.text("keyspace_name"));
             if (routing::is_system_keyspace(in)) continue;
             const bool aggregate = what == "aggregates";
             auto called = row.text(aggregate ? "aggregate_name" : "function_name");
             CO_TRY(const auto function, std::move(called));
-            auto types = row.texts("argument_types");
-            CO_TRY(const auto arguments, std::move(types));
+            CO_TRY(const auto arguments, row.texts("argument_types"));
             auto statement = aggregate ? create_aggregate(row) : create_function(row);
             CO_TRY(auto create, std::move(statement));
             const auto signature = fmt::format("{}({})", cql::quote_identifier(function), fmt::join(arguments, ", "));

@@ -77,15 +77,11 @@ Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migra
     if (what.empty()) co_return ok();
     log_.warn("--force leaves rows behind on the former primary",
               {kv("phase", now), kv("left", what), kv("reason", options_.force_reason)});
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = "--phase";
-    entry.command = "switch";
+    auto entry = done_entry("switch", {}, "--phase");
     entry.from = before;
     entry.to = now;
     entry.forced = true;
     entry.reason = options_.force_reason;
-    entry.outcome = "done";
     entry.error = what;
     auto noted = co_await audit_.append(std::move(entry));
     co_return noted;

@@ -40,8 +40,7 @@ Task<Result<CleanupPlan>> CleanupCommand::make_plan(const Migration* migration, 
 Task<Result<CleanupPlan>> CleanupCommand::dry_run(CleanupOrder order) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
-    auto found = book_.lookup(order.migration);
-    CO_TRY(const auto migration, std::move(found));
+    CO_TRY(const auto migration, book_.lookup(order.migration));
     AWAIT_VALUE(auto planned, make_plan(&migration, order.counters));
 
     TenantCensus::Input input;
@@ -77,8 +76,7 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     if (!hold) co_return stopping();
     const auto turn = co_await queue_.turns.take();
     if (!turn) co_return too_many();
-    auto found = book_.lookup(order.migration);
-    CO_TRY(const auto migration, std::move(found));
+    CO_TRY(const auto migration, book_.lookup(order.migration));
     AWAIT_VALUE(const auto planned, make_plan(&migration, order.counters));
     if (order.confirm != migration.name) {
         co_return fail(
@@ -107,17 +105,11 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
         const auto is_same = [&](const auto& one) { return one.keyspace == name.first && one.name == name.second; };
         if (!migration.scope.covers_table(name.first, name.second) || std::ranges::any_of(planned.tables, is_same))
             continue;
-        auto parsed = routing::TablePattern::parse(name.first + "." + name.second);
-        CO_TRY(auto pattern, std::move(parsed));
+        CO_TRY(auto pattern, routing::TablePattern::parse(name.first + "." + name.second));
         cleaned.scope.deny.push_back(std::move(pattern));
     }
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = migration.name;
-    entry.command = "cleanup";
-    entry.by = std::move(order.by);
+    auto entry = done_entry("cleanup", std::move(order.by), migration.name);
     entry.from = migration.phase;
-    entry.outcome = "done";
     if (planned.cluster == routing::Side::target) {
         AWAIT_OK(log_.add(std::move(cleaned), entry.at));
     }

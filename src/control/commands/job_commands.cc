@@ -37,13 +37,8 @@ Status JobCommands::check_start(const Migration& migration, JobKind kind, bool r
 }
 
 Task<void> JobCommands::record(const JobView& job, std::string_view command, std::string what, std::string by) {
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = job.record.migration;
-    entry.command = command;
-    entry.by = std::move(by);
+    auto entry = done_entry(command, std::move(by), job.record.migration);
     entry.reason = fmt::format("job {}{}", job.record.id.value(), what);
-    entry.outcome = "done";
     if (const auto* migration = book_.find(job.record.scope)) entry.from = migration->phase;
     return audit_.record(std::move(entry));
 }
@@ -64,8 +59,7 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     if (!hold) co_return stopping();
     auto turn = co_await queue_.turns.take();
     if (!turn) co_return too_many();
-    auto found = book_.lookup(name);
-    CO_TRY(const auto migration, std::move(found));
+    CO_TRY(const auto migration, book_.lookup(name));
     CO_TRY(check_start(migration, kind, repair));
     if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
         AWAIT_OK(jobs_.stop(migration.id, Deadline::in(Shard::here().clock(), options_.job_stop_timeout)));
@@ -77,16 +71,12 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     CO_TRY(check_no_failover(*book_.find(migration.id), migration.phase));
     if (const auto running = jobs_.running(migration.id)) co_return one_job_only(migration, *running);
     AWAIT_VALUE(auto view, jobs_.start(*book_.find(migration.id), kind, repair, pace, newer, extent));
-    AuditEntry entry;
+    auto entry = done_entry(to_string(kind), std::move(by), migration.name);
     entry.at = view.record.started_at;
-    entry.migration = migration.name;
-    entry.command = to_string(kind);
-    entry.by = std::move(by);
     entry.from = migration.phase;
     entry.reason = fmt::format("job {}{}", view.record.id.value(), repair ? ", with repair" : "");
     if (newer == NewerValues::discard) entry.reason += ", discards newer values";
     if (extent.sample < 1) entry.reason += fmt::format(", a sample of {:g} %", 100 * extent.sample);
-    entry.outcome = "done";
     co_await audit_.record(std::move(entry));
     co_return view;
 }

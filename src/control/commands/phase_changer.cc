@@ -222,8 +222,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
 
     // The intent comes before the deed: what a crash cuts off is found in the log without an outcome.
     entry.outcome = "started";
-    auto begun_task = book_.on_store([entry](StateStore& store) { return store.begin_audit(entry); });
-    auto begun = co_await std::move(begun_task);
+    auto begun = co_await book_.on_store(&StateStore::begin_audit, entry);
     if (!begun) {
         report.refusal = begun.error();
         co_return report;
@@ -250,8 +249,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         log_.warn("phase not changed", {kv("migration", migration.name), kv("from", report.from), kv("to", report.to),
                                         kv("error", done.error())});
     }
-    auto ended_task = book_.on_store([entry](StateStore& store) { return store.end_audit(entry); });
-    auto ended = co_await std::move(ended_task);
+    auto ended = co_await book_.on_store(&StateStore::end_audit, entry);
     if (!ended)
         log_.error("cannot store the outcome of a command",
                    {kv("migration", migration.name), kv("error", ended.error())});

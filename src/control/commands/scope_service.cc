@@ -91,8 +91,7 @@ Status ScopeService::check_scope(const cql::SchemaPtr& schema, routing::Scope& s
 Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migrations* migrations,
                                               std::optional<routing::ScopeId> edited) {
     const auto& others = *migrations;
-    auto named = check_name(order.name);
-    CO_TRY(std::move(named));
+    CO_TRY(check_name(order.name));
     if (options_.default_phase != Phase::source_only) {
         co_return fail(
             Errc::conflict,
@@ -152,22 +151,17 @@ Task<Result<Migration>> ScopeService::create(NewMigration order) {
     const bool follows_cleanup = order.follows_cleanup;
     const auto rivals = book_.rivals_of(order.name, order.scope);
     AWAIT_VALUE(const auto fresh, prepare(std::move(order), &rivals));
-    auto created_task = book_.on_store([fresh](StateStore& store) { return store.create(fresh); });
-    AWAIT_VALUE(auto migration, std::move(created_task));
+    AWAIT_VALUE(auto migration, book_.on_store(&StateStore::create, fresh));
     options_.step("created");
     book_.epoch = migration.epoch;
     const bool affects_others = book_.put(migration);
     co_await routes_.publish(affects_others ? std::nullopt : std::optional(migration.id));
     Status logged = ok();
     if (follows_cleanup) logged = co_await cleanups_.add(migration, fresh.created_at);
-    AuditEntry entry;
+    auto entry = done_entry("create", std::move(by), migration.name);
     entry.at = fresh.created_at;
-    entry.migration = migration.name;
-    entry.command = "create";
-    entry.by = std::move(by);
     entry.reason = to_text(migration.scope);
     entry.to = migration.phase;
-    entry.outcome = "done";
     entry.epoch = migration.epoch.value();
     co_await audit_.record(std::move(entry));
     log_.info("migration created", {kv("migration", migration.name), kv("tenants", migration.scope.tenants.size()),
@@ -196,8 +190,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     if (!hold) co_return stopping();
     auto turn = co_await queue_.turns.take();
     if (!turn) co_return too_many();
-    auto found = book_.lookup(name);
-    CO_TRY(auto migration, std::move(found));
+    CO_TRY(auto migration, book_.lookup(name));
     if (migration.phase != Phase::source_only) {
         co_return fail(Errc::conflict,
                        fmt::format("'{}' is in {}, and its scope can be edited only in source_only; create another "
@@ -231,8 +224,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     if (dry_run) co_return drafted(std::move(migration));
     // As in remove(): a row that it gives up may be another migration's next.
     AWAIT_OK(surroundings_.data_plane.hold(migration.id, Deadline::in(Shard::here().clock(), options_.hold_timeout)));
-    auto stored_task = book_.on_store([migration](StateStore& store) { return store.set_scope(migration); });
-    auto stored = co_await std::move(stored_task);
+    auto stored = co_await book_.on_store(&StateStore::set_scope, migration);
     if (stored) {
         migration.epoch = book_.epoch = stored.value();
         book_.put(migration);
@@ -240,14 +232,9 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     }
     co_await surroundings_.data_plane.release(migration.id);
     CO_TRY(std::move(stored));
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = migration.name;
-    entry.command = "edit";
-    entry.by = std::move(by);
+    auto entry = done_entry("edit", std::move(by), migration.name);
     entry.from = migration.phase;
     entry.reason = edit.text();
-    entry.outcome = "done";
     entry.epoch = migration.epoch.value();
     co_await audit_.record(std::move(entry));
     log_.info("migration edited", {kv("migration", migration.name), kv("tenants", migration.scope.tenants.size()),
@@ -260,8 +247,7 @@ Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purp
     if (!hold) co_return stopping();
     auto turn = co_await queue_.turns.take();
     if (!turn) co_return too_many();
-    auto found = book_.lookup(name);
-    CO_TRY(auto migration, std::move(found));
+    CO_TRY(auto migration, book_.lookup(name));
     if (migration.purpose == purpose) co_return migration;
     if (migration.phase == Phase::target_only)
         co_return fail(Errc::conflict, fmt::format("'{}' is complete, so its purpose cannot change", migration.name));
@@ -273,14 +259,9 @@ Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purp
         return changed.epoch;
     };
     AWAIT_OK(book_.apply(migration.id, change, keep_epoch));
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = migration.name;
-    entry.command = "edit";
-    entry.by = std::move(by);
+    auto entry = done_entry("edit", std::move(by), migration.name);
     entry.from = migration.phase;
     entry.reason = fmt::format("purpose {}", to_string(purpose));
-    entry.outcome = "done";
     co_await audit_.record(std::move(entry));
     co_return migration;
 }
@@ -335,8 +316,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     if (!hold) co_return stopping();
     auto turn = co_await queue_.turns.take();
     if (!turn) co_return too_many();
-    auto found = book_.lookup(name);
-    CO_TRY(const auto migration, std::move(found));
+    CO_TRY(const auto migration, book_.lookup(name));
     CO_TRY(check_removal(migration));
     // Rows that may have moved since the backup stay closed without their migration.
     std::set<std::string> unconfirmed;
@@ -357,8 +337,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     }
     // Requests that run under its id end first, so that a later migration of the same rows need not know of it.
     AWAIT_OK(surroundings_.data_plane.hold(migration.id, Deadline::in(Shard::here().clock(), options_.hold_timeout)));
-    auto removed_task = book_.on_store([id = migration.id](StateStore& store) { return store.remove(id); });
-    auto removed = co_await std::move(removed_task);
+    auto removed = co_await book_.on_store(&StateStore::remove, migration.id);
     if (removed) {
         book_.epoch = removed.value();
         book_.erase(migration.id);
@@ -367,14 +346,9 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     }
     co_await surroundings_.data_plane.release(migration.id);
     CO_TRY(const auto epoch, std::move(removed));
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = migration.name;
-    entry.command = "delete";
-    entry.by = std::move(by);
+    auto entry = done_entry("delete", std::move(by), migration.name);
     entry.reason = to_text(migration.scope);
     entry.from = migration.phase;
-    entry.outcome = "done";
     entry.epoch = epoch.value();
     co_await audit_.record(std::move(entry));
     log_.info("migration deleted", {kv("migration", migration.name), kv("epoch", epoch)});

@@ -24,12 +24,8 @@ constexpr Nanos kRestartPatience = Seconds(1);
 constexpr Nanos kDrainGrace = Millis(300);
 
 AuditEntry failover_audit(std::string reason, std::string by) {
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.command = "failover";
-    entry.outcome = "done";
+    auto entry = done_entry("failover", std::move(by));
     entry.reason = std::move(reason);
-    entry.by = std::move(by);
     return entry;
 }
 
@@ -41,8 +37,7 @@ std::string_view to_string(FailoverReport::Verdict verdict) {
 }
 
 Task<Status> Failover::load() {
-    auto reading = book_.on_store([](StateStore& store) { return store.failover(); });
-    AWAIT_VALUE(auto record, std::move(reading));
+    AWAIT_VALUE(auto record, book_.on_store(&StateStore::failover));
     // In a fleet the decision is the fleet's record, which is written second.
     if (with_.others)
         std::erase_if(record.scopes,
@@ -145,8 +140,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
                                                       routing::to_string(order.to), to_string(state)));
     co_await restarts_.check(order.to, kRestartPatience);
     if (rights_) co_await rights_->refresh(order.to);
-    auto selected = select(order.names);
-    CO_TRY(const auto chosen, std::move(selected));
+    CO_TRY(const auto chosen, select(order.names));
     FailoverReport report;
     Scopes moving;
     std::map<ScopeId, std::uint64_t> listed_before;
@@ -195,8 +189,7 @@ Task<Status> Failover::confirm(Scopes scopes, Side primary, AuditEntry audit) {
         if (!migration || !migration->sync.is_unconfirmed || routing::primary_of(migration->phase) != primary) continue;
         audit.migration = migration->name;
         audit.from = audit.to = migration->phase;
-        auto auditing = book_.on_store([audit](StateStore& store) { return store.begin_audit(audit); });
-        AWAIT_OK(std::move(auditing));
+        AWAIT_OK(book_.on_store(&StateStore::begin_audit, audit));
         AWAIT_OK(book_.apply(id, confirmed));
         co_await routes_.publish();
     }
@@ -328,8 +321,7 @@ Task<Result<bool>> Failover::decide(FailoverRecord* record, MayMove may_move) {
     const auto must_stay = [&](ScopeId id) { return book_.find(id) == nullptr || !may_move(*book_.find(id)); };
     const bool is_unchanged = std::erase_if(record->scopes, must_stay) == 0;
     if (done && is_unchanged) {
-        auto storing = book_.on_store([decision = *record](StateStore& store) { return store.set_failover(decision); });
-        const auto epoch = co_await std::move(storing);
+        const auto epoch = co_await book_.on_store(&StateStore::set_failover, *record);
         if (epoch) {
             book_.epoch = record->epoch = epoch.value();
         } else {

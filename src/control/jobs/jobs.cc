@@ -206,8 +206,7 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
     const auto before = job->pace->now();
     const auto order = change.after(before);
     job->pace->set(order);
-    auto stored_task = book_.on_store([id, order](StateStore& store) { return store.set_job_pace(id, order); });
-    auto stored = co_await std::move(stored_task);
+    auto stored = co_await book_.on_store(&StateStore::set_job_pace, id, order);
     if (!stored && job->pace->now() == order) job->pace->set(before);
     CO_TRY(std::move(stored));
     log_.info("job rate limits changed",
@@ -295,8 +294,7 @@ Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timest
 }
 
 Task<Status> Jobs::resume(JobRecord record) {
-    auto pace_task = book_.on_store([id = record.id](StateStore& store) { return store.job_pace(id); });
-    AWAIT_VALUE(const auto order, std::move(pace_task));
+    AWAIT_VALUE(const auto order, book_.on_store(&StateStore::job_pace, record.id));
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
     const auto* migration = book_.find(record.scope);
     if (!migration)
@@ -421,8 +419,7 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         order->checkpoint = job->checkpoint = std::make_shared<sync::Checkpoint>(job->stored.decode());
         co_return ok();
     }
-    auto reading = book_.on_store([scope](StateStore& store) { return store.portions(scope); });
-    AWAIT_VALUE(const auto stored, std::move(reading));
+    AWAIT_VALUE(const auto stored, book_.on_store(&StateStore::portions, scope));
     job->stored = CheckpointRows(JobKind::copy, std::nullopt, stored);
     auto tables = job->stored.decode();
     job->rows_before = rows_in(tables, job->rows_before);
@@ -493,9 +490,7 @@ Task<void> Jobs::flush(RunningPtr job, bool is_complete) {
     record.done = now.done;
     record.total = now.total;
     record.report.rows = now.rows;
-    auto stored_task = book_.on_store(
-        [changes, record](StateStore& store) { return store.add_portions(changes.added, record, changes.obsolete); });
-    auto stored = co_await std::move(stored_task);
+    auto stored = co_await book_.on_store(&StateStore::add_portions, changes.added, record, changes.obsolete);
     if (stored) {
         job->stored.mark_stored(changes);
     } else {
@@ -577,8 +572,7 @@ std::optional<JobView> Jobs::at_work(routing::ScopeId scope) const {
 }
 
 Task<std::string> Jobs::left_by_copy(routing::ScopeId scope) {
-    auto read_task = book_.on_store([scope](StateStore& store) { return store.last_job(scope, JobKind::copy); });
-    auto read = co_await std::move(read_task);
+    auto read = co_await book_.on_store(&StateStore::last_job, scope, JobKind::copy);
     if (!read || !read.value()) co_return std::string();
     co_return why_incomplete(*read.value());
 }
@@ -587,8 +581,7 @@ Task<Result<JobView>> Jobs::view(JobId id) {
     for (const auto& [scope, job] : running_) {
         if (job->record.id == id) co_return JobView{job->record, progress(*job), job->pace->now()};
     }
-    auto read_task = book_.on_store([id](StateStore& store) { return store.job(id); });
-    AWAIT_VALUE(auto record, std::move(read_task));
+    AWAIT_VALUE(auto record, book_.on_store(&StateStore::job, id));
     if (!record) co_return fail(Errc::not_found, fmt::format("there is no job {}", id.value()));
     auto view = view_of(std::move(*record));
     for (const auto& [ended, tables] : ended_tables_) {
@@ -598,8 +591,7 @@ Task<Result<JobView>> Jobs::view(JobId id) {
 }
 
 Task<Result<std::vector<JobView>>> Jobs::latest(std::size_t limit) {
-    auto read_task = book_.on_store([limit](StateStore& store) { return store.latest_jobs(limit); });
-    AWAIT_VALUE(auto records, std::move(read_task));
+    AWAIT_VALUE(auto records, book_.on_store(&StateStore::latest_jobs, limit));
     std::vector<JobView> views;
     for (auto& record : records) {
         const auto running = running_.find(record.scope);

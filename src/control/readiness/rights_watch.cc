@@ -55,8 +55,7 @@ bool has_shadow_on(Side side, const Migration& migration) {
 }  // namespace
 
 Task<Status> RightsWatch::load() {
-    auto reading = book_.on_store([](StateStore& store) { return store.new_rights(); });
-    AWAIT_VALUE(stored_, std::move(reading));
+    AWAIT_VALUE(stored_, book_.on_store(&StateStore::new_rights));
     CO_TRY(gained_, decode_rights(stored_));
     co_return ok();
 }
@@ -136,8 +135,7 @@ void RightsWatch::update(Side next_primary) {
 Task<void> RightsWatch::save() {
     auto text = encode_rights(gained_);
     if (text == stored_) co_return;
-    auto writing = book_.on_store([text](StateStore& store) { return store.set_new_rights(text); });
-    const auto written = co_await std::move(writing);
+    const auto written = co_await book_.on_store(&StateStore::set_new_rights, text);
     if (written) {
         stored_ = std::move(text);
     } else {

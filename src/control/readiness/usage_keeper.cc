@@ -8,11 +8,9 @@
 namespace penumbra::control {
 
 Task<Status> UsageKeeper::start() {
-    auto reading = book_.on_store([](StateStore& store) { return store.usage_notes(); });
-    AWAIT_VALUE(stored_, std::move(reading));
+    AWAIT_VALUE(stored_, book_.on_store(&StateStore::usage_notes));
     for (const auto& [name, text] : stored_) {
-        auto decoded = decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock());
-        CO_TRY(const auto record, std::move(decoded));
+        CO_TRY(const auto record, decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock()));
         usage_.merge(record);
     }
     gate_.spawn(run());

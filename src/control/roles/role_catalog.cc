@@ -220,8 +220,7 @@ Task<Result<RoleCatalog>> read_roles(cluster::Session* session, std::string own_
     AWAIT_VALUE(const auto grants, read_all_grants(session, std::move(own_user), &catalog));
     catalog.checks_permissions = grants.has_value();
     AWAIT_VALUE(const auto roles, read_auth(session, "LIST ROLES"));
-    auto added = add_roles(roles, catalog);
-    CO_TRY(std::move(added));
+    CO_TRY(add_roles(roles, catalog));
     for (auto& entry : catalog.roles) {
         if (grants && grants->contains(entry.first)) entry.second.grants = grants->at(entry.first);
         auto list = fmt::format("LIST ROLES OF {} NORECURSIVE", cql::quote_identifier(entry.first));

@@ -31,8 +31,7 @@ std::uint64_t selection_of(const std::vector<Migration>& migrations) {
 }  // namespace
 
 Task<Status> Rollouts::start() {
-    auto reading = coordinator_.book().on_store([](StateStore& store) { return store.rollout_notes(); });
-    AWAIT_VALUE(auto notes, std::move(reading));
+    AWAIT_VALUE(auto notes, coordinator_.book().on_store(&StateStore::rollout_notes));
     for (const auto& note : notes) {
         if (!parse_number(note.first)) continue;
         const auto plan = notes.find(note.first + ":plan");
@@ -129,8 +128,7 @@ Task<Status> Rollouts::store_new(Owned rollout) {
     // Two for each new rollout keep the transaction small, and still catch up.
     expired.resize(std::min<std::size_t>(2, expired.size() - std::min(expired.size(), kKeptEnded)));
     for (const auto id : expired) notes[plan_note(id)] = notes[std::to_string(id)] = std::string();
-    auto writing = coordinator_.book().on_store([notes](StateStore& store) { return store.set_rollout_notes(notes); });
-    AWAIT_OK(std::move(writing));
+    AWAIT_OK(coordinator_.book().on_store(&StateStore::set_rollout_notes, notes));
     for (const auto id : expired) rollouts_.erase(id);
     co_return ok();
 }
@@ -138,7 +136,7 @@ Task<Status> Rollouts::store_new(Owned rollout) {
 Task<Status> Rollouts::store_progress(const Owned& rollout) {
     std::map<std::string, std::string> notes;
     notes[std::to_string(rollout->id)] = encode_progress(*rollout);
-    return coordinator_.book().on_store([notes](StateStore& store) { return store.set_rollout_notes(notes); });
+    return coordinator_.book().on_store(&StateStore::set_rollout_notes, notes);
 }
 
 Task<void> Rollouts::keep_progress(Owned rollout) {
@@ -152,21 +150,16 @@ Task<void> Rollouts::keep_progress(Owned rollout) {
 }
 
 Task<Status> Rollouts::audit(const Owned& rollout, std::string command, std::string by) {
-    AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.command = std::move(command);
-    entry.by = std::move(by);
+    auto entry = done_entry(command, std::move(by));
     entry.to = rollout->spec.goal;
     entry.reason = fmt::format("rollout {}", rollout->id);
-    entry.outcome = "done";
     return coordinator_.note_in_audit(std::move(entry));
 }
 
 Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
-    auto named = migrations_named(request.migrations);
-    CO_TRY(auto migrations, std::move(named));
+    CO_TRY(auto migrations, migrations_named(request.migrations));
     for (auto& name : request.would_create) migrations.emplace_back().name = std::move(name);
     const auto rollout = std::make_shared<Rollout>();
     rollout->selection = selection_of(migrations);
@@ -183,8 +176,7 @@ Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
     rollout->created_at = rollout->stage_began_at = Shard::here().clock().wall_micros();
     rollout->spec = std::move(request.spec);
     rollout->plan = plan_waves(migrations, rollout->spec, unproven(), rollout->created_at);
-    auto is_free = check_free(rollout->plan);
-    CO_TRY(std::move(is_free));
+    CO_TRY(check_free(rollout->plan));
     created.rollout = rollout;
     if (rollout->plan.waves.empty()) rollout->state = RolloutState::done;
     if (request.dry_run || rollout->plan.waves.empty()) co_return created;
@@ -203,8 +195,7 @@ Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
 Task<Result<Rollouts::RolloutPtr>> Rollouts::order(std::uint64_t id, Order order, std::string by) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
-    auto found = find(id);
-    CO_TRY(auto shown, std::move(found));
+    CO_TRY(auto shown, find(id));
     const auto rollout = rollouts_.at(id);
     CO_TRY(rollout->check_active());
     rollout->state = order == Order::pause    ? RolloutState::paused

@@ -28,6 +28,16 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
 
 }  // namespace
 
+AuditEntry done_entry(std::string_view command, std::string by, std::string migration) {
+    AuditEntry entry;
+    entry.at = Shard::here().clock().wall_micros();
+    entry.migration = std::move(migration);
+    entry.command = command;
+    entry.outcome = "done";
+    entry.by = std::move(by);
+    return entry;
+}
+
 const Migration* Book::find(routing::ScopeId id) const {
     assert_on_shard();
     const auto found = migrations_.find(id);
@@ -223,8 +233,7 @@ Task<Status> Book::load_records() {
         TRY(auto record, store.service());
         return std::tuple(std::move(known), std::move(tables), std::move(record));
     });
-    auto read = co_await std::move(reading);
-    CO_TRY(std::tie(clusters, tables_, service), std::move(read));
+    AWAIT_VALUE(std::tie(clusters, tables_, service), std::move(reading));
     stored_service_ = service;
     co_return ok();
 }
@@ -233,8 +242,7 @@ Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
     assert_on_shard();
     auto next = clusters;
     next[static_cast<std::size_t>(side)] = std::move(record);
-    auto storing = on_store([next](StateStore& store) { return store.set_clusters(next); });
-    auto stored = co_await std::move(storing);
+    auto stored = co_await on_store(&StateStore::set_clusters, next);
     if (stored) clusters = std::move(next);
     co_return stored;
 }

@@ -24,6 +24,9 @@
 
 namespace penumbra::control {
 
+/// The audit entry of a command that was carried out just now.
+AuditEntry done_entry(std::string_view command, std::string by, std::string migration = {});
+
 /// The control plane's memory, and the only writer of the migrations in the store. Lives on the control shard, and
 /// asserts that. Other threads read ReplayScopes.
 ///
@@ -45,6 +48,11 @@ class Book {
             }
             return done;
         });
+    }
+    /// The same for one method of the store, with copies of the arguments. This Task may be awaited without a name.
+    template <class Value, class... Parameters, class... Arguments>
+    auto on_store(Value (StateStore::*method)(Parameters...), const Arguments&... arguments) {
+        return on_store([method, ... copies = arguments](StateStore& store) { return (store.*method)(copies...); });
     }
 
     const Migration* find(routing::ScopeId id) const;

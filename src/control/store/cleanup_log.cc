@@ -60,15 +60,13 @@ std::string cleanup_note_name(routing::ScopeId id, WallMicros timestamp) {
 }  // namespace
 
 Task<Status> CleanupLog::load() {
-    auto reading = book_.on_store([](StateStore& store) { return store.cleanup_notes(); });
-    AWAIT_VALUE(const auto notes, std::move(reading));
+    AWAIT_VALUE(const auto notes, book_.on_store(&StateStore::cleanup_notes));
     for (const auto& [name, text] : notes) {
         const auto colon = name.find(':');
         const auto id = parse_number(name.substr(0, colon));
         const auto timestamp = parse_number(name.substr(colon + 1));
         if (!id || !timestamp) co_return fail(Errc::corrupt, "state store: invalid name of a cleanup record: " + name);
-        auto decoded = decode_cleaned(text);
-        CO_TRY(auto scope, std::move(decoded));
+        CO_TRY(auto scope, decode_cleaned(text));
         const Key key(routing::ScopeId(static_cast<std::uint32_t>(*id)), static_cast<WallMicros>(*timestamp));
         cleanups_.emplace(key, std::move(scope));
     }
@@ -89,8 +87,7 @@ Task<Status> CleanupLog::add(Migration migration, WallMicros timestamp) {
         if (is_replaced(one)) notes[cleanup_note_name(one.first.first, one.first.second)] = "";
     }
     notes[cleanup_note_name(migration.id, timestamp)] = encode_cleaned(scope);
-    auto storing = book_.on_store([notes](StateStore& store) { return store.set_cleanup_notes(notes); });
-    AWAIT_OK(std::move(storing));
+    AWAIT_OK(book_.on_store(&StateStore::set_cleanup_notes, notes));
     std::erase_if(cleanups_, is_replaced);
     cleanups_[Key(migration.id, timestamp)] = std::move(scope);
     co_return ok();

@@ -34,8 +34,7 @@ Task<Result<ListedKeys>> list_partition_keys(cluster::Session* session, KeyQuest
     if (listed.keys.empty()) co_return listed;
     const std::vector<BytesView> last(listed.keys.back().begin(), listed.keys.back().end());
     Bytes partition;
-    auto joined = cql::append_partition_key(last, partition);
-    CO_TRY(std::move(joined));
+    CO_TRY(cql::append_partition_key(last, partition));
     listed.ring_share = static_cast<double>(cql::murmur3_token(partition).value()) / 0x1p64 + 0.5;
     co_return listed;
 }
