@@ -96,8 +96,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
                        "--worker: the journal in --data has pending writes. Start this process without --worker until "
                        "it has handed them to the leader");
     }
-    auto chosen = options(std::move(version));
-    CO_TRY(auto of_member, std::move(chosen));
+    CO_TRY(auto of_member, options(std::move(version)));
     auto done = co_await context.owed_schema->load();
     CO_TRY(done);
 
@@ -201,8 +200,7 @@ Task<Status> FleetNode::read_migrations() {
     for (const auto& [name, record] : state().tables) tables.insert(name);
     earlier_tables_ = std::move(tables);
     if (state().default_phase) {
-        auto columns = routing::TenantColumns::parse(state().tenant_column);
-        CO_TRY(tenant_columns_, std::move(columns));
+        CO_TRY(tenant_columns_, routing::TenantColumns::parse(state().tenant_column));
     }
     co_return ok();
 }

@@ -214,12 +214,9 @@ Task<Status> Server::start_clusters() {
         AWAIT_OK(fleet_->read_state());
     }
     CO_TRY(choose_default_phase());
-    auto asked = can_start_with_either();
-    CO_TRY(const bool either_will_do, std::move(asked));
-    auto source_contacts = contact_points(settings_.source(), "source");
-    CO_TRY(const auto source, std::move(source_contacts));
-    auto target_contacts = contact_points(settings_.target(), "target");
-    CO_TRY(const auto target, std::move(target_contacts));
+    CO_TRY(const bool either_will_do, can_start_with_either());
+    CO_TRY(const auto source, contact_points(settings_.source(), "source"));
+    CO_TRY(const auto target, contact_points(settings_.target(), "target"));
     std::vector<Shard*> users{&control_};
     for (auto& shard : background_) users.push_back(shard.get());
     for (auto& shard : shards_) users.push_back(shard.get());
@@ -477,8 +474,7 @@ Task<Status> Server::start_serving() {
     if (workflow_) {
         AWAIT_OK(workflow_->start_rollouts());
     }
-    auto admin = start_admin();
-    CO_TRY(const auto admin_endpoint, std::move(admin));
+    CO_TRY(const auto admin_endpoint, start_admin());
     log_.info("serving", {kv("listen", endpoint), kv("admin", admin_endpoint), kv("shards", shards_.size())});
     co_return ok();
 }
@@ -520,8 +516,7 @@ void Server::collect_clients(metrics::MetricWriter& out) const {
 }
 
 Task<Status> Server::start() {
-    auto workers = co_await start_replaying();
-    if (!workers) co_return workers;
+    AWAIT_OK(start_replaying());
     auto serving = co_await start_serving();
     co_return serving;
 }
@@ -531,14 +526,10 @@ control::OwedWrites& Server::owed() {
 }
 
 Task<Status> Server::start_replaying() {
-    auto certificates = load_certificates();
-    if (!certificates) co_return certificates;
-    auto memory = check_memory(settings_, shards_.size(), machine_.memory);
-    if (!memory) co_return memory;
-    auto state = open_state();
-    if (!state) co_return state;
-    auto clusters = co_await start_clusters();
-    if (!clusters) co_return clusters;
+    CO_TRY(load_certificates());
+    CO_TRY(check_memory(settings_, shards_.size(), machine_.memory));
+    CO_TRY(open_state());
+    AWAIT_OK(start_clusters());
     auto workers = co_await start_workers();
     co_return workers;
 }

@@ -1,9 +1,9 @@
 #include "admin/documents/listing.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 
+#include <boost/algorithm/string/case_conv.hpp>
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
@@ -22,12 +22,6 @@ Result<std::size_t> parse_number(std::string_view name, std::string_view text) {
     if (error != std::errc() || end != text.data() + text.size())
         return fail(Errc::invalid_argument, fmt::format("?{}= must be a non-negative integer", name));
     return number;
-}
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (auto& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return out;
 }
 
 /// The text of a member; empty where it is none.
@@ -50,11 +44,10 @@ Result<Listing> Listing::parse(const http::Query& query, std::initializer_list<s
         } else if (name == "offset") {
             TRY(listing.offset_, parse_number(name, text));
         } else if (name == "q" && !searched.empty()) {
-            listing.text_ = lower(text);
+            listing.text_ = boost::to_lower_copy(std::string(text));
         } else if (std::ranges::find(filters, name) != filters.end()) {
             if (name == "phase") {
-                const auto phase = routing::parse_phase(text);
-                if (!phase) return fail(phase.error());
+                TRY(routing::parse_phase(text));
             }
             listing.wanted_.emplace_back(name, text);
         } else if (unknown == UnknownParameter::refused) {
@@ -68,7 +61,8 @@ Result<Listing> Listing::parse(const http::Query& query, std::initializer_list<s
 }
 
 bool Listing::matches(const json::value& one) const {
-    if (!text_.empty() && lower(text_of(one, searched_)).find(text_) == std::string::npos) return false;
+    if (!text_.empty() && boost::to_lower_copy(std::string(text_of(one, searched_))).find(text_) == std::string::npos)
+        return false;
     return std::ranges::all_of(wanted_, [&](const auto& want) { return text_of(one, want.first) == want.second; });
 }
 

@@ -154,8 +154,7 @@ Task<Result<http::Response>> Api::remove(std::string name, std::string by) {
 
 Task<Result<http::Response>> Api::change(std::string name, Command command, std::string body, std::string by) {
     const std::vector<std::string> path{"v1", "migrations", name};
-    auto parsed = parse_change(std::move(name), command, body);
-    CO_TRY(auto order, std::move(parsed));
+    CO_TRY(auto order, parse_change(std::move(name), command, body));
     order.by = std::move(by);
     const auto report = co_await coordinator_.change(std::move(order));
     if (!report.refusal) co_return http::json_response(to_json(report));

@@ -85,26 +85,20 @@ Result<control::PaceChange> parse_pace(std::string_view text) {
 }  // namespace
 
 Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
-    auto parsed = Body::parse(body);
-    CO_TRY(auto members, std::move(parsed));
+    CO_TRY(auto members, Body::parse(body));
     bool repair = false;
     auto newer = control::NewerValues::keep;
     control::VerifyExtent extent;
     if (kind == JobKind::verify) {
-        auto asked = members.boolean("repair");
-        CO_TRY(repair, std::move(asked));
-        auto chosen = members.boolean("discard_newer");
-        CO_TRY(const bool discards, std::move(chosen));
+        CO_TRY(repair, members.boolean("repair"));
+        CO_TRY(const bool discards, members.boolean("discard_newer"));
         if (discards) newer = control::NewerValues::discard;
         repair |= discards;
-        auto read = extent_of(members);
-        CO_TRY(extent, std::move(read));
+        CO_TRY(extent, extent_of(members));
     }
-    auto pace = pace_of(members);
-    CO_TRY(const auto change, std::move(pace));
+    CO_TRY(const auto change, pace_of(members));
     CO_TRY(const bool dry_run, members.boolean("dry_run"));
-    auto finished = members.finish();
-    CO_TRY(std::move(finished));
+    CO_TRY(members.finish());
     if (dry_run) co_return preview_job(coordinator_, name, kind, repair);
     AWAIT_VALUE(const auto view,
                 coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), newer, extent));
@@ -112,8 +106,7 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
 }
 
 Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, std::string by) {
-    auto parsed = Body::parse(body);
-    CO_TRY(auto members, std::move(parsed));
+    CO_TRY(auto members, Body::parse(body));
     control::CleanupOrder order;
     order.migration = std::move(name);
     order.by = std::move(by);
@@ -136,8 +129,8 @@ Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, st
 }
 
 Task<Result<http::Response>> Api::list_jobs(http::Query query) {
-    auto asked = Listing::parse(query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused);
-    CO_TRY(const auto listing, std::move(asked));
+    CO_TRY(const auto listing,
+           Listing::parse(query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused));
     AWAIT_VALUE(auto jobs, jobs_json());
     co_return http::json_response(listing.page("jobs", std::move(jobs)));
 }

@@ -169,8 +169,7 @@ Task<Result<http::Response>> Api::journal() {
 
 Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
     const auto migration = migration_in(request);
-    auto asked = Listing::parse(request.query, {}, "", UnknownParameter::ignored);
-    CO_TRY(const auto listing, std::move(asked));
+    CO_TRY(const auto listing, Listing::parse(request.query, {}, "", UnknownParameter::ignored));
     AWAIT_VALUE(const auto views, options_.set_aside->list(migration, kListed));
     json::array all;
     for (const auto& view : views) all.push_back(to_json(view));
@@ -178,9 +177,8 @@ Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
     // Of which `all` is only the beginning.
     out["total"] = coordinator_.surroundings().owed.total().set_aside;
     if (migration) {
-        const auto found = coordinator_.find(*migration);
-        CO_TRY(found);
-        out["total"] = coordinator_.owed(found.value()).set_aside;
+        CO_TRY(const auto found, coordinator_.find(*migration));
+        out["total"] = coordinator_.owed(found).set_aside;
     }
     co_return http::json_response(out);
 }

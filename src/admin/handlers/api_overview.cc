@@ -34,16 +34,14 @@ boost::json::object Api::serving_of(const std::vector<RatedMigration>& all) cons
 }
 
 Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
-    auto parsed = OverviewQuery::parse(query);
-    CO_TRY(const auto asked, std::move(parsed));
+    CO_TRY(const auto asked, OverviewQuery::parse(query));
     auto status_object = co_await status_without_migrations();
 
     const auto all = rated_migrations();
     status_object["serving"] = serving_of(all);
     auto found = asked.select(all);
     if (asked.rollout && options_.rollouts) {
-        auto named = options_.rollouts->find(*asked.rollout);
-        CO_TRY(const auto rollout, std::move(named));
+        CO_TRY(const auto rollout, options_.rollouts->find(*asked.rollout));
         keep_members_of(*rollout, found);
     }
 

@@ -63,10 +63,8 @@ Task<Result<http::Response>> Api::schema_diff() {
 }
 
 Task<Result<http::Response>> Api::schema_copy(http::Request request) {
-    auto parsed = Body::parse(request.body);
-    CO_TRY(auto body, std::move(parsed));
-    auto flag = body.boolean("dry_run");
-    CO_TRY(const bool dry_run, std::move(flag));
+    CO_TRY(auto body, Body::parse(request.body));
+    CO_TRY(const bool dry_run, body.boolean("dry_run"));
     CO_TRY(body.finish());
     using DryRun = schema::SchemaCopy::DryRun;
     auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no);

@@ -77,18 +77,15 @@ std::string older_proxy_in(const control::FleetStatus& fleet) {
 }  // namespace
 
 Task<Result<http::Response>> Api::create(std::string body, std::string by) {
-    auto parsed = Body::parse(body);
-    CO_TRY(auto members, std::move(parsed));
-    auto named = members.text("name");
-    CO_TRY(auto name, std::move(named));
+    CO_TRY(auto members, Body::parse(body));
+    CO_TRY(auto name, members.text("name"));
     if (!name) co_return fail(Errc::invalid_argument, "\"name\" is missing");
     auto scope = parse_scope(members);
     CO_TRY(auto said, std::move(scope));
     control::NewMigration order;
     CO_TRY(order.scope.is_rest, members.boolean("rest"));
     CO_TRY(order.follows_cleanup, members.boolean("after_cleanup"));
-    auto finished = members.finish();
-    CO_TRY(std::move(finished));
+    CO_TRY(members.finish());
     if (fleet_) order.older_proxy = older_proxy_in(fleet_());
     order.name = std::move(*name);
     order.by = std::move(by);
@@ -112,16 +109,12 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
 }
 
 Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::string by) {
-    auto parsed = Body::parse(body);
-    CO_TRY(auto members, std::move(parsed));
+    CO_TRY(auto members, Body::parse(body));
     auto scope = parse_scope(members);
     CO_TRY(auto said, std::move(scope));
-    auto added = members.texts("add_tenants");
-    CO_TRY(said.scope.add_tenants, std::move(added));
-    auto removed = members.texts("remove_tenants");
-    CO_TRY(said.scope.remove_tenants, std::move(removed));
-    auto finished = members.finish();
-    CO_TRY(std::move(finished));
+    CO_TRY(said.scope.add_tenants, members.texts("add_tenants"));
+    CO_TRY(said.scope.remove_tenants, members.texts("remove_tenants"));
+    CO_TRY(members.finish());
     if (said.purpose) {
         const auto& edit = said.scope;
         if (edit.tenants || edit.allow || edit.deny || !edit.add_tenants.empty() || !edit.remove_tenants.empty())

@@ -168,15 +168,13 @@ Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, 
 }  // namespace
 
 Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, http::Request request) {
-    auto parsed = parse_failover(request);
-    CO_TRY(const auto order, std::move(parsed));
+    CO_TRY(const auto order, parse_failover(request));
     AWAIT_VALUE(const auto report, coordinator->failover().run(order));
     co_return http::json_response(failover_json(*coordinator, order, report));
 }
 
 Task<Result<http::Response>> list_at_risk(control::Coordinator* coordinator, http::Request request) {
-    auto parsed = parse_at_risk(*coordinator, request);
-    CO_TRY(const auto selection, std::move(parsed));
+    CO_TRY(const auto selection, parse_at_risk(*coordinator, request));
     AWAIT_VALUE(const auto writes, read_at_risk(coordinator, selection));
     json::object out;
     out["at_risk"] = at_risk_json(*coordinator, writes);
@@ -184,8 +182,7 @@ Task<Result<http::Response>> list_at_risk(control::Coordinator* coordinator, htt
 }
 
 Task<Result<http::Response>> drop_at_risk(control::Coordinator* coordinator, http::Request request) {
-    auto parsed = parse_at_risk(*coordinator, request);
-    CO_TRY(const auto selection, std::move(parsed));
+    CO_TRY(const auto selection, parse_at_risk(*coordinator, request));
     if (selection.dry_run) {
         auto preview = co_await preview_at_risk_drop(coordinator, selection);
         co_return preview;
@@ -204,8 +201,7 @@ Task<Result<http::Response>> drop_at_risk(control::Coordinator* coordinator, htt
 
 Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, ClusterAction action,
                                             http::Request request) {
-    auto parsed = parse_cluster_order(request, action);
-    CO_TRY(const auto order, std::move(parsed));
+    CO_TRY(const auto order, parse_cluster_order(request, action));
     auto running = (coordinator->lifecycle().*action)(order);
     AWAIT_VALUE(const auto report, std::move(running));
     json::object out;

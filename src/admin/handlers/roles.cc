@@ -48,9 +48,8 @@ boost::json::object roles_json(const control::RoleCopy::Request& request, const 
 
 Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, const control::RoleCopy* roles,
                                           http::Request request) {
-    auto parsed =
-        parse_role_request(request, routing::other(routing::primary_of(coordinator->options().default_phase)));
-    CO_TRY(const auto asked, std::move(parsed));
+    CO_TRY(const auto asked,
+           parse_role_request(request, routing::other(routing::primary_of(coordinator->options().default_phase))));
     auto done = co_await roles->run(asked);
     if (!asked.dry_run) {
         control::AuditEntry entry;

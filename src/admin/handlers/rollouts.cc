@@ -183,8 +183,7 @@ Result<http::Response> show_rollout(const control::Rollouts& rollouts, const htt
 }
 
 Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::Request request) {
-    auto parsed = parse_rollout(request);
-    CO_TRY(auto asked, std::move(parsed));
+    CO_TRY(auto asked, parse_rollout(request));
     const bool dry_run = asked.dry_run;
     AWAIT_VALUE(const auto created, rollouts->create(std::move(asked)));
     auto out = with_plan(*created.rollout);

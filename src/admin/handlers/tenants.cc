@@ -63,9 +63,8 @@ Task<Result<http::Response>> handle_discovery(control::Coordinator* coordinator,
 }
 
 Task<Result<http::Response>> handle_unmatched(control::Coordinator* coordinator, std::string name) {
-    const auto found = coordinator->find(name);
-    CO_TRY(found);
-    AWAIT_VALUE(const auto unmatched, coordinator->tenant_finder().unmatched(found.value().scope));
+    CO_TRY(const auto migration, coordinator->find(name));
+    AWAIT_VALUE(const auto unmatched, coordinator->tenant_finder().unmatched(migration.scope));
     boost::json::object out;
     out["unmatched_tenants"] = unmatched_json(unmatched);
     co_return http::json_response(out);

@@ -49,8 +49,7 @@ boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_sec
 }  // namespace
 
 Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request request) {
-    auto parsed = parse_undo_cursor(request.query);
-    CO_TRY(const auto after, std::move(parsed));
+    CO_TRY(const auto after, parse_undo_cursor(request.query));
     AWAIT_VALUE(const auto entries, undo->list(request.path[2], after));
     boost::json::object out;
     auto& values = out["entries"].emplace_array();

@@ -63,9 +63,8 @@ class CqlTenant final : public cli::RehearsedTenant {
             tls.ca = place_.ca;
             TRY(options.pool.tls, TlsContext::make(TlsRole::client, std::move(tls)));
         }
-        auto tenant = cql::Uuid::parse(place_.tenant);
-        if (!tenant) return fail(tenant.error());
-        tenant_ = cql::encode_uuid(tenant.value());
+        TRY(const auto tenant, cql::Uuid::parse(place_.tenant));
+        tenant_ = cql::encode_uuid(tenant);
         return await<Status>([this, options] { return open(options); });
     }
     Status create() override {
@@ -141,9 +140,7 @@ class CqlTenant final : public cli::RehearsedTenant {
             fmt::format("CREATE TABLE {0}.latest ({1} uuid, writer int, number bigint, PRIMARY KEY (({1}, writer)))",
                         place_.keyspace, tenant)};
         for (const auto& text : texts) {
-            auto changing = change_schema(text);
-            auto changed = co_await std::move(changing);
-            if (!changed) co_return changed;
+            AWAIT_OK(change_schema(text));
         }
         insert_ = fmt::format("INSERT INTO {}.writes ({}, writer, number, value) VALUES (?, ?, ?, ?)", place_.keyspace,
                               tenant);
@@ -236,8 +233,7 @@ class CqlTenant final : public cli::RehearsedTenant {
                 auto reading = session_->execute(all_, std::move(key), options);
                 AWAIT_VALUE(const auto rows, std::move(reading));
                 for (const auto& row : rows) {
-                    auto number = row.bigint("number");
-                    CO_TRY(const auto at, std::move(number));
+                    CO_TRY(const auto at, row.bigint("number"));
                     if (at < 0 || static_cast<std::size_t>(at) >= expected.size()) continue;
                     const auto place = static_cast<std::size_t>(at);
                     const auto value = row.text("value");
