@@ -8,6 +8,7 @@
 #include <thread>
 
 #include <boost/algorithm/string/predicate.hpp>
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -27,11 +28,6 @@ constexpr std::size_t kShortestSecret = 4;  ///< a tenant "1" would take every 1
 bool is_of_word(char c) {
     const auto byte = static_cast<unsigned char>(c);
     return std::isalnum(byte) || byte >= 0x80 || std::string_view("_-.@+").find(c) != std::string_view::npos;
-}
-
-void replace_all(std::string& text, std::string_view what, std::string_view with) {
-    for (auto at = text.find(what); at != std::string::npos; at = text.find(what, at + with.size()))
-        text.replace(at, what.size(), with);
 }
 
 /// Text that a server, an operator or a program wrote: whatever it quotes may be a value.
@@ -101,7 +97,7 @@ void Redactor::learn(const std::string& migration, const std::string& tenant) {
 std::string Redactor::without_tenants(std::string_view text, std::size_t shortest) const {
     std::string whole(text);
     for (const auto& odd : odd_tenants_) {
-        if (odd.size() >= shortest) replace_all(whole, odd, tenants_.at(odd));
+        if (odd.size() >= shortest) boost::replace_all(whole, odd, tenants_.at(odd));
     }
     std::string out;
     for (std::size_t at = 0; at < whole.size();) {
@@ -130,7 +126,7 @@ std::string Redactor::sentence(std::string_view text) const {
 
 std::string Redactor::lines(std::string_view text) const {
     std::string known(text);
-    for (const auto& secret : secrets_) replace_all(known, secret, "***");
+    for (const auto& secret : secrets_) boost::replace_all(known, secret, "***");
     std::string out;
     for (std::string_view left = known; !left.empty();) {
         const auto end = std::min(left.find('\n'), left.size());
@@ -152,7 +148,7 @@ void Redactor::redact(json::value& value, std::string_view name) const {
         }
     } else if (value.is_string()) {
         std::string text(value.get_string());
-        for (const auto& secret : secrets_) replace_all(text, secret, "***");
+        for (const auto& secret : secrets_) boost::replace_all(text, secret, "***");
         if (name == "tenants" || name == "tenant") {
             const auto known = tenants_.find(text);
             text = known == tenants_.end() ? "***" : known->second;

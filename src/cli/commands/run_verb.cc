@@ -35,11 +35,6 @@ std::vector<std::string> names_in(const json::value& wave) {
     return names;
 }
 
-json::value member_or_null(const json::value& document, std::string_view at) {
-    const auto* found = find(document, at);
-    return found ? *found : json::value();
-}
-
 json::object rollout_request(const Command& command, const std::vector<std::string>& names) {
     auto body = pace_of(command);
     body["migrations"] = json::array(names.begin(), names.end());

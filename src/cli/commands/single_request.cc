@@ -15,16 +15,12 @@ namespace json = boost::json;
 
 namespace {
 
-json::array texts(const std::vector<std::string>& from) {
-    return json::array(from.begin(), from.end());
-}
-
 /// What is not said is left out, so that the server's defaults hold.
 void add_scope(const Command& command, json::object& body) {
-    if (!command.tenants.empty()) body["tenants"] = texts(command.tenants);
+    if (!command.tenants.empty()) body["tenants"] = json::value_from(command.tenants);
     json::object tables;
-    if (!command.tables.empty()) tables["allow"] = texts(command.tables);
-    if (!command.excluded_tables.empty()) tables["deny"] = texts(command.excluded_tables);
+    if (!command.tables.empty()) tables["allow"] = json::value_from(command.tables);
+    if (!command.excluded_tables.empty()) tables["deny"] = json::value_from(command.excluded_tables);
     if (!tables.empty()) body["tables"] = std::move(tables);
     if (!command.purpose.empty()) body["purpose"] = command.purpose;
     if (command.dry_run) body["dry_run"] = true;
@@ -118,8 +114,8 @@ Exit run_edit(Session& session) {
     const auto& command = session.command();
     json::object body;
     add_scope(command, body);
-    if (!command.add_tenants.empty()) body["add_tenants"] = texts(command.add_tenants);
-    if (!command.remove_tenants.empty()) body["remove_tenants"] = texts(command.remove_tenants);
+    if (!command.add_tenants.empty()) body["add_tenants"] = json::value_from(command.add_tenants);
+    if (!command.remove_tenants.empty()) body["remove_tenants"] = json::value_from(command.remove_tenants);
     return send_and_tell(session, {Method::post, migration_path(command.name) + "/edit", std::move(body)},
                          command.purpose.empty() ? render_draft : render_purpose);
 }

@@ -14,11 +14,6 @@ namespace json = boost::json;
 
 namespace {
 
-std::string text_or_empty(const json::value& in, std::string_view at) {
-    const auto value = text(in, at);
-    return value == "-" ? "" : value;
-}
-
 std::string count_or_dash(const json::value& in, std::string_view at) {
     return find(in, at) ? grouped(count(in, at)) : "-";
 }

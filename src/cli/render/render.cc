@@ -38,12 +38,6 @@ std::string pending_short(const json::value& in) {
     return count(in, "owed") > 0 && age > 0 ? fmt::format("{}, {}", writes, duration(age)) : writes;
 }
 
-std::string joined(const json::array& texts, std::string_view none) {
-    std::string out;
-    for (const auto& one : texts) out += (out.empty() ? "" : ", ") + text(one, "");
-    return out.empty() ? std::string(none) : out;
-}
-
 std::string milliseconds(const json::value& in, std::string_view at) {
     return fmt::format("{:.1f} ms", number(in, at));
 }
@@ -54,26 +48,20 @@ std::string hold_text(const json::value& change) {
     return fmt::format("requests waited {} ({} held)", milliseconds(change, "wait_ms"), grouped(held));
 }
 
-/// Empty where nothing was said.
-std::string said(const json::value& in, std::string_view at) {
-    const auto value = text(in, at);
-    return value == "-" ? "" : value;
-}
-
 std::string since(const json::value& in, std::string_view at) {
-    const auto when = said(in, at);
+    const auto when = text_or_empty(in, at);
     return when.empty() ? "" : " at " + when;
 }
 
 /// ": no node of the target is up" where it failed, or nothing.
 std::string failure(const json::value& migration, std::string_view what) {
-    const auto why = said(migration, fmt::format("{}/error", what));
+    const auto why = text_or_empty(migration, fmt::format("{}/error", what));
     return why.empty() ? "" : ": " + why;
 }
 
 /// "; to be done again: the target was away", or nothing.
 std::string outdated(const json::value& migration, std::string_view what) {
-    const auto why = said(migration, fmt::format("{}/outdated", what));
+    const auto why = text_or_empty(migration, fmt::format("{}/outdated", what));
     return why.empty() ? "" : "; must be repeated: " + why;
 }
 
@@ -185,7 +173,7 @@ std::string render_worst(const json::array& migrations, const Terminal& terminal
 }  // namespace
 
 std::string server_of(const json::value& cluster) {
-    const auto own = said(cluster, "scylla_version");
+    const auto own = text_or_empty(cluster, "scylla_version");
     if (!own.empty()) return "ScyllaDB " + own;
     const auto release = text(cluster, "release_version");
     // A server of before tells not whose the number is.
@@ -204,7 +192,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
     for (const auto* side : {"source", "target"}) {
         const auto* cluster = find(status, fmt::format("clusters/{}", side));
         if (!cluster) continue;
-        const auto state = said(*cluster, "state");
+        const auto state = text_or_empty(*cluster, "state");
         clusters.add({side, text(*cluster, "name"), server_of(*cluster),
                       fmt::format("{} of {}", count(*cluster, "nodes_up"), count(*cluster, "nodes")),
                       state == "up" ? "" : state});
@@ -237,7 +225,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
              (rejected ? fmt::format("; {} rejected: `penumbra rejected list`", counted(rejected, "write")) : "")});
     if (find(status, "journal/covers_seconds"))
         numbers.add({"journal", journal_cover(number(status, "journal/covers_seconds"))});
-    const auto rest = said(status, "rest_migration");
+    const auto rest = text_or_empty(status, "rest_migration");
     numbers.add({"all others", fmt::format("{} (tenants by column {})",
                                            rest.empty() ? text(status, "default_phase") : "in the migration " + rest,
                                            text(status, "tenant_column"))});
@@ -252,7 +240,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
             jobs += progress_line(*job) + "\n";
         } else if (const auto* failed = find(one, "failed_job"); failed && failed->is_object()) {
             const auto kind = text(*failed, "kind");
-            const auto why = said(*failed, "error");
+            const auto why = text_or_empty(*failed, "error");
             jobs += fmt::format("{} {}: {}; retry with `penumbra {} {}`\n", kind, text(one, "name"),
                                 why == "stopped" ? why
                                 : why.empty()    ? "failed"
@@ -297,10 +285,10 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
     if (terminal.colours && severity_of(migration) == Severity::down) table.make_last_red();
     table.add({"phase", fmt::format("{}, epoch {}", text(migration, "phase"), text(migration, "epoch"))});
     if (find(migration, "purpose")) table.add({"purpose", text(migration, "purpose")});
-    table.add({"tenants", joined(list(migration, "tenants"), truth(migration, "rest") ? "all the rest" : "all")});
-    const auto denied = joined(list(migration, "tables/deny"), "");
+    table.add({"tenants", joined_texts(migration, "tenants", truth(migration, "rest") ? "all the rest" : "all")});
+    const auto denied = joined_texts(migration, "tables/deny", "");
     table.add(
-        {"tables", joined(list(migration, "tables/allow"), "*.*") + (denied.empty() ? "" : " without " + denied)});
+        {"tables", joined_texts(migration, "tables/allow", "*.*") + (denied.empty() ? "" : " without " + denied)});
     table.add({"created", text(migration, "created_at")});
     table.add({"shadowed since", text(migration, "shadow_since")});
     table.add({"copy", describe_copy(migration)});
@@ -350,14 +338,14 @@ std::string render_audit(const json::value& document, const Glyphs& glyphs) {
     Table table(
         {{"AT"}, {"BY"}, {"MIGRATION"}, {"COMMAND"}, {"CHANGE"}, {"OUTCOME"}, {"HELD", Align::right}, {"REASON"}});
     for (const auto& one : *entries) {
-        const auto from = said(one, "from");
-        const auto to = said(one, "to");
+        const auto from = text_or_empty(one, "from");
+        const auto to = text_or_empty(one, "to");
         const auto change = from.empty() && to.empty()   ? "-"
                             : from.empty() || to.empty() ? from + to
                                                          : fmt::format("{} {} {}", from, glyphs.arrow, to);
         const auto* wait = find(one, "wait_ms");
-        const auto error = said(one, "error");
-        const auto reason = said(one, "reason");
+        const auto error = text_or_empty(one, "error");
+        const auto reason = text_or_empty(one, "reason");
         table.add({text(one, "at"), text(one, "by"), text(one, "migration"), text(one, "command"), change,
                    text(one, "outcome") + (truth(one, "forced") ? ", forced" : ""),
                    wait && wait->is_number() ? milliseconds(one, "wait_ms") : "-",
@@ -376,7 +364,7 @@ std::string render_gates(const json::value& document, const Glyphs& glyphs) {
     for (const auto& gate : list(document, "gates")) {
         const bool is_skipped = text(gate, "detail").starts_with("not checked,");
         const auto* mark = !truth(gate, "passed") ? glyphs.closed : is_skipped ? "-" : glyphs.passed;
-        table.add({mark, text(gate, "gate"), said(gate, "detail")});
+        table.add({mark, text(gate, "gate"), text_or_empty(gate, "detail")});
     }
     return table.str("  ");
 }
@@ -386,8 +374,8 @@ namespace {
 std::string left_table(const json::array& left) {
     Table table({{"LEFT ON THE SOURCE"}, {"WHY"}});
     for (const auto& one : left) {
-        const auto name = said(one, "table");
-        const auto migration = said(one, "migration");
+        const auto name = text_or_empty(one, "table");
+        const auto migration = text_or_empty(one, "migration");
         table.add({!name.empty() ? name : !migration.empty() ? "migration " + migration : "-", text(one, "why")});
     }
     return table.str();
@@ -397,9 +385,9 @@ std::string application_changes(const json::value& finish) {
     const auto& nodes = list(finish, "applications/contact_points");
     if (nodes.empty()) return "";
     const auto datacenter = text(finish, "applications/local_datacenter");
-    const auto before = said(finish, "applications/source_datacenter");
+    const auto before = text_or_empty(finish, "applications/source_datacenter");
     Table table({{""}, {""}});
-    table.add({"contact points", joined(nodes, "")});
+    table.add({"contact points", joined_texts(finish, "applications/contact_points", "")});
     table.add({"local data centre", before.empty() || before == datacenter
                                         ? datacenter
                                         : fmt::format("{}; a driver that keeps {} finds no host", datacenter, before)});
@@ -460,7 +448,7 @@ std::string render_job(const json::value& job) {
     const auto rows = counted(count(job, "result/rows"), "row");
     if (state != "done") return fmt::format("{}: {} {}\n", name, kind, state);
     if (kind == "cleanup") {
-        const auto kept = joined(list(job, "kept_tables"), "");
+        const auto kept = joined_texts(job, "kept_tables", "");
         return fmt::format("{}: {} deleted{}\n{}{}", name, rows, kept.empty() ? "" : "; kept: " + kept,
                            render_other_counts(job), render_samples(job));
     }

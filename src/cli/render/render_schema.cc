@@ -13,11 +13,6 @@ namespace json = boost::json;
 
 namespace {
 
-std::string said(const json::value& in, std::string_view at) {
-    const auto found = text(in, at);
-    return found == "-" ? std::string() : found;
-}
-
 std::string lines(const json::array& texts, std::string_view indent) {
     std::string out;
     for (const auto& one : texts) out += fmt::format("{}{}\n", indent, text(one, ""));
@@ -27,7 +22,7 @@ std::string lines(const json::array& texts, std::string_view indent) {
 /// What stands below the statement of a change.
 std::string details(const json::value& change) {
     std::string out;
-    const auto error = said(change, "error");
+    const auto error = text_or_empty(change, "error");
     if (!error.empty()) out += fmt::format("    error: {}\n", error);
     if (text(change, "outcome") == "same") return out;
     for (const auto& sent : list(change, "sent")) out += fmt::format("    sent: {}\n", text(sent, ""));

@@ -19,11 +19,6 @@ namespace {
 
 using HtmlRows = std::vector<std::vector<std::string>>;
 
-json::value member_or_null(const json::value& document, std::string_view at) {
-    const auto* value = find(document, at);
-    return value ? *value : json::value();
-}
-
 std::string_view verdict_of(const json::value& job) {
     if (count(job, "result/differences") > count(job, "result/repaired")) return "different";
     if (text(job, "state") != "done" || count(job, "result/unread") + count(job, "result/uncertain") > 0)
@@ -51,12 +46,6 @@ std::string html_section(std::string_view title, const HtmlRows& rows) {
         out += "</tr>\n";
     }
     return out + "</table>\n";
-}
-
-std::string joined_texts(const json::value& document, std::string_view at, std::string_view if_empty) {
-    std::string out;
-    for (const auto& one : list(document, at)) out += (out.empty() ? "" : ", ") + text(one, "");
-    return out.empty() ? std::string(if_empty) : out;
 }
 
 struct Finding {

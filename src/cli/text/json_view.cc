@@ -63,6 +63,22 @@ std::string text(const json::value& in, std::string_view at) {
     return "-";
 }
 
+std::string text_or_empty(const json::value& in, std::string_view at) {
+    const auto value = text(in, at);
+    return value == "-" ? "" : value;
+}
+
+std::string joined_texts(const json::value& in, std::string_view at, std::string_view if_empty) {
+    std::string out;
+    for (const auto& one : list(in, at)) out += (out.empty() ? "" : ", ") + text(one, "");
+    return out.empty() ? std::string(if_empty) : out;
+}
+
+json::value member_or_null(const json::value& in, std::string_view at) {
+    const auto* value = find(in, at);
+    return value ? *value : json::value();
+}
+
 double number(const json::value& in, std::string_view at) {
     const auto* value = find(in, at);
     if (!value) return 0;

@@ -14,6 +14,11 @@ const boost::json::value* find(const boost::json::value& in, std::string_view at
 /// A string as it is, a number or a truth value written out, a dash for everything else. Safe to print: see
 /// printable().
 std::string text(const boost::json::value& in, std::string_view at);
+/// Like text(), but empty in place of the dash.
+std::string text_or_empty(const boost::json::value& in, std::string_view at);
+/// The texts of a list, separated by commas.
+std::string joined_texts(const boost::json::value& in, std::string_view at, std::string_view if_empty);
+boost::json::value member_or_null(const boost::json::value& in, std::string_view at);
 double number(const boost::json::value& in, std::string_view at);
 std::uint64_t count(const boost::json::value& in, std::string_view at);
 bool truth(const boost::json::value& in, std::string_view at);

@@ -3,6 +3,8 @@
 #include <cctype>
 #include <tuple>
 
+#include <boost/algorithm/string/case_conv.hpp>
+
 #include "base/utf8.h"
 #include "cli/render/health.h"
 #include "cli/render/standing.h"
@@ -46,28 +48,17 @@ std::size_t sequence_length(std::string_view bytes) {
     return 0;
 }
 
-std::string lower(std::string text) {
-    std::ranges::transform(text, text.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return text;
-}
-
 bool matches(const json::value& migration, const std::string& filter) {
     auto where = text(migration, "name") + " " + text(migration, "phase");
     for (const auto& tenant : list(migration, "tenants")) where += " " + text(tenant, "");
-    where = lower(std::move(where));
-    const auto wanted = lower(filter);
+    boost::to_lower(where);
+    const auto wanted = boost::to_lower_copy(filter);
     for (std::size_t at = 0; at < wanted.size();) {
         const auto end = std::min(wanted.find(' ', at), wanted.size());
         if (where.find(wanted.substr(at, end - at)) == std::string::npos) return false;
         at = end + 1;
     }
     return true;
-}
-
-std::size_t place_of(const std::string& phase) {
-    constexpr std::array<std::string_view, 5> kPhases{"source_only", "shadow_async", "shadow_sync", "target_primary",
-                                                      "target_only"};
-    return static_cast<std::size_t>(std::ranges::find(kPhases, phase) - kPhases.begin());
 }
 
 }  // namespace
