@@ -8,23 +8,18 @@ namespace {
 
 using Reference = std::pair<std::string, std::string>;  ///< kind, as kubectl takes it, and name
 
-std::string name_in(const Node& node, std::string_view key) {
-    const Node* name = node.find(key);
-    return name && name->is_scalar() ? name->text : std::string();
-}
-
 /// Every Secret, ConfigMap and claim that something below `node` reads, by the names that Kubernetes' fields have.
 void collect_references(const Node& node, std::string_view key, std::set<Reference>& out) {
     const auto add = [&](const char* kind, const std::string& name) {
         if (!name.empty()) out.emplace(kind, name);
     };
-    if (key == "secret") add("secret", name_in(node, "secretName"));
-    if (key == "secret" || key.ends_with("ecretRef") || key == "secretKeyRef") add("secret", name_in(node, "name"));
+    if (key == "secret") add("secret", text_at(node, "secretName"));
+    if (key == "secret" || key.ends_with("ecretRef") || key == "secretKeyRef") add("secret", text_at(node, "name"));
     if (key == "configMap" || key == "configMapRef" || key == "configMapKeyRef")
-        add("configmap", name_in(node, "name"));
-    if (key == "persistentVolumeClaim") add("pvc", name_in(node, "claimName"));
+        add("configmap", text_at(node, "name"));
+    if (key == "persistentVolumeClaim") add("pvc", text_at(node, "claimName"));
     for (const auto& item : node.items) {
-        if (key == "imagePullSecrets") add("secret", name_in(item, "name"));
+        if (key == "imagePullSecrets") add("secret", text_at(item, "name"));
         collect_references(item, {}, out);
     }
     for (const auto& entry : node.entries) collect_references(entry.value, entry.key, out);

@@ -54,6 +54,15 @@ void Mapper::add(Verdict verdict, std::string_view from, std::string to, std::st
     report_.add(std::move(entry));
 }
 
+void Mapper::drop_server_fields() {
+    for (const auto* field :
+         {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
+          "deletionGracePeriodSeconds", "managedFields", "selfLink", "ownerReferences", "finalizers", "generateName"}) {
+        drop_if_there(fmt::format("metadata.{}", field), "set by the API server or the operator");
+    }
+    drop_if_there("status", "set by the operator");
+}
+
 void Mapper::account_for_rest(std::string_view root_path) {
     const Node* root = at(root_path);
     if (!root) return;

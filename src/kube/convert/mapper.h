@@ -16,10 +16,7 @@ class Mapper {
     Mapper(const Node& source, Report& report) : source_(source), report_(report) {}
 
     const Node* at(std::string_view path) const { return source_.at(path); }
-    std::string text(std::string_view path) const {
-        const Node* node = at(path);
-        return node && node->is_scalar() ? node->text : std::string();
-    }
+    std::string text(std::string_view path) const { return text_at(source_, path); }
     bool is_true(std::string_view path) const {
         const Node* node = at(path);
         return node && node->as_boolean().value_or(false);
@@ -46,6 +43,9 @@ class Mapper {
     void drop_if_there(std::string_view from, std::string why) {
         if (at(from)) dropped(from, std::move(why));
     }
+
+    /// Drops the status and the metadata that the API server or an operator has set.
+    void drop_server_fields();
 
     /// A decision for each field that nothing has accounted for: our own oversight, which the user has to know of.
     void account_for_rest(std::string_view root_path);

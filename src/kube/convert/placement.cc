@@ -50,18 +50,13 @@ void append(Node& to, const Node* from) {
     }
 }
 
-std::string text_of(const Node& node, std::string_view key) {
-    const Node* found = node.find(key);
-    return found && found->is_scalar() ? found->text : std::string();
-}
-
 /// Whether a worker that meets every `In` of `term` for this key can meet `expression` too.
 bool can_both_hold(const Node& term, const Node& expression) {
-    const auto how = text_of(expression, "operator");
+    const auto how = text_at(expression, "operator");
     const Node* wanted = expression.find("values");
     const Node* ours = term.find("matchExpressions");
     for (const auto& there : ours ? ours->items : std::vector<Node>{}) {
-        if (text_of(there, "key") != text_of(expression, "key") || text_of(there, "operator") != "In") continue;
+        if (text_at(there, "key") != text_at(expression, "key") || text_at(there, "operator") != "In") continue;
         const auto listed = [&](const Node& value) {
             return wanted && std::any_of(wanted->items.begin(), wanted->items.end(),
                                          [&](const Node& one) { return one.text == value.text; });
@@ -130,7 +125,7 @@ std::vector<std::string> merge_source_affinity(Node& placement, const Node& affi
                 bool contradicts = false;
                 const Node* expressions = term.find("matchExpressions");
                 for (const auto& expression : expressions ? expressions->items : std::vector<Node>{}) {
-                    const auto key = text_of(expression, "key");
+                    const auto key = text_at(expression, "key");
                     const bool clash = !can_both_hold(our_term, expression);
                     contradicts = contradicts || clash;
                     if (!clash && !names_a_worker(key)) {

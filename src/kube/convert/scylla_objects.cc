@@ -20,7 +20,7 @@ Node secret_env(std::string_view name, std::string_view secret, std::string_view
     return env;
 }
 
-Node sysctl(std::string_view name, std::string_view value) {
+Node name_and_value(std::string_view name, std::string_view value) {
     Node node = Node::map();
     node.set("name", Node::string(name));
     node.set("value", Node::string(value));
@@ -89,6 +89,16 @@ Node make_dedicated_toleration() {
     return toleration;
 }
 
+Node make_weekly_repair() {
+    Node task = Node::map();
+    task.set("name", Node::string("weekly"));
+    task.set("cron", Node::string("0 2 * * 6"));
+    task.set("intensity", Node::string("1"));
+    task.set("parallel", Node::integer(0));
+    task.set("smallTableThreshold", Node::string("1GiB"));
+    return task;
+}
+
 Node make_anti_affinity(const ClusterId& id) {
     Node anti = Node::map();
     Node& term = anti["requiredDuringSchedulingIgnoredDuringExecution"].push(Node::map());
@@ -121,9 +131,9 @@ Node make_node_config(const ClusterId& id, Cloud cloud) {
     mount.set("mountPoint", Node::string("/var/lib/persistent-volumes"));
     mount.set("unsupportedOptions", Node::strings({"prjquota"}));
     Node& sysctls = spec["sysctls"];
-    sysctls.push(sysctl("fs.aio-max-nr", "30000000"));
-    sysctls.push(sysctl("fs.nr_open", "1073741816"));
-    sysctls.push(sysctl("vm.swappiness", "1"));
+    sysctls.push(name_and_value("fs.aio-max-nr", "30000000"));
+    sysctls.push(name_and_value("fs.nr_open", "1073741816"));
+    sysctls.push(name_and_value("vm.swappiness", "1"));
     Node& placement = spec["placement"];
     placement["nodeSelector"].set(kNodeTypeLabel, Node::string("scylla"));
     placement["tolerations"].push(make_dedicated_toleration());
@@ -177,25 +187,20 @@ Node make_roles_job(const ClusterId& id, std::string_view scylla_version, const 
     security.set("allowPrivilegeEscalation", Node::boolean(false));
     security["capabilities"].set("drop", Node::strings({"ALL"}));
     Node& env = container["env"];
-    const auto plain = [&](std::string_view name, std::string_view value) {
-        Node& entry = env.push(Node::map());
-        entry.set("name", Node::string(name));
-        entry.set("value", Node::string(value));
-    };
-    plain("HOME", "/tmp");  // cqlsh creates ~/.cassandra
-    plain("CLUSTER", fmt::format("{}-client.{}.svc", id.name, id.name_space));
+    env.push(name_and_value("HOME", "/tmp"));  // cqlsh creates ~/.cassandra
+    env.push(name_and_value("CLUSTER", fmt::format("{}-client.{}.svc", id.name, id.name_space)));
     if (has_default_superuser(scylla_version)) {
-        plain("ADMIN_USER", "cassandra");
-        plain("ADMIN_PASSWORD", "cassandra");
+        env.push(name_and_value("ADMIN_USER", "cassandra"));
+        env.push(name_and_value("ADMIN_PASSWORD", "cassandra"));
     } else {
         env.push(secret_env("ADMIN_USER", id.name + "-bootstrap-superuser", "username"));
         env.push(secret_env("ADMIN_PASSWORD", id.name + "-bootstrap-superuser", "password"));
     }
-    plain("USERS", std::to_string(users.size()));
+    env.push(name_and_value("USERS", std::to_string(users.size())));
     for (std::size_t i = 0; i < users.size(); ++i) {
         env.push(secret_env(fmt::format("USER_{}_NAME", i), users[i].secret, "username"));
         env.push(secret_env(fmt::format("USER_{}_PASSWORD", i), users[i].secret, "password"));
-        plain(fmt::format("USER_{}_SUPERUSER", i), users[i].superuser ? "true" : "false");
+        env.push(name_and_value(fmt::format("USER_{}_SUPERUSER", i), users[i].superuser ? "true" : "false"));
     }
     return object;
 }

@@ -35,5 +35,6 @@ Node make_roles_job(const ClusterId& id, std::string_view scylla_version, const 
 Node make_anti_affinity(const ClusterId& id);
 Node make_requirement(std::string_view key, std::string_view value);
 Node make_dedicated_toleration();
+Node make_weekly_repair();
 
 }  // namespace penumbra::kube

@@ -106,12 +106,7 @@ class ToCassandra {
             }
             if (entries->empty()) map_.dropped(fmt::format("metadata.{}", what), "empty");
         }
-        for (const auto* field : {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
-                                  "deletionGracePeriodSeconds", "managedFields", "selfLink", "ownerReferences",
-                                  "finalizers", "generateName"}) {
-            map_.drop_if_there(fmt::format("metadata.{}", field), "set by the API server or the operator");
-        }
-        map_.drop_if_there("status", "set by the operator");
+        map_.drop_server_fields();
     }
 
     void server() {
@@ -554,11 +549,7 @@ class ToCassandra {
     }
 
     void roles() {
-        const auto annotation = [&](std::string_view key) {
-            const Node* annotations = root_.at("metadata.annotations");
-            const Node* node = annotations ? annotations->find(key) : nullptr;
-            return node && node->is_scalar() ? node->text : std::string();
-        };
+        const auto annotation = [&](std::string_view key) { return map_.text(join_path("metadata.annotations", key)); };
         const auto superuser = annotation(kSuperuserAnnotation);
         if (!superuser.empty()) {
             spec().set("superuserSecretName", Node::string(superuser));

@@ -187,12 +187,7 @@ class ToScylla {
             }
             if (entries->empty()) map_.dropped(fmt::format("metadata.{}", what), "empty");
         }
-        for (const auto* field : {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
-                                  "deletionGracePeriodSeconds", "managedFields", "selfLink", "ownerReferences",
-                                  "finalizers", "generateName"}) {
-            map_.drop_if_there(fmt::format("metadata.{}", field), "set by the API server or the operator");
-        }
-        map_.drop_if_there("status", "set by the operator");
+        map_.drop_server_fields();
     }
 
     void version() {
@@ -638,12 +633,7 @@ class ToScylla {
         Node repairs = Node::list(), backups = Node::list();
         convert_reaper_and_medusa(input_, dc, map_.text("metadata.namespace"), result_.report, repairs, backups, options_.backup_location);
         if (repairs.empty()) {
-            Node& task = repairs.push(Node::map());
-            task.set("name", Node::string("weekly"));
-            task.set("cron", Node::string("0 2 * * 6"));
-            task.set("intensity", Node::string("1"));
-            task.set("parallel", Node::integer(0));
-            task.set("smallTableThreshold", Node::string("1GiB"));
+            repairs.push(make_weekly_repair());
             map_.added("ScyllaCluster spec.repairs", "weekly, Saturday 02:00 UTC",
                        "every table has to be repaired within its gc_grace_seconds (10 days unless you changed it). "
                        "ScyllaDB Manager runs it, and has to be installed");

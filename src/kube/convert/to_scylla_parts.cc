@@ -4,20 +4,16 @@
 
 #include <fmt/format.h>
 
+#include "kube/convert/scylla_objects.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 
 namespace {
 
-std::string text_of(const Node& root, std::string_view path) {
-    const Node* node = root.at(path);
-    return node && node->is_scalar() ? node->text : std::string();
-}
-
 /// A fleet has a dc1 in many namespaces, each with its own schedules and bucket.
 bool is_elsewhere(const Node& root, std::string_view name_space) {
-    const auto space = text_of(root, "metadata.namespace");
+    const auto space = text_at(root, "metadata.namespace");
     return !space.empty() && !name_space.empty() && space != name_space;
 }
 
@@ -69,8 +65,8 @@ std::optional<Node> read_config_secret(const Input& input, std::string_view secr
 std::string medusa_location(const Input& input, std::string_view name_space) {
     for (const auto& manifest : input.manifests) {
         if (manifest.kind != "MedusaConfiguration" || is_elsewhere(manifest.root(), name_space)) continue;
-        const auto provider = text_of(manifest.root(), "spec.storageProperties.storageProvider");
-        const auto bucket = text_of(manifest.root(), "spec.storageProperties.bucketName");
+        const auto provider = text_at(manifest.root(), "spec.storageProperties.storageProvider");
+        const auto bucket = text_at(manifest.root(), "spec.storageProperties.bucketName");
         if (bucket.empty() || bucket.find(':') != std::string::npos) continue;
         if (provider.starts_with("s3")) return "s3:" + bucket;
         if (provider == "google_storage") return "gcs:" + bucket;
@@ -85,8 +81,8 @@ void convert_reaper_and_medusa(const Input& input, const std::string& dc, const 
     for (const auto& manifest : input.manifests) {
         const Node& root = manifest.root();
         if (is_elsewhere(root, name_space)) continue;
-        if (manifest.kind == "MedusaBackupSchedule" && text_of(root, "spec.backupSpec.cassandraDatacenter") == dc) {
-            const auto cron = text_of(root, "spec.cronSchedule");
+        if (manifest.kind == "MedusaBackupSchedule" && text_at(root, "spec.backupSpec.cassandraDatacenter") == dc) {
+            const auto cron = text_at(root, "spec.cronSchedule");
             const auto from = fmt::format("MedusaBackupSchedule {}", manifest.name());
             if (location.empty()) {
                 report.add({Verdict::decision,
@@ -115,12 +111,7 @@ void convert_reaper_and_medusa(const Input& input, const std::string& dc, const 
                         "restored into ScyllaDB"});
         }
         if (manifest.kind == "Reaper" && repairs.empty()) {
-            Node& task = repairs.push(Node::map());
-            task.set("name", Node::string("weekly"));
-            task.set("cron", Node::string("0 2 * * 6"));
-            task.set("intensity", Node::string("1"));
-            task.set("parallel", Node::integer(0));
-            task.set("smallTableThreshold", Node::string("1GiB"));
+            repairs.push(make_weekly_repair());
             report.add({Verdict::changed,
                         fmt::format("Reaper {}", manifest.name()),
                         root.mark,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <set>
 
 #include <fmt/format.h>
 
@@ -82,10 +81,6 @@ std::string_view describe(Type::Kind kind) {
     return "something";
 }
 
-std::string list_of(const std::vector<std::string>& names) {
-    return fmt::format("{}", fmt::join(names, ", "));
-}
-
 void check_scalar(const Node& node, const Type& type, std::string_view path, Diagnostics& out) {
     const auto is = node.scalar_type();
     bool fits = true;
@@ -149,7 +144,7 @@ void check_value(const Node& node, const Field& field, const std::string& path, 
     if (!field.allowed.empty() &&
         std::find(field.allowed.begin(), field.allowed.end(), node.text) == field.allowed.end()) {
         const auto nearest = nearest_name(node.text, field.allowed);
-        out.error(node.mark, path, fmt::format("`{}` is not one of {}", node.text, list_of(field.allowed)),
+        out.error(node.mark, path, fmt::format("`{}` is not one of {}", node.text, fmt::join(field.allowed, ", ")),
                   nearest.empty() ? "" : fmt::format("did you mean {}?", nearest));
     }
     if (const auto value = node.as_integer()) {
@@ -278,39 +273,6 @@ std::vector<std::string> Schema::kinds() const {
     std::vector<std::string> names;
     for (const auto& [name, type] : kinds_) names.push_back(name);
     return names;
-}
-
-namespace {
-
-void walk(const Type& type, const std::string& path, std::set<const Type*>& open,
-          const std::function<void(const std::string&, const Field&)>& visit) {
-    if (type.kind == Type::Kind::list) return walk(*type.element, path + "[]", open, visit);
-    if (type.kind == Type::Kind::map) return walk(*type.element, path + "{}", open, visit);
-    if (type.kind != Type::Kind::object || !open.insert(&type).second) return;
-    for (const auto& field : type.fields) {
-        const auto below = path.empty() ? field.name : path + "." + field.name;
-        visit(below, field);
-        walk(*field.type, below, open, visit);
-    }
-    open.erase(&type);
-}
-
-}  // namespace
-
-std::vector<std::string> Schema::paths_to(const Type& root, std::string_view field) const {
-    std::vector<std::string> paths;
-    std::set<const Type*> open;
-    walk(root, {}, open, [&](const std::string& path, const Field& at) {
-        if (at.name == field) paths.push_back(path);
-    });
-    return paths;
-}
-
-std::vector<std::string> Schema::all_paths(const Type& root) const {
-    std::vector<std::string> paths;
-    std::set<const Type*> open;
-    walk(root, {}, open, [&](const std::string& path, const Field&) { paths.push_back(path); });
-    return paths;
 }
 
 void check_shape(const Node& node, const Type& type, std::string_view path, Mark parent, Diagnostics& out,

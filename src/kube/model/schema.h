@@ -56,10 +56,6 @@ class Schema {
 
     /// The type of an object, or nullptr for a kind that we do not know.
     const Type* kind(std::string_view api_version, std::string_view kind) const;
-    /// Every path below a type whose last step is `field`: spec.datacenter.racks[].members for members.
-    std::vector<std::string> paths_to(const Type& root, std::string_view field) const;
-    /// Every path of a type, `[]` for list elements and `{}` for map values. For tests and documentation.
-    std::vector<std::string> all_paths(const Type& root) const;
     std::vector<std::string> kinds() const;
 
   private:

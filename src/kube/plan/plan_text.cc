@@ -178,10 +178,6 @@ Node range_node(const std::optional<Range>& range) {
     return node;
 }
 
-Node texts(const std::vector<std::string>& lines) {
-    return Node::strings(lines);
-}
-
 }  // namespace
 
 Node plan_json(const Plan& plan) {
@@ -195,13 +191,13 @@ Node plan_json(const Plan& plan) {
         node.set("source", Node::string(line.source));
         node.set("assumed", Node::boolean(line.assumed));
     }
-    root.set("notes", texts(in.notes));
+    root.set("notes", Node::strings(in.notes));
     Node& prices = root.set("prices", Node::map());
     prices.set("file", Node::string(plan.prices.file));
     prices.set("date", Node::string(plan.prices.date));
     prices.set("region", Node::string(plan.prices.region));
     prices.set("currency", Node::string(plan.prices.currency));
-    prices.set("sources", texts(plan.prices.sources));
+    prices.set("sources", Node::strings(plan.prices.sources));
     root.set("peak_replica_ops_per_second", range_node(in.workload.peak_replica_ops()));
     root.set("stored_bytes", range_node(in.workload.stored_bytes()));
     Node& candidates = root.set("candidates", Node::list());
@@ -219,7 +215,7 @@ Node plan_json(const Plan& plan) {
             one.set("nodes", range_node(constraint.nodes));
             one.set("how", Node::string(constraint.how));
         }
-        node.set("remarks", texts(candidate.sizing.remarks));
+        node.set("remarks", Node::strings(candidate.sizing.remarks));
     }
     // What `penumbra convert --plan` takes over.
     if (plan.target_type && plan.target_nodes) {
@@ -268,7 +264,7 @@ Node plan_json(const Plan& plan) {
         node.set("move_once", range_node(cost.move));
         node.set("payback_months", range_node(cost.payback_months));
     }
-    root.set("licence", texts(plan.licence));
+    root.set("licence", Node::strings(plan.licence));
     if (plan.claim) {
         Node& claim = root.set("claim", Node::map());
         Node& cases = claim.set("cases", Node::list());
@@ -281,9 +277,9 @@ Node plan_json(const Plan& plan) {
             node.set("saved_share", Node::number(1 - one.target / one.current));
             node.set("reproduces_the_claim", Node::boolean(one.reproduces));
         }
-        claim.set("conclusions", texts(plan.claim->conclusions));
+        claim.set("conclusions", Node::strings(plan.claim->conclusions));
     }
-    root.set("caveats", texts(plan.caveats));
+    root.set("caveats", Node::strings(plan.caveats));
     Node& rules = root.set("rules", Node::list());
     for (const auto& rule : sizing_rules()) {
         Node& node = rules.push(Node::map());

@@ -10,11 +10,6 @@
 
 namespace penumbra::kube {
 
-std::string text_at(const Node& root, std::string_view path) {
-    const Node* node = root.at(path);
-    return node && node->is_scalar() ? node->text : std::string();
-}
-
 std::optional<Quantity> quantity_at(const Node& node, std::string_view path) {
     const Node* found = node.at(path);
     return found && found->is_scalar() ? Quantity::parse(found->text) : std::nullopt;

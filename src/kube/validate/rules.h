@@ -12,8 +12,6 @@ namespace penumbra::kube {
 
 // What the rules of both operators' objects share.
 
-/// The scalar at a path, or nothing.
-std::string text_at(const Node& root, std::string_view path);
 std::optional<Quantity> quantity_at(const Node& node, std::string_view path);
 void check_names(const Node& root, Diagnostics& out);
 /// Names of resources, and requests above limits, which the API server refuses whatever the operator thinks.

@@ -1,9 +1,9 @@
 #include "kube/yaml/diagnostics.h"
 
 #include <algorithm>
-#include <cctype>
 #include <numeric>
 
+#include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
@@ -11,13 +11,6 @@
 namespace penumbra::kube {
 
 namespace {
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::transform(out.begin(), out.end(), out.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return out;
-}
 
 /// Edit distance in which a swap of neighbours is one step.
 std::size_t distance(std::string_view a, std::string_view b) {
@@ -112,11 +105,11 @@ std::string Diagnostics::render(std::string_view source) const {
 std::string nearest_name(std::string_view name, const std::vector<std::string>& candidates) {
     constexpr std::size_t kLongestName = 128;
     if (name.empty() || name.size() > kLongestName) return {};
-    const auto wanted = lower(name);
+    const auto wanted = boost::to_lower_copy(std::string(name));
     std::string best;
     std::size_t best_distance = std::max<std::size_t>(1, name.size() / 3) + 1;
     for (const auto& candidate : candidates) {
-        const auto d = distance(wanted, lower(candidate));
+        const auto d = distance(wanted, boost::to_lower_copy(candidate));
         if (d < best_distance) {
             best_distance = d;
             best = candidate;

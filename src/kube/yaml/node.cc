@@ -255,6 +255,11 @@ bool Node::same(const Node& other) const {
     return false;
 }
 
+std::string text_at(const Node& root, std::string_view path) {
+    const Node* node = root.at(path);
+    return node && node->is_scalar() ? node->text : std::string();
+}
+
 std::string join_path(std::string_view parent, std::string_view key) {
     const bool quote = key.empty() || key.find_first_of(".[]/ ") != std::string_view::npos;
     std::string path(parent);

@@ -64,7 +64,6 @@ class Node {
     Node& push(Node value);
 
     ScalarType scalar_type() const;
-    std::string_view str() const { return text; }
     std::optional<std::int64_t> as_integer() const;
     std::optional<double> as_number() const;
     std::optional<bool> as_boolean() const;
@@ -80,6 +79,9 @@ struct Node::Entry {
     Mark mark;
     Node value;
 };
+
+/// The scalar at a path, or nothing.
+std::string text_at(const Node& root, std::string_view path);
 
 /// `parent.key`, with quotes around keys that hold dots or slashes.
 std::string join_path(std::string_view parent, std::string_view key);

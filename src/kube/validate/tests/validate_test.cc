@@ -252,14 +252,6 @@ TEST(Schema, HasTheFieldsOfTheOperatorsTypes) {
     EXPECT_GE(types, 30u);
 }
 
-TEST(Schema, EveryTypeHasNames) {
-    const auto& schema = Schema::instance();
-    EXPECT_GE(schema.all_paths(*schema.kind(kScyllaApi, "ScyllaCluster")).size(), 250u);
-    EXPECT_GE(schema.all_paths(*schema.kind(kCassandraApi, "CassandraDatacenter")).size(), 300u);
-    EXPECT_THAT(schema.paths_to(*schema.kind(kScyllaApi, "ScyllaCluster"), "members"),
-                testing::ElementsAre("spec.datacenter.racks[].members"));
-}
-
 TEST(Versions, AreComparedByNumber) {
     EXPECT_LT(*Version::parse("2026.1.6"), *Version::parse("2026.2.0"));
     EXPECT_LT(*Version::parse("4.9.0"), *Version::parse("4.10.0"));
