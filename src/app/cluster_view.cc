@@ -66,9 +66,8 @@ Task<Result<control::WallMicros>> LiveClusterView::clock(Deadline by) {
     AWAIT_VALUE(auto rows, session_->execute("SELECT toUnixTimestamp(now()) AS now FROM system.local WHERE key='local'",
                                              std::move(none), options));
     if (rows.empty()) co_return fail(Errc::malformed, "system.local is empty");
-    auto millis = rows[0].bigint("now");
-    CO_TRY(const auto now, std::move(millis));
-    co_return now * 1000;
+    CO_TRY(const auto millis, rows[0].bigint("now"));
+    co_return millis * 1000;
 }
 
 Task<Status> LiveClusterView::see_schema(Deadline by) {

@@ -1,13 +1,13 @@
 #include "admin/documents/listing.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "control/store/rows.h"
 #include "routing/phase.h"
 
 namespace penumbra::admin {
@@ -15,14 +15,6 @@ namespace penumbra::admin {
 namespace json = boost::json;
 
 namespace {
-
-Result<std::size_t> parse_number(std::string_view name, std::string_view text) {
-    std::size_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size())
-        return fail(Errc::invalid_argument, fmt::format("?{}= must be a non-negative integer", name));
-    return number;
-}
 
 /// The text of a member; empty where it is none.
 std::string_view text_of(const json::value& one, std::string_view name) {
@@ -33,16 +25,21 @@ std::string_view text_of(const json::value& one, std::string_view name) {
 
 }  // namespace
 
+Result<std::uint64_t> parse_count(std::string_view parameter, std::string_view text) {
+    if (const auto number = control::parse_number(text)) return *number;
+    return fail(Errc::invalid_argument, fmt::format("?{}= must be a non-negative integer", parameter));
+}
+
 Result<Listing> Listing::parse(const http::Query& query, std::initializer_list<std::string_view> filters,
                                std::string_view searched, UnknownParameter unknown) {
     Listing listing;
     listing.searched_ = searched;
     for (const auto& [name, text] : query) {
         if (name == "limit") {
-            TRY(listing.limit_, parse_number(name, text));
+            TRY(listing.limit_, parse_count(name, text));
             if (listing.limit_ == 0) return fail(Errc::invalid_argument, "?limit= must be at least 1");
         } else if (name == "offset") {
-            TRY(listing.offset_, parse_number(name, text));
+            TRY(listing.offset_, parse_count(name, text));
         } else if (name == "q" && !searched.empty()) {
             listing.text_ = boost::to_lower_copy(std::string(text));
         } else if (std::ranges::find(filters, name) != filters.end()) {

@@ -37,4 +37,7 @@ class Listing {
     std::size_t limit_ = std::string_view::npos;
 };
 
+/// The value of a query parameter that must be a non-negative integer.
+Result<std::uint64_t> parse_count(std::string_view parameter, std::string_view text);
+
 }  // namespace penumbra::admin

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "admin/documents/listing.h"
 #include "control/store/rows.h"
 
 namespace penumbra::admin {
@@ -35,11 +36,6 @@ Result<Value> parse_choice(std::string_view parameter, std::string_view text,
     if (found == names.end())
         return fail(Errc::invalid_argument, fmt::format("?{}= must be one of {}", parameter, fmt::join(names, ", ")));
     return static_cast<Value>(found - names.begin());
-}
-
-Result<std::uint64_t> parse_count(std::string_view parameter, std::string_view text) {
-    if (const auto number = control::parse_number(text)) return *number;
-    return fail(Errc::invalid_argument, fmt::format("?{}= must be a non-negative integer", parameter));
 }
 
 /// Ignores the case of ASCII letters.

@@ -185,8 +185,7 @@ Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
 
 Task<Result<http::Response>> Api::order_set_aside(http::Request request, SetAsideAction action,
                                                   std::string_view participle) {
-    auto order = parse_order(migration_in(request), request.body);
-    CO_TRY(auto parsed, std::move(order));
+    CO_TRY(auto parsed, parse_order(migration_in(request), request.body));
     parsed.order.by = std::move(request.by);
     if (action == &control::SetAside::drop) {
         CO_TRY(check_drop(parsed));

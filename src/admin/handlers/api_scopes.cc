@@ -80,8 +80,7 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     CO_TRY(auto members, Body::parse(body));
     CO_TRY(auto name, members.text("name"));
     if (!name) co_return fail(Errc::invalid_argument, "\"name\" is missing");
-    auto scope = parse_scope(members);
-    CO_TRY(auto said, std::move(scope));
+    CO_TRY(auto said, parse_scope(members));
     control::NewMigration order;
     CO_TRY(order.scope.is_rest, members.boolean("rest"));
     CO_TRY(order.follows_cleanup, members.boolean("after_cleanup"));
@@ -110,8 +109,7 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
 
 Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::string by) {
     CO_TRY(auto members, Body::parse(body));
-    auto scope = parse_scope(members);
-    CO_TRY(auto said, std::move(scope));
+    CO_TRY(auto said, parse_scope(members));
     CO_TRY(said.scope.add_tenants, members.texts("add_tenants"));
     CO_TRY(said.scope.remove_tenants, members.texts("remove_tenants"));
     CO_TRY(members.finish());

@@ -93,16 +93,6 @@ Result<TlsContextPtr> tls_of(const AdminAddress& address, const AdminTls& flags,
     return TlsContext::make(TlsRole::client, std::move(options));
 }
 
-std::string path_segment(std::string_view text) {
-    std::string out;
-    for (const char c : text) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-                           c == '_' || c == '.' || c == '~';
-        out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-    return out;
-}
-
 namespace {
 
 std::string verb_of(Method method) {

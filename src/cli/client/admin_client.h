@@ -77,10 +77,8 @@ class AdminClient {
     std::stop_token stop_;
 };
 
-/// `text` as one segment of a path.
-std::string path_segment(std::string_view text);
 inline std::string migration_path(std::string_view name) {
-    return "/v1/migrations/" + path_segment(name);
+    return "/v1/migrations/" + http::encode_segment(name);
 }
 
 }  // namespace penumbra::cli

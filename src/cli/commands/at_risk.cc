@@ -38,7 +38,7 @@ Exit run_at_risk(Session& session) {
     const auto& command = session.command();
     auto& out = session.out();
     if (command.verb == Verb::at_risk_drop) return drop_at_risk(session);
-    const auto filter = command.name.empty() ? "" : "&migration=" + path_segment(command.name);
+    const auto filter = command.name.empty() ? "" : "&migration=" + http::encode_segment(command.name);
     json::array all;
     std::uint64_t listed = 0;
     std::uint64_t after = 0;

@@ -50,7 +50,7 @@ Request JobFollower::request_for(std::string_view kind) const {
     if (kind == "verify" && command_.discard_newer) body["discard_newer"] = true;
     if (restarts_) body["restart"] = true;
     if (command_.sample_percent < 100) body["sample_percent"] = command_.sample_percent;
-    return {Method::post, fmt::format("/v1/migrations/{}/{}", path_segment(command_.name), kind), body};
+    return {Method::post, fmt::format("/v1/migrations/{}/{}", http::encode_segment(command_.name), kind), body};
 }
 
 std::variant<Reply, Exit> JobFollower::start(std::string_view kind) {

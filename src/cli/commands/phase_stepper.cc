@@ -49,7 +49,7 @@ Result<Reply> PhaseStepper::change_phase(const Request& request) {
 
 std::optional<Exit> PhaseStepper::step_to(std::string_view phase, const std::string& reason) {
     Request request{
-        Method::post, fmt::format("/v1/migrations/{}/switch", path_segment(command_.name)), {{"to", phase}}};
+        Method::post, fmt::format("/v1/migrations/{}/switch", http::encode_segment(command_.name)), {{"to", phase}}};
     if (!reason.empty()) request.body["reason"] = reason;
     const auto patient_until = Clock::system().now() + session_.around().gate_patience;
     for (;;) {

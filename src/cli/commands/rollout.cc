@@ -32,7 +32,7 @@ Exit run_rollout_verb(Session& session) {
     const auto& command = session.command();
     const bool is_order = command.verb != Verb::rollout_list && command.verb != Verb::rollout_show;
     Request request{Method::get, "/v1/rollouts"};
-    if (command.verb != Verb::rollout_list) request.path += "/" + path_segment(command.name);
+    if (command.verb != Verb::rollout_list) request.path += "/" + http::encode_segment(command.name);
     if (is_order && !command.dry_run) request = {Method::post, fmt::format("{}/{}", request.path, command.action)};
     REPLY_OR_EXIT(const auto reply, session.ask(request));
     const auto& document = reply.document;

@@ -27,7 +27,7 @@ void add_scope(const Command& command, json::object& body) {
 }
 
 std::string expand_path(const char* path, const Command& command) {
-    const auto name = path_segment(command.name);
+    const auto name = http::encode_segment(command.name);
     return fmt::format(fmt::runtime(path), fmt::arg("name", name),
                        fmt::arg("migration", name.empty() ? "" : "/migrations/" + name));
 }

@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <tuple>
 
 #include <boost/algorithm/string/case_conv.hpp>
