@@ -601,12 +601,6 @@ Task<Status> Cluster::refresh_schema() {
     co_return status;
 }
 
-Task<bool> Cluster::schema_agreed(Deadline by) {
-    UniqueFunction<Task<bool>()> wait = [this, by] { return wait_for_agreement(by); };
-    auto agreed = co_await run_on<bool>(control_, std::move(wait));
-    co_return agreed;
-}
-
 Task<Result<Cluster::SchemaVersions>> Cluster::read_schema_versions() {
     // Both of the same node, hence over the control connection: a node's peers are all but itself.
     std::vector<Task<Result<cql::Rows>>> reads;
@@ -625,17 +619,6 @@ Task<Result<Cluster::SchemaVersions>> Cluster::read_schema_versions() {
         }
     }
     co_return versions;
-}
-
-Task<bool> Cluster::wait_for_agreement(Deadline by) {
-    const auto hold = gate_.try_hold();
-    if (!hold) co_return false;
-    for (;;) {
-        const auto versions = co_await read_schema_versions();
-        if (versions && versions.value().agree()) co_return true;
-        if (stop_.requested() || by.passed(control_.clock().now())) co_return false;
-        co_await sleep(kAgreementLook, &stop_);
-    }
 }
 
 cql::SchemaPtr Cluster::schema_if_seen(SteadyTime when) const {

@@ -87,10 +87,6 @@ class Cluster final : Connection::Owner {
     /// On the control shard: loads the schema anew and returns when every listener has it.
     Task<Status> refresh_schema();
 
-    /// Any shard: waits until the nodes know one schema, or for the deadline, and says whether they do. A node that was
-    /// lost before it learned the schema keeps the others from agreeing until it is back or removed, as everywhere.
-    Task<bool> schema_agreed(Deadline by);
-
     /// Any shard: the schema as the nodes had it at `when` or later, loaded anew if it has changed. Costs nothing if
     /// somebody has looked since, else two small reads. Nodes that do not agree are waited for a while, those that did
     /// not in an earlier such wait (they are away) no more.
@@ -174,7 +170,6 @@ class Cluster final : Connection::Owner {
         bool agree() const { return all.size() <= 1; }
     };
     Task<Result<SchemaVersions>> read_schema_versions();
-    Task<bool> wait_for_agreement(Deadline by);
     Task<Result<cql::SchemaPtr>> look_at_schema(SteadyTime when, Deadline by);
     Task<void> end_of_load();
     Task<Result<cql::SchemaPtr>> look_in_turn(SteadyTime when, Deadline by);

@@ -92,34 +92,4 @@ void TableRoute::learn(const TabletHint& hint, const Topology& topology) {
     tablets_.insert(tablets_.erase(from, to), std::move(fresh));
 }
 
-std::optional<cql::Token> routing_token(std::span<const std::uint16_t> key_columns, const cql::ValuesView& values,
-                                        std::span<const std::string> names, Bytes& scratch) {
-    if (key_columns.empty()) return std::nullopt;
-    const auto value_of = [&](std::uint16_t marker) -> std::optional<BytesView> {
-        std::optional<cql::BoundValue> bound;
-        if (!values.named()) {
-            bound = values.nth(marker);
-        } else if (marker < names.size()) {
-            bound = values.by_name(names[marker]);
-        }
-        if (!bound || !bound->value.has_value()) return std::nullopt;
-        return bound->value.bytes();
-    };
-    if (key_columns.size() == 1) {
-        const auto key = value_of(key_columns[0]);
-        if (!key) return std::nullopt;
-        return cql::murmur3_token(*key);
-    }
-    scratch.clear();
-    Writer out(scratch);
-    for (const auto marker : key_columns) {
-        const auto part = value_of(marker);
-        if (!part || part->size() > 0xFFFF) return std::nullopt;
-        out.u16(static_cast<std::uint16_t>(part->size()));
-        out.raw(*part);
-        out.u8(0);
-    }
-    return cql::murmur3_token(scratch);
-}
-
 }  // namespace penumbra::cluster

@@ -84,11 +84,4 @@ class TableRoute : public std::enable_shared_from_this<TableRoute> {
 };
 using TableRoutePtr = std::shared_ptr<TableRoute>;
 
-/// The token of the partition that an EXECUTE with these values is about. `key_columns`: for each column of the
-/// partition key, in order, the bind marker that gives its value (PREPARED's pk_indices). Nothing where a value is
-/// missing, null or unset, or where values are named: `names` then says the markers' names, in their order, and may be
-/// empty where no client of ours names values. `scratch` is reused.
-std::optional<cql::Token> routing_token(std::span<const std::uint16_t> key_columns, const cql::ValuesView& values,
-                                        std::span<const std::string> names, Bytes& scratch);
-
 }  // namespace penumbra::cluster

@@ -139,41 +139,6 @@ TEST(TabletHint, WhatCannotBeIsNone) {
     EXPECT_FALSE(read(serialized_hint(0, 1, {{host(1), 0x80000000U}})));
 }
 
-// ---- routing keys
-
-cql::ValuesView bound(Bytes& frame, const std::vector<cql::Cell>& cells) {
-    std::vector<cql::CellView> views;
-    for (const auto& cell : cells) views.push_back(cql::view_of(cell));
-    cql::Parameters parameters;
-    parameters.values = views;
-    cql::encode_execute(frame, {}, Bytes{1}, {}, parameters);
-    return cql::decode_execute(cql::view_frame(frame, cql::Direction::request).value()).value().parameters.values;
-}
-
-TEST(RoutingToken, IsOfTheKeyInItsOrder) {
-    Bytes frame;
-    Bytes scratch;
-    const auto values = bound(frame, {cql::encode_int(1), cql::encode_text("acme"), cql::encode_int(7)});
-    const std::uint16_t one[] = {1};
-    EXPECT_EQ(routing_token(one, values, {}, scratch), cql::murmur3_token(bytes_of("acme")));
-    const std::uint16_t two[] = {2, 1};
-    const Bytes composite{0, 4, 0, 0, 0, 7, 0, 0, 4, 'a', 'c', 'm', 'e', 0};
-    EXPECT_EQ(routing_token(two, values, {}, scratch), cql::murmur3_token(composite));
-}
-
-TEST(RoutingToken, IsNothingWithoutAllOfTheKey) {
-    Bytes frame;
-    Bytes scratch;
-    const auto values = bound(frame, {cql::encode_int(1), cql::Cell()});
-    const std::uint16_t null[] = {1};
-    const std::uint16_t missing[] = {5};
-    const std::uint16_t half[] = {0, 1};
-    EXPECT_FALSE(routing_token(null, values, {}, scratch));
-    EXPECT_FALSE(routing_token(missing, values, {}, scratch));
-    EXPECT_FALSE(routing_token(half, values, {}, scratch));
-    EXPECT_FALSE(routing_token({}, values, {}, scratch));
-}
-
 // ---- SUPPORTED
 
 Supported supported(const cql::StringLists& options) {
