@@ -125,10 +125,10 @@ void Conversation::prepare(std::string_view text) {
 }
 
 Status Conversation::prepared(const cql::FrameView& frame) {
-    TRY(const auto peeked, cql::peek_prepared(frame));
-    const auto result_id = peeked.result_metadata_id.value_or(BytesView());
+    TRY(const auto decoded, cql::decode_prepared(frame));
+    const auto result_id = decoded.result_metadata_id.value_or(BytesView());
     if (state_ == State::preparing_read) {
-        TRY(auto made, Template::read(options_, peeked.id, result_id));
+        TRY(auto made, Template::read(options_, decoded.id, result_id));
         read_ = std::move(made);
         // A load of reads alone must also run on a table that refuses the write, such as one of counters.
         if (options_.reads < 1) {
@@ -137,7 +137,7 @@ Status Conversation::prepared(const cql::FrameView& frame) {
             return ok();
         }
     } else {
-        TRY(auto made, Template::write(options_, peeked.id, result_id));
+        TRY(auto made, Template::write(options_, decoded.id, result_id));
         write_ = std::move(made);
     }
     state_ = State::running;

@@ -214,7 +214,6 @@ WithMarkers with_markers(const Statement& s, std::span<const std::size_t> volati
     for (const auto index : volatile_indexes) {
         const auto& v = s.volatiles[index];
         auto& added = result.added.emplace_back();
-        added.volatile_index = index;
         added.ordinal = v.markers_before + static_cast<std::uint32_t>(result.added.size() - 1);
         auto& marker = texts.emplace_back();
         if (const auto type = cql_type(v.kind); !type.empty()) marker.append("(").append(type).append(")");

@@ -30,7 +30,6 @@ std::string qualify(const Statement& statement, std::string_view keyspace);
 /// A text in which volatiles became bind markers, and how to make its list of values from that of the original.
 struct WithMarkers {
     struct Added {
-        std::size_t volatile_index;  ///< in Statement::volatiles
         std::uint32_t ordinal;       ///< of the new marker, in the new text
         std::string name;            ///< its name where the text uses named markers, else ""
     };

@@ -28,7 +28,7 @@ struct FrameHeader {
     std::uint8_t version_byte = 0;  ///< as sent, response bit included; may be a version that we do not speak
     std::uint8_t flags = 0;
     std::int16_t stream = 0;
-    Opcode opcode = Opcode::error;  ///< any byte: check is_request() or is_response()
+    Opcode opcode = Opcode::error;  ///< any byte
     std::uint32_t length = 0;       ///< of the body
 
     std::uint8_t version_number() const { return version_byte & 0x7F; }

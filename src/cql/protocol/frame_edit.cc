@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "cql/protocol/response_peeks.h"
 
 namespace penumbra::cql {
 
@@ -253,16 +252,6 @@ void FrameEdit::strip_payload(const RequestPrefix& prefix) {
     clear_flag(header_flag::kCustomPayload);
 }
 
-void FrameEdit::replace_paging_state(const RowsPeek& rows, BytesView state) {
-    ASSERT(rows.paging_state.has_value());
-    put(Part::paging_state, rows.paging_state_at, 4, long_size(state.size()));
-    put(Part::paging_state, rows.paging_state_at + 4, rows.paging_state->bytes().size(), state);
-}
-
-void FrameEdit::replace_id(const PreparedPeek& prepared, BytesView id) {
-    replace_short_bytes(Part::statement, prepared.id_at, prepared.id.size(), id);
-}
-
 void FrameEdit::replace_id(const PreparedResult& prepared, BytesView id) {
     replace_short_bytes(Part::statement, prepared.id_at, prepared.id.size(), id);
 }
@@ -273,18 +262,7 @@ void FrameEdit::replace_result_metadata_id(const PreparedResult& prepared, Bytes
                         id);
 }
 
-void FrameEdit::replace_result_metadata_id(const PreparedPeek& prepared, BytesView id) {
-    ASSERT(prepared.result_metadata_id.has_value());
-    replace_short_bytes(Part::result_metadata_id, prepared.result_metadata_id_at, prepared.result_metadata_id->size(),
-                        id);
-}
-
 void FrameEdit::replace_new_metadata_id(const RowsMetadata& rows, BytesView id) {
-    ASSERT(rows.new_metadata_id.has_value());
-    replace_short_bytes(Part::new_metadata_id, rows.new_metadata_id_at, rows.new_metadata_id->size(), id);
-}
-
-void FrameEdit::replace_new_metadata_id(const RowsPeek& rows, BytesView id) {
     ASSERT(rows.new_metadata_id.has_value());
     replace_short_bytes(Part::new_metadata_id, rows.new_metadata_id_at, rows.new_metadata_id->size(), id);
 }

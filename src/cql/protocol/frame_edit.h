@@ -43,7 +43,6 @@ class FrameEdit {
 
     void set_stream(std::int16_t stream) { stream_ = stream; }
     void clear_flag(std::uint8_t flag) { flags_ = static_cast<std::uint8_t>(flags_ & ~flag); }
-    void set_flag(std::uint8_t flag) { flags_ = static_cast<std::uint8_t>(flags_ | flag); }
     /// Puts `inserted` (copied) in place of `removed` bytes of the body at `at`; in front of other edits at that place.
     void splice(std::size_t at, std::size_t removed, BytesView inserted);
 
@@ -73,15 +72,10 @@ class FrameEdit {
     void strip_payload(const RequestPrefix& prefix);
 
     // Of responses:
-    /// A paging state leaves marked with the cluster that it belongs to. Only where the rows have one.
-    void replace_paging_state(const RowsPeek& rows, BytesView state);
-    void replace_id(const PreparedPeek& prepared, BytesView id);
     void replace_id(const PreparedResult& prepared, BytesView id);
     /// v5: the id of result metadata must be the same from either cluster. Only where there is one.
-    void replace_result_metadata_id(const PreparedPeek& prepared, BytesView id);
     void replace_result_metadata_id(const PreparedResult& prepared, BytesView id);
     /// Of rows that say that their columns changed.
-    void replace_new_metadata_id(const RowsPeek& rows, BytesView id);
     void replace_new_metadata_id(const RowsMetadata& rows, BytesView id);
     /// A payload tells the client of tablets, which are not its business.
     void strip_payload(const ResponsePrefix& prefix);

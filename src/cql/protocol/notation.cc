@@ -20,25 +20,9 @@ Result<std::string_view> read_string(Reader& in) {
     return text_of(bytes);
 }
 
-Result<std::string_view> read_long_string(Reader& in) {
-    TRY(const auto size, in.i32());
-    if (size < 0) return fail(Errc::malformed, fmt::format("invalid long string length {}", size));
-    TRY(const auto bytes, in.take(static_cast<std::size_t>(size)));
-    return text_of(bytes);
-}
-
 Result<CellView> read_bytes(Reader& in) {
     TRY(const auto size, in.i32());
     if (size < 0) return CellView::null();
-    TRY(const auto bytes, in.take(static_cast<std::size_t>(size)));
-    return CellView(bytes);
-}
-
-Result<CellView> read_value(Reader& in, ProtocolVersion version) {
-    TRY(const auto size, in.i32());
-    if (size == -1) return CellView::null();
-    if (size == -2) return version == ProtocolVersion::v3 ? CellView::null() : CellView::unset();
-    if (size < 0) return fail(Errc::malformed, fmt::format("invalid value length {}", size));
     TRY(const auto bytes, in.take(static_cast<std::size_t>(size)));
     return CellView(bytes);
 }

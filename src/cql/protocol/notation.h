@@ -18,11 +18,8 @@
 namespace penumbra::cql {
 
 Result<std::string_view> read_string(Reader& in);
-Result<std::string_view> read_long_string(Reader& in);
 /// [bytes]: any negative length is null.
 Result<CellView> read_bytes(Reader& in);
-/// [value]: -1 null, -2 unset (v3 knows no unset and takes it for null), anything below is malformed.
-Result<CellView> read_value(Reader& in, ProtocolVersion version);
 Result<BytesView> read_short_bytes(Reader& in);
 Result<Uuid> read_uuid(Reader& in);
 Result<Consistency> read_consistency(Reader& in);

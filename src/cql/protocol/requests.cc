@@ -52,7 +52,6 @@ Status read_parameters(Cursor& in, ProtocolVersion version, ParametersView& p) {
         const auto named = p.has(query_flag::kNames) ? ValuesView::Named::yes : ValuesView::Named::no;
         p.values = read_values(in, named, version);
     }
-    p.page_size_at = in.position();
     p.page_size.reset();
     if (p.has(query_flag::kPageSize)) p.page_size = in.i32();
     p.paging_state_at = in.position();

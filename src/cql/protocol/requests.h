@@ -126,7 +126,6 @@ struct ParametersView {
     std::uint32_t consistency_at = 0;
     std::uint32_t flags_at = 0;
     std::uint32_t values_at = 0;  ///< the count
-    std::uint32_t page_size_at = 0;
     std::uint32_t paging_state_at = 0;
     std::uint32_t serial_consistency_at = 0;
     std::uint32_t timestamp_at = 0;

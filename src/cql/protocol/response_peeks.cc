@@ -37,14 +37,12 @@ Result<RowsPeek> peek_rows(const FrameView& frame) {
     if (kind != static_cast<std::int32_t>(ResultKind::rows))
         return fail(Errc::malformed, "expected a ROWS result, got another kind");
     RowsPeek peek;
-    peek.flags_at = at(in);
     TRY(peek.flags, in.u32());
     TRY(peek.column_count, read_count(in, "columns"));
     peek.paging_state_at = at(in);
     if (peek.has_more_pages()) {
         TRY(peek.paging_state, read_bytes(in));
     }
-    peek.new_metadata_id_at = at(in);
     if (frame.version() == ProtocolVersion::v5 && (peek.flags & metadata_flag::kChanged)) {
         TRY(peek.new_metadata_id, read_short_bytes(in));
     }
@@ -63,22 +61,6 @@ std::uint32_t peek_rows_flags(const FrameView& frame) {
     if (frame.is_compressed() || frame.whole.size() < at + 8) return 0;
     if (load_be<std::int32_t>(frame.whole.data() + at) != static_cast<std::int32_t>(ResultKind::rows)) return 0;
     return load_be<std::uint32_t>(frame.whole.data() + at + 4);
-}
-
-Result<PreparedPeek> peek_prepared(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::result));
-    TRY(const auto kind, body.in.i32());
-    if (kind != static_cast<std::int32_t>(ResultKind::prepared)) {
-        return fail(Errc::malformed, "expected a PREPARED result, got another kind");
-    }
-    PreparedPeek peek;
-    peek.id_at = at(body.in);
-    TRY(peek.id, read_short_bytes(body.in));
-    peek.result_metadata_id_at = at(body.in);
-    if (frame.version() == ProtocolVersion::v5) {
-        TRY(peek.result_metadata_id, read_short_bytes(body.in));
-    }
-    return peek;
 }
 
 }  // namespace penumbra::cql

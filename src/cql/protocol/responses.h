@@ -39,8 +39,6 @@ inline constexpr std::uint32_t kGlobalTable = 0x01;
 inline constexpr std::uint32_t kMorePages = 0x02;
 inline constexpr std::uint32_t kNoMetadata = 0x04;
 inline constexpr std::uint32_t kChanged = 0x08;
-/// ScyllaDB's mark on a prepared conditional statement, when STARTUP asked for it.
-inline constexpr std::uint32_t kScyllaConditional = 0x80000000;
 }  // namespace metadata_flag
 
 struct ColumnSpec {

@@ -34,8 +34,6 @@ enum class Opcode : std::uint8_t {
 
 /// "QUERY"; "opcode" for a code that the protocol does not know.
 std::string_view to_string(Opcode opcode);
-bool is_request(Opcode opcode);
-bool is_response(Opcode opcode);
 
 /// native_protocol_v5.spec 3, [consistency]. Values past the last one are refused by the decoders.
 enum class Consistency : std::uint16_t {
@@ -62,7 +60,6 @@ inline constexpr std::uint8_t kCompressed = 0x01;
 inline constexpr std::uint8_t kTracing = 0x02;
 inline constexpr std::uint8_t kCustomPayload = 0x04;
 inline constexpr std::uint8_t kWarning = 0x08;
-inline constexpr std::uint8_t kBeta = 0x10;
 }  // namespace header_flag
 
 }  // namespace penumbra::cql

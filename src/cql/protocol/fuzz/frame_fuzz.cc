@@ -120,22 +120,21 @@ void check_response_edits(const FrameView& frame) {
         require(view.has_value() && out.size() == edit.size());
         return view.value();
     };
-    if (const auto prepared = peek_prepared(frame)) {
+    if (const auto prepared = decode_prepared(frame)) {
         edit.replace_id(prepared.value(), id);
         if (prepared.value().result_metadata_id) edit.replace_result_metadata_id(prepared.value(), id);
         const auto after = edited();
-        const auto peek = peek_prepared(after);
+        const auto peek = decode_prepared(after);
         require(peek && equal(peek.value().id, id));
         require(!prepared.value().result_metadata_id || equal(*peek.value().result_metadata_id, id));
         require(encode_again(frame).has_value() == encode_again(after).has_value());
-    } else if (const auto rows = peek_rows(frame)) {
-        if (rows.value().paging_state) edit.replace_paging_state(rows.value(), id);
-        if (rows.value().new_metadata_id) edit.replace_new_metadata_id(rows.value(), id);
+    } else if (const auto rows = decode_rows(frame)) {
+        const auto& metadata = rows.value().metadata;
+        if (metadata.new_metadata_id) edit.replace_new_metadata_id(metadata, id);
         const auto after = edited();
         const auto peek = peek_rows(after);
-        require(peek && peek.value().flags == rows.value().flags);
-        require(!rows.value().paging_state || *peek.value().paging_state == CellView(id));
-        require(!rows.value().new_metadata_id || equal(*peek.value().new_metadata_id, id));
+        require(peek && peek.value().flags == metadata.flags && peek.value().paging_state == metadata.paging_state);
+        require(!metadata.new_metadata_id || equal(*peek.value().new_metadata_id, id));
         require(encode_again(frame).has_value() == encode_again(after).has_value());
     } else if (const auto error = decode_error(frame)) {
         for (const auto version : kAllVersions) {

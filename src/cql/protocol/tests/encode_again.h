@@ -164,7 +164,6 @@ inline void read_all(BytesView bytes) {
         (void)peek_result_kind(scan.frame);
         (void)peek_error_code(scan.frame);
         (void)peek_rows(scan.frame);
-        (void)peek_prepared(scan.frame);
         (void)is_unprepared(scan.frame);
         (void)Rows::from(scan.frame);
     }

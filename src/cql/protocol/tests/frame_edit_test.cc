@@ -339,9 +339,9 @@ TEST(FrameEdit, OfMetadataIdsInV5) {
         encode_prepared(bytes, {ProtocolVersion::v5, 3}, prepared);
         const auto frame = view_frame(bytes, Direction::response).value();
         FrameEdit edit(frame);
-        const auto peek = peek_prepared(frame).value();
-        edit.replace_result_metadata_id(peek, id);
-        edit.replace_id(peek, short_id);
+        const auto decoded = decode_prepared(frame).value();
+        edit.replace_result_metadata_id(decoded, id);
+        edit.replace_id(decoded, short_id);
         Bytes out;
         edit.append_to(out);
         Bytes expected;
@@ -361,12 +361,10 @@ TEST(FrameEdit, OfMetadataIdsInV5) {
         ASSERT_TRUE(rows.new_metadata_id.has_value());
         EXPECT_TRUE(equal(*rows.new_metadata_id, kMetadataId));
         edit.reset(rows_frame);
-        edit.replace_new_metadata_id(rows, id);
-        edit.replace_paging_state(rows, short_id);
+        edit.replace_new_metadata_id(decode_rows(rows_frame).value().metadata, id);
         Bytes rows_out;
         edit.append_to(rows_out);
         Bytes rows_expected;
-        metadata.paging_state = CellView(short_id);
         metadata.new_metadata_id = id;
         encode_rows(rows_expected, {ProtocolVersion::v5, 3}, RowsView(metadata, 0, {}));
         EXPECT_EQ(to_hex(rows_out), to_hex(rows_expected));
@@ -386,10 +384,8 @@ TEST(FrameEdit, OfResponses) {
     encode_rows(bytes, head, rows);
     const auto frame = view_frame(bytes, Direction::response).value();
     FrameEdit edit(frame);
-    edit.replace_paging_state(peek_rows(frame).value(), kId);
     edit.strip_payload(read_response_prefix(frame).value());
     edit.set_stream(9);
-    rows.metadata.paging_state = CellView(kId);
     head.payload.clear();
     head.stream = 9;
     Bytes expected;
@@ -404,7 +400,7 @@ TEST(FrameEdit, OfResponses) {
     encode_prepared(from, {}, prepared);
     const auto prepared_frame = view_frame(from, Direction::response).value();
     edit.reset(prepared_frame);
-    edit.replace_id(peek_prepared(prepared_frame).value(), kValue);
+    edit.replace_id(decode_prepared(prepared_frame).value(), kValue);
     edit.strip_payload(read_response_prefix(prepared_frame).value());
     prepared.id = kValue;
     expected.clear();

@@ -111,9 +111,7 @@ TEST_P(Responses, RowsHoldValuesOfTheirTypes) {
         const auto kind = peek_result_kind(frame.value());
         ASSERT_TRUE(kind.has_value());
         if (kind.value() == ResultKind::prepared) {
-            const auto prepared = decode_prepared(frame.value());
-            ASSERT_TRUE(prepared.has_value());
-            EXPECT_TRUE(equal(peek_prepared(frame.value()).value().id, prepared.value().id));
+            ASSERT_TRUE(decode_prepared(frame.value()).has_value());
         }
         if (kind.value() != ResultKind::rows) continue;
         const auto view = decode_rows(frame.value()).value();

@@ -72,7 +72,7 @@ void expect_message(const Bytes& envelope, Direction direction) {
     if (direction == Direction::response) {
         ASSERT_TRUE(again.has_value()) << to_string(again.error());
         EXPECT_EQ(to_hex(again.value()), to_hex(envelope));
-    } else if (is_request(frame.value().header.opcode) && !again) {
+    } else if (!again && again.error().what != "no request") {
         // The recorder sends what servers refuse, too; reading it stays inside the frame.
         EXPECT_EQ(again.error().code, Errc::malformed);
     }
