@@ -116,18 +116,9 @@ bool Parser::relation_body(Restriction& r) {
 
 bool Parser::in_values(Term& out) {
     if (!at(TokenKind::open_paren)) return postfix(out);  // IN ?
-    const Nesting nesting(*this);
     out.kind = TermKind::in_values;
     out.range.begin = token_.range.begin;
-    bool ok = false;
-    if (nesting.too_deep()) {
-        understood_ = false;
-        ok = skip_group();
-    } else {
-        advance();
-        ok = terms(out.elements, TokenKind::close_paren);
-    }
-    out.range.end = end_;
+    const bool ok = arguments(out);
     if (!ok) out.kind = TermKind::other;
     return ok;
 }

@@ -30,6 +30,29 @@ bool Parser::schema_object(SchemaStatement& change) {
     return true;
 }
 
+/// Reads a CREATE, ALTER or DROP of something that schema_object() does not know.
+bool Parser::other_object(Statement& s, std::shared_ptr<SchemaStatement> change) {
+    const bool is_drop = change->verb == SchemaStatement::Verb::drop;
+    if (at_word("role") || at_word("user") || (is_drop && at_word("identity"))) {
+        s.kind = StatementKind::access_control;
+        return rest();
+    }
+    if (at_word("service") || at_word("service_level")) {
+        s.kind = StatementKind::service_level;
+        return rest();
+    }
+    s.kind = StatementKind::schema_change;
+    s.schema = std::move(change);
+    return false;
+}
+
+bool Parser::keyspace_name(ObjectName& out) {
+    out.range.begin = token_.range.begin;
+    if (!name(out.keyspace)) return false;
+    out.range.end = end_;
+    return true;
+}
+
 bool Parser::property(Property& p) {
     p.range.begin = token_.range.begin;
     bool ok = false;
@@ -66,31 +89,15 @@ bool Parser::rest() {
 bool Parser::create(Statement& s) {
     auto change = std::make_shared<SchemaStatement>();
     change->or_replace = accept_words("or", "replace");
-    if (!schema_object(*change)) {
-        if (at_word("role") || at_word("user")) {
-            s.kind = StatementKind::access_control;
-            return rest();
-        }
-        if (at_word("service") || at_word("service_level")) {
-            s.kind = StatementKind::service_level;
-            return rest();
-        }
-        s.kind = StatementKind::schema_change;
-        s.schema = std::move(change);
-        return false;
-    }
+    if (!schema_object(*change)) return other_object(s, std::move(change));
     s.kind = StatementKind::schema_change;
     s.schema = change;
     using Object = SchemaStatement::Object;
     change->if_not_exists = if_not_exists();
     switch (change->object) {
-        case Object::keyspace: {
-            auto& n = change->name;
-            n.range.begin = token_.range.begin;
-            if (!name(n.keyspace)) return false;
-            n.range.end = end_;
+        case Object::keyspace:
+            if (!keyspace_name(change->name)) return false;
             break;
-        }
         case Object::table:
             return create_table(s, *change);
         case Object::index:
@@ -136,27 +143,12 @@ bool Parser::create_view(Statement& s, SchemaStatement& change) {
 bool Parser::alter(Statement& s) {
     auto change = std::make_shared<SchemaStatement>();
     change->verb = SchemaStatement::Verb::alter;
-    if (!schema_object(*change)) {
-        if (at_word("role") || at_word("user")) {
-            s.kind = StatementKind::access_control;
-            return rest();
-        }
-        if (at_word("service") || at_word("service_level")) {
-            s.kind = StatementKind::service_level;
-            return rest();
-        }
-        s.kind = StatementKind::schema_change;
-        s.schema = std::move(change);
-        return false;
-    }
+    if (!schema_object(*change)) return other_object(s, std::move(change));
     s.kind = StatementKind::schema_change;
     s.schema = change;
     change->if_exists = if_exists();
     if (change->object == SchemaStatement::Object::keyspace) {
-        auto& n = change->name;
-        n.range.begin = token_.range.begin;
-        if (!name(n.keyspace)) return false;
-        n.range.end = end_;
+        if (!keyspace_name(change->name)) return false;
     } else {
         if (!object_name(change->name)) return false;
         if (change->object == SchemaStatement::Object::table) s.table = change->name;
@@ -167,31 +159,14 @@ bool Parser::alter(Statement& s) {
 bool Parser::drop(Statement& s) {
     auto change = std::make_shared<SchemaStatement>();
     change->verb = SchemaStatement::Verb::drop;
-    if (!schema_object(*change)) {
-        if (at_word("role") || at_word("user") || at_word("identity")) {
-            s.kind = StatementKind::access_control;
-            return rest();
-        }
-        if (at_word("service") || at_word("service_level")) {
-            s.kind = StatementKind::service_level;
-            return rest();
-        }
-        s.kind = StatementKind::schema_change;
-        s.schema = std::move(change);
-        return false;
-    }
+    if (!schema_object(*change)) return other_object(s, std::move(change));
     s.kind = StatementKind::schema_change;
     s.schema = change;
     change->if_exists = if_exists();
     using Object = SchemaStatement::Object;
     switch (change->object) {
-        case Object::keyspace: {
-            auto& n = change->name;
-            n.range.begin = token_.range.begin;
-            if (!name(n.keyspace)) return false;
-            n.range.end = end_;
-            return true;
-        }
+        case Object::keyspace:
+            return keyspace_name(change->name);
         case Object::trigger:
             return object_name(change->name) && accept_word("on") && object_name(s.table);
         case Object::table:

@@ -147,6 +147,8 @@ class Parser {
     bool alter(Statement& s);
     bool drop(Statement& s);
     bool schema_object(SchemaStatement& change);
+    bool other_object(Statement& s, std::shared_ptr<SchemaStatement> change);
+    bool keyspace_name(ObjectName& out);
     bool create_table(Statement& s, SchemaStatement& change);
     bool create_index(Statement& s, SchemaStatement& change);
     bool create_view(Statement& s, SchemaStatement& change);
