@@ -23,9 +23,7 @@ Task<Result<cql::Rows>> read_on_node(Session* session, Endpoint node, std::strin
     std::optional<Endpoint> asked = node;
     auto asking = session->send_to(&asked, std::move(request), {}, by);
     AWAIT_VALUE(const auto reply, std::move(asking));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
-    co_return cql::Rows::from(frame);
+    co_return cql::Rows::from_response(reply);
 }
 
 Task<OtherClients> read_other_clients(Session* session, std::vector<Endpoint> nodes, Deadline by) {

@@ -370,15 +370,12 @@ Task<Status> Cluster::load_all() {
     cql::encode_register(request, head, events);
     AWAIT_VALUE(const auto reply,
                 connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout)));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::error) {
-        auto decoded = cql::decode_error(frame);
-        CO_TRY(const auto message, std::move(decoded));
+        CO_TRY(const auto message, cql::decode_error(frame));
         co_return fail(cql::to_error(message).in("REGISTER"));
     }
-    auto topology = co_await load_topology();
-    if (!topology) co_return topology;
+    AWAIT_OK(load_topology());
     auto schema = co_await refresh_schema();
     co_return schema;
 }
@@ -436,10 +433,7 @@ Task<Result<cql::Rows>> Cluster::read(std::string text) {
     cql::encode_query(request, head, text, parameters);
     AWAIT_VALUE(auto reply,
                 connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout)));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(auto frame, std::move(viewed));
-    auto rows = cql::Rows::from(frame);
-    co_return rows;
+    co_return cql::Rows::from_response(reply);
 }
 
 namespace {
@@ -504,8 +498,7 @@ Task<Status> Cluster::load_topology() {
         co_return fail(Errc::conflict, fmt::format("the {} cluster uses {}; only Murmur3Partitioner is supported",
                                                    name(), topology->partitioner));
     }
-    auto local_node = read_node(me, connection_->peer());
-    CO_TRY(auto node, std::move(local_node));
+    CO_TRY(auto node, read_node(me, connection_->peer()));
     // The tables of system_schema came with Cassandra 3.0.
     if (!node.release_version.empty() && version_less(node.release_version, "3.0")) {
         co_return fail(Errc::conflict,

@@ -66,11 +66,9 @@ Task<Status> Connection::start_up(Deadline by) {
     handshake_time_ = clock.now() - began;
     if (!asked) co_return fail(unanswered(asked.error(), options_, peer()));
     CO_TRY(const auto offered, std::move(asked));
-    auto viewed_offer = cql::view_frame(offered, cql::Direction::response);
-    CO_TRY(const auto offer, std::move(viewed_offer));
+    CO_TRY(const auto offer, cql::view_frame(offered, cql::Direction::response));
     if (offer.header.opcode == cql::Opcode::error) co_return refused_by(offer);
-    auto read = read_supported(offer);
-    CO_TRY(auto supported, std::move(read));
+    CO_TRY(auto supported, read_supported(offer));
     supported_ = std::move(supported);
 
     cql::StringPairs startup{{"CQL_VERSION", "3.0.0"}, {"DRIVER_NAME", "Penumbra"}};
@@ -91,8 +89,7 @@ Task<Status> Connection::start_up(Deadline by) {
     auto sent = co_await call(std::move(request), by);
     handshake_time_ = std::min<Nanos>(handshake_time_, clock.now() - began);
     CO_TRY(const auto reply, std::move(sent));
-    auto viewed = cql::view_frame(reply, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
     if (frame.header.opcode != cql::Opcode::error) {
         if (segments) reader_.agree(head.version, agreed);
         stream_->seal();
@@ -106,8 +103,7 @@ Task<Status> Connection::start_up(Deadline by) {
         case cql::Opcode::ready:
             co_return ok();
         case cql::Opcode::authenticate: {
-            auto decoded = cql::decode_authenticate(frame);
-            CO_TRY(const auto authenticator, std::move(decoded));
+            CO_TRY(const auto authenticator, cql::decode_authenticate(frame));
             authenticator_ = std::string(authenticator);
             co_return ok();
         }
@@ -144,8 +140,7 @@ Task<Status> Connection::log_in(Deadline by) {
     }
     for (const auto& token : options_.login->tokens) {
         AWAIT_VALUE(const auto answer, authenticate(token, by));
-        auto viewed = cql::view_frame(answer, cql::Direction::response);
-        CO_TRY(const auto frame, std::move(viewed));
+        CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
         if (frame.header.opcode == cql::Opcode::auth_success) co_return ok();
         if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
         if (frame.header.opcode != cql::Opcode::auth_challenge) {
@@ -176,8 +171,7 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
     const auto text = "USE " + cql::quote_identifier(keyspace);
     cql::encode_query(request, head, text, parameters);
     AWAIT_VALUE(const auto answer, call(std::move(request), by));
-    auto viewed = cql::view_frame(answer, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
     options_.keyspace = std::move(keyspace);
     co_return ok();
@@ -187,10 +181,7 @@ Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
     Bytes request;
     cql::encode_query(request, {.version = options_.version}, "SELECT host_id FROM system.local WHERE key='local'", {});
     AWAIT_VALUE(const auto answer, call(std::move(request), by));
-    auto viewed = cql::view_frame(answer, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
-    auto decoded = cql::Rows::from(frame);
-    CO_TRY(const auto rows, std::move(decoded));
+    CO_TRY(const auto rows, cql::Rows::from_response(answer));
     if (rows.empty()) co_return fail(Errc::unavailable, fmt::format("system.local of {} is empty", to_string(peer())));
     co_return rows[0].uuid("host_id");
 }

@@ -42,8 +42,7 @@ Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
     if (login_.user.empty()) login_.user = plain_user(token);
     login_.tokens.push_back(token);
     AWAIT_VALUE(auto answer, connection_->authenticate(std::move(token), by));
-    auto viewed = cql::view_frame(answer, cql::Direction::response);
-    CO_TRY(const auto frame, std::move(viewed));
+    CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::auth_success) {
         AWAIT_OK(connection_->check_membership(by));
         accepted_ = true;

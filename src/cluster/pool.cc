@@ -465,8 +465,7 @@ Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion ver
     for (const auto& token : login->tokens) {
         AWAIT_VALUE(auto answer, attempt->answer(token, by));
         verdict.frame = std::move(answer);
-        auto viewed = cql::view_frame(verdict.frame, cql::Direction::response);
-        CO_TRY(const auto frame, std::move(viewed));
+        CO_TRY(const auto frame, cql::view_frame(verdict.frame, cql::Direction::response));
         if (frame.header.opcode != cql::Opcode::auth_challenge) break;
     }
     verdict.accepted = attempt->finish() != nullptr;

@@ -135,10 +135,7 @@ class PoolSession final : public Session {
         }
         SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
         AWAIT_VALUE(const auto reply, ask(request, placement, version, options, prepared, by));
-        auto viewed = cql::view_frame(reply, cql::Direction::response);
-        CO_TRY(auto frame, std::move(viewed));
-        auto rows = cql::Rows::from(frame);
-        co_return rows;
+        co_return cql::Rows::from_response(reply);
     }
 
     Task<Status> batch(std::vector<BoundStatement> statements, QueryOptions options) override {
@@ -166,11 +163,9 @@ class PoolSession final : public Session {
         placement.token = token_of(*known[0].statement, statements[0].values);
         BatchRequest request(version, statements, known, prepared, parameters);
         AWAIT_VALUE(const auto reply, ask(request, placement, version, options, known, by));
-        auto viewed = cql::view_frame(reply, cql::Direction::response);
-        CO_TRY(auto frame, std::move(viewed));
+        CO_TRY(auto frame, cql::view_frame(reply, cql::Direction::response));
         if (frame.header.opcode != cql::Opcode::error) co_return ok();
-        auto refused = cql::decode_error(frame);
-        CO_TRY(const auto error, std::move(refused));
+        CO_TRY(const auto error, cql::decode_error(frame));
         co_return fail(cql::to_error(error));
     }
 
@@ -307,8 +302,7 @@ class PoolSession final : public Session {
                 co_return fail(std::move(outcome.frame).error());
             }
             auto reply = std::move(outcome.frame).value();
-            auto viewed = cql::view_frame(reply, cql::Direction::response);
-            CO_TRY(auto frame, std::move(viewed));
+            CO_TRY(auto frame, cql::view_frame(reply, cql::Direction::response));
             if (statements.empty() || !cql::is_unprepared(frame) || attempt == kMostAttempts) co_return reply;
             // That node forgot one (restart, schema change) or never knew: prepare there and ask again. Nothing was
             // done.
@@ -338,8 +332,7 @@ class PoolSession final : public Session {
 
     Task<Result<Bytes>> exchange(Bytes frame, std::string keyspace, std::optional<Endpoint> node, Deadline by,
                                  Endpoint* used) {
-        auto viewed = cql::view_frame(frame, cql::Direction::request);
-        CO_TRY(auto view, std::move(viewed));
+        CO_TRY(auto view, cql::view_frame(frame, cql::Direction::request));
         const auto group = pool_.group({view.version(), std::move(keyspace), login_});
         CallRequest request(std::move(frame));
         Pool::Placement placement;
@@ -369,10 +362,8 @@ class PoolSession final : public Session {
         cql::encode_prepare(request, head, text);
         Endpoint used;
         AWAIT_VALUE(auto reply, exchange(std::move(request), std::move(keyspace), node, by, &used));
-        auto viewed = cql::view_frame(reply, cql::Direction::response);
-        CO_TRY(auto frame, std::move(viewed));
-        auto decoded = cql::decode_prepared(frame);
-        CO_TRY(auto prepared, std::move(decoded));
+        CO_TRY(auto frame, cql::view_frame(reply, cql::Direction::response));
+        CO_TRY(auto prepared, cql::decode_prepared(frame));
         SessionStatement::Ids ids;
         ids.id.assign(prepared.id.begin(), prepared.id.end());
         if (const auto& result_id = prepared.result_metadata_id)

@@ -110,8 +110,7 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
         co_return own;
     }
     CO_TRY(const auto rows, std::move(listed));
-    auto given = Rights::from(rows);
-    CO_TRY(own.given, std::move(given));
+    CO_TRY(own.given, Rights::from(rows));
     if (own.given.empty()) {
         // None was given, or none is needed: this table is closed to a user without rights.
         auto trying = read("SELECT role FROM system_auth.roles LIMIT 1");
@@ -141,8 +140,7 @@ Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::s
 
     const auto listed = co_await read_rights(session, "LIST ALL PERMISSIONS OF " + name, by);
     if (listed) {
-        auto given = Rights::from(listed.value());
-        CO_TRY(found->given, std::move(given));
+        CO_TRY(found->given, Rights::from(listed.value()));
         co_return found;
     }
     found->unlimited = listed.error().what.find("AllowAllAuthorizer") != std::string::npos;
@@ -183,8 +181,7 @@ Task<Result<GrantsByRole>> read_stored_grants(Session* session, std::vector<std:
         auto select = fmt::format("SELECT role, resource, permissions FROM {}.role_permissions{}", keyspaces[i], where);
         AWAIT_VALUE(const auto rows, read_rights(session, std::move(select), by));
         for (const auto row : rows) {
-            auto listed = row.texts("permissions");
-            CO_TRY(const auto rights, std::move(listed));
+            CO_TRY(const auto rights, row.texts("permissions"));
             auto& of_role = grants[std::string(text_of(row["role"].bytes()))];
             for (const auto& right : rights) of_role.emplace(right, listed_resource(text_of(row["resource"].bytes())));
         }

@@ -114,6 +114,11 @@ Result<Rows> Rows::from(const FrameView& frame) {
     return rows;
 }
 
+Result<Rows> Rows::from_response(BytesView bytes) {
+    TRY(const auto frame, view_frame(bytes, Direction::response));
+    return from(frame);
+}
+
 std::optional<std::size_t> Rows::column(std::string_view name) const {
     const auto found = std::ranges::find(columns_, name, &Column::name);
     if (found == columns_.end()) return std::nullopt;

@@ -61,6 +61,8 @@ class Rows {
     Rows() = default;
     /// An ERROR frame gives Errc::server; VOID and others give no rows and no columns.
     static Result<Rows> from(const FrameView& frame);
+    /// The same for a buffer that holds exactly one response.
+    static Result<Rows> from_response(BytesView bytes);
 
     std::size_t size() const { return row_count_; }
     bool empty() const { return row_count_ == 0; }
