@@ -105,9 +105,8 @@ listen: 10.0.0.1:9042
 # Allowed: at most 256
 #shards: 0
 
-# Total memory for requests and responses in flight. Beyond it, applications get OVERLOADED. An eighth indexes
-# pending writes; beyond that, token ranges are resynced. 0: 256 MiB per thread, up to half of the available
-# memory.
+# Total memory for requests and responses in flight. Beyond it, applications get OVERLOADED. The replay to a
+# cluster uses up to an eighth of it. 0: 256 MiB per thread, up to half of the available memory.
 #memory-budget: 0B
 
 # Timeout for an application's request.

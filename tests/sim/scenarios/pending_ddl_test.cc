@@ -41,8 +41,8 @@ void lose_disk(Scenario& scenario, Deployment::Proxy& leader) {
     scenario.avoid(leader);
 }
 
-/// Leaves a write of unknown outcome pending, and truncates its table.
-void truncate_over_a_pending_write(Scenario& scenario) {
+/// Leaves a write of unknown outcome pending for both clusters.
+Partition& leave_an_unconfirmed_write(Scenario& scenario) {
     auto& world = scenario.world();
     auto& partition = scenario.partition("acme");
     scenario.set_links(Side::target, network::cut);
@@ -50,8 +50,13 @@ void truncate_over_a_pending_write(Scenario& scenario) {
     source.time_out_writes(1000, std::nullopt);
     Dice dice(1);
     EXPECT_FALSE(world.session.write(partition, insertion(partition.table(), 0, dice), dice));
-    EXPECT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
-    source.heal();
+    return partition;
+}
+
+void truncate_over_a_pending_write(Scenario& scenario) {
+    auto& world = scenario.world();
+    EXPECT_TRUE(world.session.change_schema(leave_an_unconfirmed_write(scenario).table(), "TRUNCATE shop.orders"));
+    world.site(Side::source).cluster().heal();
 }
 
 void expect_no_row_returns(Scenario& scenario) {
@@ -87,10 +92,9 @@ TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
         auto& world = scenario.world();
         scenario.begin("acme", routing::Phase::shadow_sync);
         auto& first = scenario.leader();
-        auto& partition = scenario.partition("acme");
-        scenario.set_links(Side::target, network::cut);
-        fill(world, partition);
+        auto& partition = leave_an_unconfirmed_write(scenario);
         scenario.deployment().kill(first);
+        world.site(Side::source).cluster().heal();
         scenario.set_links(Side::target, network::open);
         auto& second = scenario.leader();
         std::this_thread::sleep_for(Seconds(3));  // It connects to the target.
@@ -98,7 +102,7 @@ TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
         ASSERT_TRUE(scenario.deployment().stop(second));
         EXPECT_NE(&scenario.leader(), &second);
         expect_no_row_returns(scenario);
-        EXPECT_TRUE(world.rows_on(Side::target, partition).empty());
+        EXPECT_TRUE(world.rows_on(Side::source, partition).empty());
     });
 }
 

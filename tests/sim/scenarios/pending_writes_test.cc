@@ -26,15 +26,13 @@ void restart_gracefully(Scenario& scenario, Deployment::Proxy& proxy) {
     scenario.deployment().start_all();
 }
 
-/// The source applies a conditional INSERT of a new row long after the client's error.
+/// The source applies the INSERT of a new row with a list long after the client's error.
 void time_out_an_insert(Scenario& scenario, Partition& partition) {
     auto& world = scenario.world();
     world.disturbances.mark();
     world.site(Side::source).cluster().time_out_writes(1, kAppliedAfter);
     Dice dice(1);
-    auto mutation = insertion(partition.table(), kRows, dice);
-    mutation.condition = " IF NOT EXISTS";
-    ASSERT_FALSE(world.session.write(partition, mutation, dice));
+    ASSERT_FALSE(world.session.write(partition, insertion(partition.table(), kRows, dice), dice));
 }
 
 void expect_the_row_on_both(Scenario& scenario, const Partition& partition) {
@@ -45,7 +43,7 @@ TEST(PendingWrites, AFollowUpOutlivesARestartWithoutAVerify) {
     Scenario::play({}, [](Scenario& scenario) {
         scenario.begin("acme", Phase::shadow_sync);
         const auto verify = scenario.get("/v1/migrations/acme").at("verify");
-        auto& partition = scenario.partition("acme");
+        auto& partition = scenario.partition("acme", Columns::collections);
         time_out_an_insert(scenario, partition);
         restart_gracefully(scenario, scenario.deployment().proxies().front());
         ASSERT_FALSE(scenario.world().rows_on(Side::source, partition).contains(kRows));
@@ -61,7 +59,7 @@ TEST(PendingWrites, TheNextLeaderRunsAFollowUp) {
         const auto verify = scenario.get("/v1/migrations/acme").at("verify");
         auto& former = scenario.leader();
         scenario.avoid(former);
-        auto& partition = scenario.partition("acme");
+        auto& partition = scenario.partition("acme", Columns::collections);
         time_out_an_insert(scenario, partition);
         ASSERT_TRUE(scenario.deployment().stop(former));
         EXPECT_NE(&scenario.leader(), &former);
@@ -75,7 +73,7 @@ TEST(PendingWrites, TheNextLeaderRunsAFollowUp) {
 void copy_after_a_restart(Scenario& scenario, Deployment::Proxy& proxy) {
     auto& world = scenario.world();
     succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
-    auto& partition = scenario.partition("acme");
+    auto& partition = scenario.partition("acme", Columns::collections);
     scenario.use(proxy);
     time_out_an_insert(scenario, partition);
     restart_gracefully(scenario, proxy);
@@ -107,7 +105,7 @@ TEST(PendingWrites, AWriteKeepsTheDefaultTtlThatThePrimaryApplied) {
         scenario.set_links(Side::target, network::open);
         await_in_step(scenario);
         std::this_thread::sleep_for(Seconds(20));
-        scenario.change_primary("acme");
+        EXPECT_EQ(world.rows_on(Side::target, partition).size(), kRows);
         scenario.expect_nothing_lost("acme");
     });
 }
@@ -131,7 +129,7 @@ TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
         std::this_thread::sleep_for(Seconds(10));
         succeed(world, {"failover", "acme", "--to", "target"});
         EXPECT_EQ(scenario.migration("acme").rejected, 0);
-        scenario.expect_nothing_lost("acme");
+        EXPECT_TRUE(world.is_right_on(Side::target, partition));
     });
 }
 

@@ -606,7 +606,9 @@ TEST_F(MergeTest, AConditionalBatchResyncsItsRows) {
     world.settle();
     owed = world.owed(Side::target);
     ASSERT_EQ(owed.size(), 8U + 9U);
-    EXPECT_EQ(std::get<sync::OwedResync>(owed.back()), row_of_acme(9));
+    for (const auto& one : owed) rows.insert(std::get<sync::OwedResync>(one));
+    EXPECT_EQ(rows.size(), 9U);
+    EXPECT_TRUE(rows.contains(row_of_acme(9)));
 }
 
 TEST_F(MergeTest, WhatPaxosMayStillFinishIsFinishedBeforeItIsCopied) {
