@@ -154,30 +154,6 @@ Task<Result<BacklogItems>> Backlog::load(BacklogItems items) {
     });
 }
 
-Task<Result<BacklogItems>> Backlog::without_overtaken(Task<Result<BacklogItems>> loading) const {
-    AWAIT_VALUE(auto items, std::move(loading));
-    BacklogItems result;
-    for (auto& item : items) {
-        const auto write = sync::decode_owed(item.payload);
-        const auto* statement = write ? std::get_if<sync::OwedStatement>(&write.value()) : nullptr;
-        const auto was_emptied = [&](const sync::OwedResync& row) {
-            return stores_.schema_changes.was_emptied_since(row.keyspace, row.table, item.entry.appended_at);
-        };
-        const bool is_for_primary = statement && (statement->for_both || !statement->source_frame.empty());
-        if (!is_for_primary || std::ranges::none_of(statement->rows, was_emptied) ||
-            INJECT("member.hand_over_overtaken")) {
-            result.push_back(std::move(item));
-            continue;
-        }
-        for (auto row : statement->rows) {
-            row.first_read = cql::Consistency::all;  // The write may be on one replica.
-            result.push_back({item.kind, item.entry, {}, item.reason});
-            sync::encode_owed_resync(row, result.back().payload);
-        }
-    }
-    co_return result;
-}
-
 Task<Status> Backlog::load_spilled() {
     return reader_.run([&journal = stores_.journal]() -> Status {
         for (std::uint8_t stream = 0; stream <= sync::follow_up_stream(routing::Side::target); ++stream) {
@@ -238,7 +214,7 @@ Task<Result<BacklogItems>> Backlog::read() {
         for (const auto& entry : stores_.journal.owed(static_cast<std::uint8_t>(side), kBatchItems))
             items.push_back({Kind::pending, entry});
     }
-    auto loaded = co_await without_overtaken(load(std::move(items)));
+    auto loaded = co_await load(std::move(items));
     co_return loaded;
 }
 

@@ -88,9 +88,6 @@ class Backlog {
     Task<Status> add_late_write(const BacklogItem* item, const Context* context);
     /// One pass of restore_order(). It leaves in `handover` what the next one has to do.
     Task<Status> move_younger(std::uint8_t stream, Handover* handover, journal::Page::Position* from);
-    /// Replaces each statement for a primary with resyncs if its table was emptied since. The next leader does not know
-    /// of that TRUNCATE or DROP, and would restore the rows.
-    Task<Result<BacklogItems>> without_overtaken(Task<Result<BacklogItems>> loading) const;
     /// Adds the entries anew and deletes them. Without a context they stay as they are.
     Task<Status> move_to_end(std::vector<journal::EntryInfo> entries, const Context* context);
     Task<Status> add_one(const BacklogItem* item, const Context* context);

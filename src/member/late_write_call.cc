@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string_view>
 
-#include "base/inject.h"
 
 namespace penumbra::member {
 
@@ -14,7 +13,6 @@ constexpr std::string_view kLateWriteCall = "late-writes:";
 }  // namespace
 
 Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups) {
-    if (INJECT("member.forget_late_writes")) co_return;
     Bytes call;
     Writer(call).raw(kLateWriteCall);
     std::vector<Task<Status>> calls;

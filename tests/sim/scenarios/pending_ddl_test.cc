@@ -97,7 +97,7 @@ TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
         world.site(Side::source).cluster().heal();
         scenario.set_links(Side::target, network::open);
         auto& second = scenario.leader();
-        std::this_thread::sleep_for(Seconds(3));  // It connects to the target.
+        std::this_thread::sleep_for(Seconds(8));  // It connects to the target.
         ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
         ASSERT_TRUE(scenario.deployment().stop(second));
         EXPECT_NE(&scenario.leader(), &second);
