@@ -93,6 +93,7 @@ TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
         scenario.begin("acme", routing::Phase::shadow_sync);
         auto& first = scenario.leader();
         auto& partition = leave_an_unconfirmed_write(scenario);
+        std::this_thread::sleep_for(Seconds(1));  // The client's error does not wait for the journal.
         scenario.deployment().kill(first);
         world.site(Side::source).cluster().heal();
         scenario.set_links(Side::target, network::open);

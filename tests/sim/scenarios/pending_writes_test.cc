@@ -2,7 +2,7 @@
 
 #include <thread>
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
@@ -89,6 +89,52 @@ TEST(PendingWrites, ACopyWaitsForATimeoutFromBeforeARestart) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& proxies = scenario.deployment().proxies();
         copy_after_a_restart(scenario, &scenario.leader() == &proxies.front() ? proxies.back() : proxies.front());
+    });
+}
+
+/// The proxy is killed during a write of two rows, which only the source has applied.
+Partition& crash_during_a_write(Scenario& scenario) {
+    auto& world = scenario.world();
+    scenario.begin("acme", Phase::shadow_sync);
+    auto& partition = scenario.partition("acme", Columns::collections);
+    fill(world, partition);
+    world.disturbances.mark();
+    // This write is still in flight on the target at the kill.
+    world.site(Side::source).cluster().refuse_writes(Seconds(1));
+    world.site(Side::target).cluster().time_out_writes(1, std::nullopt);
+    Dice dice(2);
+    auto& other = scenario.partition("acme");
+    EXPECT_FALSE(world.session.write(other, void_deletion(other.table()), dice));
+    world.deployment.kill(world.deployment.proxies().front());
+    world.site(Side::source).cluster().heal();
+    for (const int row : {0, 1}) world.write_directly(Side::source, partition, insertion(partition.table(), row, dice));
+    world.explain_differences();
+    world.deployment.start_all();
+    return partition;
+}
+
+TEST(PendingWrites, AResyncAfterACrashCopiesNoHalfOfAWrite) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& partition = crash_during_a_write(scenario);
+        Dice dice(1);
+        const auto& table = partition.table();
+        const Mutation update{"UPDATE " + table.full_name() + " SET tags = {1} WHERE " + table.where() + " AND id = 0",
+                              " IF EXISTS"};
+        ASSERT_TRUE(world.session.write(partition, update, dice));
+        std::this_thread::sleep_for(Millis(200));  // The verify waits for kLateWrites.
+        EXPECT_TRUE(world.is_right_on(Side::target, partition));
+    });
+}
+
+TEST(PendingWrites, ACopyAfterACrashEndsTheProof) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        crash_during_a_write(scenario);
+        const Words dry_run{"failover", "acme", "--to", "target", "--dry-run"};
+        EXPECT_THAT(world.command(dry_run).output, testing::HasSubstr("1 safe"));
+        succeed(world, {"copy", "acme", "--rate", "1", "--detach"});
+        EXPECT_THAT(world.command(dry_run).output, testing::HasSubstr("1 unknown"));
     });
 }
 
