@@ -26,5 +26,20 @@ TEST_F(ReplayerTest, AnOrderOfAPhaseThatIsOverIsTurnedRound) {
     EXPECT_TRUE(source.asked.empty() && target.asked.empty());
 }
 
+TEST_F(ReplayerTest, AReversedRangeStandsForNoLaterWrite) {
+    both_have(testing::schema_with({"v"}));
+    enter(routing::Phase::target_primary);
+    start();
+    for (const std::size_t reversed : {1, 2}) {
+        bool is_durable = false;
+        loop.on([&] {
+            orders->order(1, routing::ScopeId(kScope), "app", "rows", std::nullopt,
+                          [&is_durable](const Status& stored) { is_durable = stored.has_value(); });
+        });
+        ASSERT_TRUE(loop.until([&] { return is_durable && paid(); }));
+        EXPECT_EQ(journal->owed_of(0, kScope).entries, reversed);
+    }
+}
+
 }  // namespace
 }  // namespace penumbra::sync
