@@ -240,6 +240,21 @@ class Clusters:
         finally:
             self.target.do("resume")
 
+    def await_rest(self) -> None:
+        """Waits until both JVMs are idle. Their flushes and compilers would take the cores from a timed load."""
+        pids = [node["pid"] for cluster in (self.source, self.target) for node in cluster.status()["nodes"]]
+
+        def ticks() -> int:
+            fields = (Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in pids)
+            return sum(int(each[11]) + int(each[12]) for each in fields)
+
+        def is_idle() -> bool:
+            before = ticks()
+            time.sleep(1)
+            return ticks() - before < os.sysconf("SC_CLK_TCK") / 5
+
+        eventually(is_idle, "the clusters are idle", 120)
+
     def missing(self, load: Load) -> int:
         """The rows of the load that the target lacks."""
         page = min(5000, max(1, 16 * MIB // load.value_size))  # The server also reads the values.
@@ -252,10 +267,13 @@ def catch_up(options: argparse.Namespace) -> Figures:
     clusters = Clusters(options, "catch_up")
     direct, load = (Load(clusters.table(name), options.catch_up) for name in ("direct", "replayed"))
     direct.send(clusters.target.contact_point)  # Warms the JVM.
+    clusters.await_rest()
     direct_rate = direct.send(clusters.target.contact_point)
+    clusters.await_rest()
     with clusters.proxy() as proxy:
         with clusters.outage(proxy):
             load.send(proxy.contact_point)
+            clusters.await_rest()
             before = pending(proxy)
         resumed = began = time.monotonic()
         while pending(proxy) >= before:
