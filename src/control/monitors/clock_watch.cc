@@ -131,7 +131,8 @@ void ClockWatch::take_clusters_time(const Readings& fresh) {
     const auto earlier = std::min(fresh[0]->ahead, fresh[1]->ahead);
     const auto later = std::max(fresh[0]->ahead, fresh[1]->ahead);
     const auto step = earlier + host_ahead();
-    if (later - earlier > options_.allowed_skew || std::chrono::abs(step) <= kMostLead) return;
+    // A lead can follow clusters that are ahead. Nothing else brings timestamps back to clusters that are behind.
+    if (later - earlier > options_.allowed_skew || (step >= -options_.allowed_skew && step <= kMostLead)) return;
     // The lead covers the later one.
     options_.own_clock->set_offset(host_offset_ + earlier);
     refused_offset_ = host_offset_;

@@ -207,5 +207,12 @@ TEST(ClockWatch, TheTimeOfTwoClustersThatAgreeReplacesAWrongOne) {
     EXPECT_EQ(world.own.wall_micros(), world.host.wall_micros());
 }
 
+TEST(ClockWatch, AProxyThatStartsSecondsAheadTakesTheClustersTime) {
+    Steered world;
+    world.source.ahead = world.target.ahead = -20s;
+    world.measure();
+    EXPECT_EQ(world.moved(), -20s);
+}
+
 }  // namespace
 }  // namespace penumbra::control
