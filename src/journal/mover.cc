@@ -19,6 +19,7 @@ struct SegmentUse {
 /// All segments but the newest, oldest first. Empty if none of them has only rejected entries.
 std::vector<SegmentUse> closed_segments(const Stream& stream) {
     std::vector<SegmentUse> uses;
+    uses.reserve(stream.segments.size());
     for (const auto& [id, segment] : stream.segments)
         uses.push_back(
             {segment, segment->live > (segment->is_immovable ? 0 : segment->rejected), segment->rejected_bytes});
@@ -59,6 +60,7 @@ std::vector<EntryId> rejected_in(Entries& entries, std::uint8_t stream, const st
     }
     std::ranges::sort(found);
     std::vector<EntryId> ids;
+    ids.reserve(found.size());
     for (const auto& one : found) ids.push_back(std::get<EntryId>(one));
     return ids;
 }

@@ -63,17 +63,14 @@ Result<Bytes> Place::read() const {
     TRY(const auto got, segment.file->read_at(offset, bytes));
     Record record{.offset = offset, .payload = BytesView(bytes).subspan(kRecordHeaderBytes)};
     std::optional<StoredEntry> entry;
-    const char* wrong = nullptr;
-    if (got < bytes.size()) {
-        wrong = "the record is truncated";
-    } else if ((wrong = decode_record_header(bytes, segment.id, offset, record.header))) {
-    } else if (record.header.length != length) {
-        wrong = "found a different record";
-    } else if (!is_intact(record)) {
-        wrong = "payload checksum mismatch";
-    } else if (entry = entry_in(record); !entry || entry->sequence != info.id.value()) {
-        wrong = "found a different record";
-    }
+    const char* const wrong = [&]() -> const char* {
+        if (got < bytes.size()) return "the record is truncated";
+        if (const char* header = decode_record_header(bytes, segment.id, offset, record.header)) return header;
+        if (record.header.length != length) return "found a different record";
+        if (!is_intact(record)) return "payload checksum mismatch";
+        entry = entry_in(record);
+        return entry && entry->sequence == info.id.value() ? nullptr : "found a different record";
+    }();
     if (wrong) {
         return fail(Errc::corrupt,
                     fmt::format("{}: damaged at offset {} ({}); check the disk, and copy and verify scope {} again "

@@ -28,7 +28,8 @@ class SnapshotEncoder {
     /// Adds the checksum, and returns the first error of all writes.
     Status finish() {
         flush();
-        put(std::uint32_t{crc_});
+        const auto checksum = crc_;
+        put(checksum);
         flush();
         return written_;
     }
