@@ -111,15 +111,18 @@ TEST_F(InspectTest, ReadsNotesAsRecoveryDoes) {
 
 TEST_F(InspectTest, ShowsAMovedEntryOnceAndKnowsTheCheckpoint) {
     options_.window = 2;
+    options_.checkpoint_interval = Millis(10);  // A segment stays until the next checkpoint.
     open();
     std::vector<EntryId> ids;
-    for (int i = 0; i < 8; ++i) {
+    // The writer moves entries between group commits, once that frees enough bytes.
+    const auto first = options_.directory / "stream-1" / segment_name(SegmentId(1));
+    while (ids.size() < 8 || (fs::exists(first) && ids.size() < 2000)) {
         ids.push_back(append("rejected"));
         journal_->set_aside(ids.back(), "no");
         journal_->settle(append(std::string(300, 'x')));
     }
     close();
-    ASSERT_FALSE(fs::exists(options_.directory / "stream-1" / segment_name(SegmentId(1))));
+    ASSERT_FALSE(fs::exists(first));
     ASSERT_TRUE(fs::exists(options_.directory / "stream-1" / "checkpoint"));
     std::vector<EntryId> shown;
     const auto found = look([&](const EntryInfo& entry, BytesView payload) {

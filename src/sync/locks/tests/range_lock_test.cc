@@ -91,7 +91,7 @@ class RangeLockTest : public ::testing::Test {
     Pair pair() { return {from, to, traffic, range_lock, routing::ScopeId(1), scope, "", routing::Side::source, 1}; }
     /// The first request of the cluster whose text begins so.
     void hold_first(FakeSession& session, const char* verb) {
-        session.hold = [this, verb, &session,
+        session.hold = [this, verb,
                         done = false](const FakeSession::Asked& asked) mutable -> std::optional<OneShot<Unit>> {
             if (done || !asked.text.starts_with(verb)) return std::nullopt;
             done = true;
