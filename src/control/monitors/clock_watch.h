@@ -35,7 +35,7 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 ///
 /// Only this class sets the server's OwnClock. It follows a step of the host's clock if that leaves us no further from
 /// each cluster than we are, or than `allowed_skew`. It takes the clusters' time if they agree and we are more than
-/// kMostLead off. Readings and metrics always refer to the host's clock.
+/// `allowed_skew` ahead or kMostLead behind. Readings and metrics always refer to the host's clock.
 class ClockWatch {
   public:
     struct Options {

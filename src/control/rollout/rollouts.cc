@@ -149,7 +149,7 @@ Task<void> Rollouts::keep_progress(Owned rollout) {
     }
 }
 
-Task<Status> Rollouts::audit(const Owned& rollout, std::string command, std::string by) {
+Task<Status> Rollouts::audit(const Owned& rollout, std::string_view command, std::string by) {
     auto entry = done_entry(command, std::move(by));
     entry.to = rollout->spec.goal;
     entry.reason = fmt::format("rollout {}", rollout->id);

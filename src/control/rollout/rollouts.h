@@ -63,7 +63,7 @@ class Rollouts {
     Task<Status> store_progress(const Owned& rollout);
     /// Retries until it succeeds or the process stops.
     Task<void> keep_progress(Owned rollout);
-    Task<Status> audit(const Owned& rollout, std::string command, std::string by);
+    Task<Status> audit(const Owned& rollout, std::string_view command, std::string by);
     Task<void> drive(Owned rollout, bool is_taken_over);
     Task<void> notify(Owned rollout);
 
