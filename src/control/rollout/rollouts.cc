@@ -201,12 +201,12 @@ Task<Result<Rollouts::RolloutPtr>> Rollouts::order(std::uint64_t id, Order order
     rollout->state = order == Order::pause    ? RolloutState::paused
                      : order == Order::resume ? RolloutState::running
                                               : RolloutState::cancelled;
-    std::string command = order == Order::pause    ? "rollout pause"
-                          : order == Order::resume ? "rollout resume"
-                                                   : "rollout cancel";
+    const std::string_view command = order == Order::pause    ? "rollout pause"
+                                     : order == Order::resume ? "rollout resume"
+                                                              : "rollout cancel";
     const auto stored = co_await store_progress(rollout);
     if (!stored) co_return fail(stored.error().in("the command is in effect, but it is not stored yet"));
-    AWAIT_OK(audit(rollout, std::move(command), std::move(by)));
+    AWAIT_OK(audit(rollout, command, std::move(by)));
     co_return shown;
 }
 
