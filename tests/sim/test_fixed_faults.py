@@ -18,7 +18,7 @@ ROUNDS = {
         "cluster_killed:576078 truncate:438556 writes_fail:94157 undo_restore:60851",
     ),
     "the_operator_confirms_the_rest_beside_that_of_a_rollout": (
-        5,
+        4,
         "fleet uuid_tenants shared_tables conditions concurrent_clients",
         "create_first:834481 rollout:447685 wait:931536 cancel:126245 delete:116124 etcd_flaky:486257 "
         "create_first:913420 run:280488 rollout:437535 state_backup:219204 edit:460271 state_restore:943784",
@@ -235,7 +235,7 @@ ROUNDS = {
         "create_first:263924 run:701406 complete:751986",
     ),
     "a_sampled_write_is_not_blamed_for_a_crash": (
-        730339,
+        1,
         "distance uuid_tenants statics conditions cursors concurrent_clients",
         "create_first:882973 follow_advice:472983 follow_advice:531328 run:589581 switch:973541 run:220107 "
         "proxy_killed:928789 job_pause:174505 job_resume:229689 cancel:194327",
@@ -303,7 +303,7 @@ ROUNDS = {
         "run:337547 cancel:801220 run:176554",
     ),
     "a_follower_forwards_until_its_routes_follow": (
-        1,
+        2,
         "fleet from_5_0 automatic_failover uuid_tenants counters conditions batches cursors reads_over_tenants "
         "client_timestamps concurrent_clients",
         "etcd_flaky:833240 create_first:178673 run:797641 etcd_flaky:970931",
