@@ -1,10 +1,19 @@
 #include "base/capacities.h"
 
+#include <array>
+#include <atomic>
+
+#include "base/enum_names.h"
+
 namespace penumbra {
+
+ENUM_NAMES(Capacity, statement_shapes, users, observations_per_kind, sampled_write_keys, pending_window,
+           remembered_resyncs, pending_entries, row_marker_expiries, undo_bytes);
 
 namespace {
 
 constinit Capacities current_capacities;
+constinit std::array<std::atomic<std::uint64_t>, kEnumNames<Capacity>.size()> exceeded{};
 
 }  // namespace
 
@@ -14,6 +23,18 @@ const Capacities& capacities() {
 
 void set_capacities(const Capacities& values) {
     current_capacities = values;
+}
+
+void count_exceeded(Capacity capacity) {
+    exceeded.at(static_cast<std::size_t>(capacity)).fetch_add(1, std::memory_order_relaxed);
+}
+
+std::vector<std::pair<std::string_view, std::uint64_t>> exceeded_counts() {
+    std::vector<std::pair<std::string_view, std::uint64_t>> counts;
+    counts.reserve(exceeded.size());
+    for (const auto& [capacity, name] : kEnumNames<Capacity>)
+        counts.emplace_back(name, exceeded.at(static_cast<std::size_t>(capacity)).load(std::memory_order_relaxed));
+    return counts;
 }
 
 }  // namespace penumbra

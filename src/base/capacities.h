@@ -3,6 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 namespace penumbra {
 
@@ -49,5 +52,25 @@ struct Capacities {
 const Capacities& capacities();
 /// Only for tests. Call it while no server runs, since nothing synchronizes it with the readers.
 void set_capacities(const Capacities& values);
+
+/// The capacities past which Penumbra evicts, spills, slows down or refuses. The names are the label `capacity` of
+/// `penumbra_capacity_exceeded_total`.
+enum class Capacity : std::uint8_t {
+    statement_shapes,
+    users,
+    observations_per_kind,
+    sampled_write_keys,
+
+    pending_window,
+    remembered_resyncs,
+    pending_entries,
+    row_marker_expiries,
+    undo_bytes,
+};
+
+/// Counts one item that did not fit. Any thread. It is one atomic increment.
+void count_exceeded(Capacity capacity);
+/// The count of each capacity since the process started. Any thread.
+std::vector<std::pair<std::string_view, std::uint64_t>> exceeded_counts();
 
 }  // namespace penumbra

@@ -6,6 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/capacities.h"
+
 namespace penumbra::app {
 
 namespace {
@@ -38,6 +40,10 @@ std::uint64_t started_at_tick() {
 void collect_process(metrics::MetricWriter& out, const Build& build) {
     out.gauge("penumbra_build_info", "Always 1. The labels identify the build.", 1,
               {{"version", build.version}, {"commit", build.commit}});
+    for (const auto& [capacity, count] : exceeded_counts()) {
+        out.counter("penumbra_capacity_exceeded_total", "Items that did not fit into a fixed capacity.", count,
+                    {{"capacity", capacity}});
+    }
     const auto ticks = sysconf(_SC_CLK_TCK);
     const auto booted = number_after("/proc/stat", "btime");
     if (ticks > 0 && booted > 0) {
