@@ -305,6 +305,7 @@ void FleetNode::serve(admin::AdminServer& admin, admin::ApiOptions api, std::fun
     running.router = [this] { return with_->proxy.router(); };
     running.reaches_both_clusters = [this] { return clusters_down().empty(); };
     running.clock = proxy::lease_clock;
+    running.clusters_changed = with_->evidence.clusters_changed;
     leases_.emplace(std::move(running)).start();
 }
 

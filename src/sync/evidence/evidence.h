@@ -23,8 +23,8 @@ struct Evidence {
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;
     AtRiskLog* at_risk = nullptr;
-    /// cluster::Cluster::changed() of both clusters. Without it, a run that waits for a schema looks periodically.
-    std::shared_ptr<const Notifier> clusters_changed = nullptr;
+    /// cluster::Cluster::changed() of both clusters.
+    std::shared_ptr<const Notifier> clusters_changed = std::make_shared<Notifier>();
 };
 
 }  // namespace penumbra::sync

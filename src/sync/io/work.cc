@@ -17,23 +17,14 @@ Work::Work(Pair p, WorkOptions o, StopSignal& s)
     from.ask(options.all_replicas);
 }
 
-std::uint64_t Work::schemas_version() const {
-    const auto& changed = options.evidence.clusters_changed;
-    return changed ? changed->version() : 0;
-}
-
-Task<void> Work::await_schemas(std::uint64_t seen, Deadline by) {
-    const auto& changed = options.evidence.clusters_changed;
-    return changed ? changed->wait(seen, by, &stop) : sleep(Millis(100), &stop);
-}
-
 Task<Status> Work::know_schemas() {
     WaitNote::Wait wait(options.note);
-    for (auto seen = schemas_version(); !pair.from.schema() || !pair.to.schema(); seen = schemas_version()) {
+    const auto& changed = *options.evidence.clusters_changed;
+    for (auto seen = changed.version(); !pair.from.schema() || !pair.to.schema(); seen = changed.version()) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
         const auto away = pair.from.schema() ? routing::other(pair.primary) : pair.primary;
         wait.say(fmt::format("the schema of the {} is not loaded yet", routing::to_string(away)));
-        co_await await_schemas(seen, Deadline::never());
+        co_await changed.wait(seen, Deadline::never(), &stop);
     }
     co_return ok();
 }

@@ -47,10 +47,6 @@ class Work {
 
     /// Until both clusters have told their schema: after a restart one may be away.
     Task<Status> know_schemas();
-    /// Read it before looking at the schemas, and pass it to await_schemas().
-    std::uint64_t schemas_version() const;
-    /// Returns when either schema may have changed, at the deadline, or on `stop`.
-    Task<void> await_schemas(std::uint64_t seen, Deadline by);
     /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.
     Task<Status> settle();
     /// Call it before the primary is read for a write, and keep the guard until the write has ended.

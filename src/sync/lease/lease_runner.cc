@@ -171,6 +171,7 @@ void LeaseRunner::begin(std::uint64_t id, LeasedSplit split) {
     auto& evidence = lease->evidence;
     evidence.guard = std::make_shared<WriteGuard>(WriteGuard::Options{
         .has_lease = [until = lease->valid_until, clock = options_.clock] { return clock() < until->load(); }});
+    evidence.clusters_changed = options_.clusters_changed;
     evidence.probes_ttls = job->second->terms.probes_ttls;
     if (split.ttl_rule) evidence.ttl_rules->set({*split.ttl_rule});
     if (split.has_collection_ttl)

@@ -27,6 +27,7 @@ class LeaseRunner {
         std::function<bool()> reaches_both_clusters;
         /// Must go on while the machine sleeps. Any thread.
         std::function<SteadyTime()> clock;
+        std::shared_ptr<const Notifier> clusters_changed = std::make_shared<Notifier>();  ///< see Evidence
     };
 
     explicit LeaseRunner(Options options);

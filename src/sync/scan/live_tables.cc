@@ -52,10 +52,11 @@ Task<Result<ShapePtr>> LiveTables::now(ShapePtr known) {
 Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
     const auto give_up = Deadline::in(Shard::here().clock(), kPatience);
     WaitNote::Wait wait(work_.options.note);
+    const auto& changed = *work_.options.evidence.clusters_changed;
     for (;;) {
         if (work_.stop.requested()) co_return fail(Errc::cancelled, "stopped");
         const auto now = Shard::here().clock().now();
-        const auto seen = work_.schemas_version();
+        const auto seen = changed.version();
         auto from = co_await work_.pair.from.schema_as_of(now, work_.soon());
         auto to = co_await work_.pair.to.schema_as_of(now, work_.soon());
         std::string why;
@@ -76,7 +77,7 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
         }
         wait.say("a schema change has not reached both clusters: " + why);
         if (from && to) {
-            co_await work_.await_schemas(seen, give_up);
+            co_await changed.wait(seen, give_up, &work_.stop);
         } else {
             co_await sleep(kLook, &work_.stop);
         }
