@@ -76,6 +76,7 @@ class Coordinator {
     Task<Result<JobView>> job(JobId id) { return jobs_.view(id); }
     Task<Result<std::vector<JobView>>> jobs(std::size_t limit) { return jobs_.latest(limit); }
     std::optional<JobView> job_of(const Migration& migration) const { return jobs_.at_work(migration.id); }
+    const Notifier& job_ended() const { return jobs_.ended(); }
 
     /// A comparison outside a job has found differences.
     void note_differences(routing::ScopeId scope, const std::string& table, std::uint64_t count,

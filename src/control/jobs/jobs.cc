@@ -114,7 +114,6 @@ struct Jobs::Running {
     StopSignal stop_waiting;  // requested with `stop_requested`
     StopSignal wake_flusher;
     OneShot<Unit> flusher_ended;
-    std::vector<OneShot<Unit>> waiting_for_end;
 
     std::shared_ptr<sync::JobPace> pace = std::make_shared<sync::JobPace>();  // any thread
     std::shared_ptr<sync::Checkpoint> checkpoint;                             // the same
@@ -466,7 +465,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     if (self->ended_tables_.size() > kJobsWithTables) self->ended_tables_.pop_back();
     co_await self->finish(job, std::move(report));
     self->running_.erase(job->record.scope);
-    for (auto& waiting : job->waiting_for_end) waiting.set(Unit{});
+    self->ended_.notify();
 }
 
 Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
@@ -643,12 +642,8 @@ Task<Status> Jobs::wait(routing::ScopeId scope, Deadline by) {
     const auto found = running_.find(scope);
     if (found == running_.end()) co_return ok();
     const auto job = found->second;
-    const OneShot<Unit> ended;
-    job->waiting_for_end.push_back(ended);
-    auto& shard = Shard::here();
-    const auto timer = shard.call_at(by.at, [ended] { ended.set(Unit{}); });
-    co_await ended;
-    shard.cancel(timer);
+    const auto has_ended = [&] { return !running_.contains(scope) || running_.at(scope) != job; };
+    co_await ended_.wait_until(by, has_ended);
     if (running_.contains(scope)) {
         co_return fail(Errc::timeout, fmt::format("job {} of '{}' did not stop in time", job->record.id.value(),
                                                   job->record.migration));

@@ -86,6 +86,8 @@ class Jobs {
     Task<Status> stop(routing::ScopeId scope, Deadline by);
     /// The same, but lets the job run to its end.
     Task<Status> wait(routing::ScopeId scope, Deadline by);
+    /// Notified when running() no longer returns a job.
+    const Notifier& ended() const { return ended_; }
     /// Does not wait. The job stores no more progress: the direction of the migration is about to change.
     void request_stop(routing::ScopeId scope);
     /// The process ends: movers stop, copies stay marked as running.
@@ -134,6 +136,7 @@ class Jobs {
     Gate gate_;
     bool shutting_down_ = false;
     std::map<routing::ScopeId, RunningPtr> running_;
+    Notifier ended_;
     /// Until then, a job's counter or list write that the shadow did not confirm may still be applied.
     std::map<routing::ScopeId, SteadyTime> unsettled_until_;
     std::deque<std::pair<JobId, std::vector<sync::TableProgress>>> ended_tables_;  ///< newest first

@@ -119,4 +119,9 @@ Task<void> RolloutDriver::step() {
     }
 }
 
+Deadline RolloutDriver::due_after(SteadyTime began) const {
+    if (rollout_.stage != WaveStage::soaking) return mover_.due_after(began);
+    return Deadline::in(Shard::here().clock(), timing_.soak_sample);
+}
+
 }  // namespace penumbra::control

@@ -17,6 +17,9 @@ class RolloutDriver {
     /// For a rollout that another process has begun.
     void take_over();
     Task<void> step();
+    /// When the next step is due even if no migration changes, no job ends and no order comes. `began` is the start of
+    /// the last step.
+    Deadline due_after(SteadyTime began) const;
 
   private:
     void begin_wave();

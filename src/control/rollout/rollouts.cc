@@ -1,7 +1,9 @@
 #include "control/rollout/rollouts.h"
 
 #include <algorithm>
+#include <array>
 #include <unordered_map>
+#include <utility>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
@@ -201,6 +203,7 @@ Task<Result<Rollouts::RolloutPtr>> Rollouts::order(std::uint64_t id, Order order
     rollout->state = order == Order::pause    ? RolloutState::paused
                      : order == Order::resume ? RolloutState::running
                                               : RolloutState::cancelled;
+    ordered_.notify();
     const std::string_view command = order == Order::pause    ? "rollout pause"
                                      : order == Order::resume ? "rollout resume"
                                                               : "rollout cancel";
@@ -233,11 +236,14 @@ Task<void> Rollouts::drive(Owned rollout, bool is_taken_over) {
     RolloutDriver driver(coordinator_, *rollout, timing_, stop_);
     if (is_taken_over) driver.take_over();
     auto stored = encode_progress(*rollout);
+    const std::array notifiers{&coordinator_.book().changed(), &coordinator_.job_ended(), &std::as_const(ordered_)};
     while (rollout->is_active() && !stop_.requested()) {
+        const auto seen = Notifier::version_of(notifiers);
+        const auto began = Shard::here().clock().now();
         co_await driver.step();
         auto progress = encode_progress(*rollout);
         if (progress == stored) {
-            co_await sleep(timing_.step, &stop_);  // jobs, gates and counters are polled
+            co_await Notifier::wait_for_any(notifiers, seen, driver.due_after(began), &stop_);
         } else if (!stop_.requested()) {
             // A stopping process sees closed gates and failed jobs that mean nothing.
             co_await keep_progress(rollout);

@@ -71,6 +71,7 @@ class Rollouts {
     const Webhook webhook_;
     const RolloutTiming timing_;
     std::map<std::uint64_t, Owned> rollouts_;
+    Notifier ordered_;
     Log log_{"rollout"};
     Gate gate_;
     StopSignal stop_;

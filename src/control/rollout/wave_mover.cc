@@ -295,6 +295,17 @@ Task<void> WaveMover::step() {
     for (const auto& job : jobs) {
         if (may_advance()) co_await start_job(job.first, job.second);
     }
+    if (awaits_window_) counted_at_.reset();
+}
+
+Deadline WaveMover::due_after(SteadyTime began) const {
+    auto due = Deadline::never();
+    const auto see = [&](SteadyTime at) {
+        if (at > began) due = due.or_sooner(Deadline{at});
+    };
+    for (const auto& member : rollout_.members) see(member.next_step_at);
+    if (counted_at_ && time_left_ > Nanos(0)) see(*counted_at_ + time_left_);
+    return due;
 }
 
 }  // namespace penumbra::control

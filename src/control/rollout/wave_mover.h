@@ -16,6 +16,8 @@ class WaveMover {
 
     /// Does all that is due now. The jobs are started together at the end, so that they can share their scans.
     Task<void> step();
+    /// The first retry of a member, or the timeout, after `began`.
+    Deadline due_after(SteadyTime began) const;
     /// Members that have not arrived after this time return. Time in a pause or before a window does not count.
     void set_time_left(Nanos left) {
         time_left_ = left;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <filesystem>
 #include <functional>
@@ -223,10 +224,26 @@ class FakeCluster final : public ClusterView {
     std::string version_;
 };
 
+/// A flag that wakes those who wait for it. Any thread.
+class Flag {
+  public:
+    Flag& operator=(bool is_set) {
+        is_set_ = is_set;
+        changed_.notify();
+        return *this;
+    }
+    operator bool() const { return is_set_; }  // NOLINT(google-explicit-constructor)
+    const Notifier& changed() const { return changed_; }
+
+  private:
+    std::atomic<bool> is_set_{false};
+    Notifier changed_;
+};
+
 /// What movers of the test do; shared with them, and they run on the background shard.
 struct FakeWork {
     std::atomic<int> portions{4};
-    std::atomic<bool> waits{false};  ///< after half of the portions, until told to stop or to go on
+    Flag waits;  ///< after half of the portions, until told to stop or to go on
     std::atomic<bool> fails{false};
     std::atomic<std::uint64_t> differences{0};
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
@@ -252,11 +269,12 @@ class FakeMover final : public Mover {
         total_ = static_cast<std::uint64_t>(total);
         sync::Report report;
         for (int i = 0; i < total; ++i) {
-            while (order_.pace->now().paused && !stop.requested()) co_await sleep(Millis(1), &stop);
+            if (order_.pace->now().paused) co_await order_.pace->budget()->reserve(routing::Side::source, 0, &stop);
             if (!checkpoint_.done.contains(cql::Token(i + 1))) {
                 if (i >= total / 2) {
                     if (work_.reports_differences_early && !has_differences_.exchange(true)) order_.on_differences();
-                    while (work_.waits && !stop.requested()) co_await sleep(Millis(1), &stop);
+                    const auto may_go_on = [this] { return !work_.waits; };
+                    co_await work_.waits.changed().wait_until(Deadline::never(), may_go_on, &stop);
                     if (work_.fails) co_return fail(Errc::unavailable, "no node of the target is up");
                 }
                 if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
@@ -403,13 +421,15 @@ struct World {
 
     Task<Result<sync::Promotion>> promote(routing::ScopeId scope, routing::Side primary,
                                           std::function<bool()> is_wanted) {
-        while (promotion_waits && is_wanted()) co_await sleep(Millis(1));  // until the test lets it go on
+        const std::array notifiers{&promotion_waits.changed(), &coordinator->replay_scopes_changed()};
+        while (promotion_waits && is_wanted())
+            co_await Notifier::wait_for_any(notifiers, Notifier::version_of(notifiers), Deadline::never());
         if (!is_wanted()) co_return fail(Errc::cancelled, "stopped");
         const auto rejected = owed.of(primary, scope).set_aside;
         owed.set(primary, scope, rejected, rejected);
         co_return sync::Promotion();
     }
-    bool promotion_waits = false;
+    Flag promotion_waits;
 
     // Shorter words for what tests say most.
     /// `tenants`: with commas between them (GCC 12 does not take braced lists beside co_await).
@@ -440,9 +460,10 @@ struct World {
         CO_TRY(const auto view, std::move(started));
         const auto id = view.record.id;
         for (;;) {
+            const auto seen = coordinator->job_ended().version();
             auto now = co_await coordinator->job(id);
             if (!now || now.value().record.state != JobState::running) co_return now;
-            co_await sleep(Millis(2));
+            co_await coordinator->job_ended().wait(seen, Deadline::never());
         }
     }
     /// From source_only to `phase` with all that lies between.
