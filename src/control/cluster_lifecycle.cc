@@ -88,7 +88,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
 
     auto done = co_await audit(&order, "adopt");
     record.is_retired = false;
-    if (done && hosts.empty()) done = co_await book_.set_cluster(side, record);
+    if (done && hosts.empty()) done = co_await store(side, record);
     if (done && !hosts.empty()) done = co_await replace(side, std::move(hosts));
     CO_TRY(std::move(done));
     auto copied = co_await with.copy_schema(side);
@@ -113,7 +113,7 @@ Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts
     co_await coordinator_.on_schema();
     co_await with.forget_schema(side);
     const ClusterRecord record{.is_rebuilt = true, .adopted_hosts = hosts, .known_hosts = hosts};
-    auto stored = co_await book_.set_cluster(side, record);
+    auto stored = co_await store(side, record);
     co_return stored;
 }
 
@@ -168,12 +168,18 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     }
     auto record = book_.cluster(side);
     record.is_retired = true;
-    done = co_await book_.set_cluster(side, record);
+    done = co_await store(side, record);
     CO_TRY(done);
     co_await coordinator_.on_schema();
     co_await with.forget_schema(side);
     with.owed.forget(routing::kDefaultScope);  // logged batches over both clusters, none of them acknowledged
     co_return report;
+}
+
+Task<Status> ClusterLifecycle::store(routing::Side side, ClusterRecord record) {
+    AWAIT_OK(book_.set_cluster(side, std::move(record)));
+    coordinator_.surroundings().evidence.clusters_changed->notify();
+    co_return ok();
 }
 
 Task<void> ClusterLifecycle::poll() {
@@ -213,7 +219,7 @@ Task<void> ClusterLifecycle::poll() {
             record.rack = std::move(status.rack);
         }
         if (record == book_.cluster(side)) continue;
-        const auto stored = co_await book_.set_cluster(side, record);
+        const auto stored = co_await store(side, record);
         if (!stored) log_.error("cannot store the state of a cluster", {kv("error", stored.error())});
     }
 }

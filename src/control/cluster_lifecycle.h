@@ -43,6 +43,8 @@ class ClusterLifecycle {
     std::vector<std::string> with_shadow(routing::Side side) const;
     Task<Status> audit(const ClusterOrder* order, std::string command);
     Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
+    /// Also wakes those who wait for a change of the clusters.
+    Task<Status> store(routing::Side side, ClusterRecord record);
 
     Coordinator& coordinator_;
     Book& book_;

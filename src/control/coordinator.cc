@@ -1,6 +1,7 @@
 #include "control/coordinator.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "control/model/overlaps.h"
@@ -55,6 +56,7 @@ Task<Status> Coordinator::start() {
             {kv("free_bytes", state_watch_.disk().free), kv("journal_bytes", journal),
              kv("quota_bytes", options_.journal_quota)});
     }
+    queue_.gate.spawn(follow_state(this));
     queue_.gate.spawn(watch(this));
     queue_.gate.spawn(watch_clusters(this));
     queue_.gate.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
@@ -245,6 +247,20 @@ Task<void> Coordinator::on_schema() {
     co_await routes_.publish();
 }
 
+Task<void> Coordinator::follow_state(Coordinator* self) {
+    const auto& with = self->surroundings_;
+    const std::array notifiers{&self->book_.changed(), &with.pending_ddl->changed(), &with.owed.follow_up_lost()};
+    while (!self->stop_watching_.requested()) {
+        const auto seen = Notifier::version_of(notifiers);
+        self->state_watch_.see_lost_follow_ups();
+        self->state_watch_.see_copied();
+        if (self->closer_.see_pending_changes()) co_await self->routes_.publish();
+        // A turn reads every migration, so the changes of a wave share one.
+        co_await sleep(self->options_.watch_interval, &self->stop_watching_);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &self->stop_watching_);
+    }
+}
+
 Task<void> Coordinator::watch(Coordinator* self) {
     while (!self->stop_watching_.requested()) {
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
@@ -253,11 +269,8 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->failover_.poll(self->options_.failover_after);
         co_await self->lifecycle_.poll();
         self->state_watch_.see_pending();
-        self->state_watch_.see_lost_follow_ups();
         self->state_watch_.see_journal_demand();
-        self->state_watch_.see_copied();
         self->state_watch_.see_proofs();
-        if (self->closer_.see_pending_changes()) co_await self->routes_.publish();
         co_await self->state_watch_.store_observations(self->stop_watching_.requested());
     }
 }

@@ -154,6 +154,9 @@ class Coordinator {
     Task<void> close_unbuilt(routing::Side to, std::vector<routing::ScopeId> arriving);
     /// Stores what the Book has noted. The next call tries again after a failure.
     Task<void> flush();
+    /// Passes on what follows from the state alone, when that has changed.
+    static Task<void> follow_state(Coordinator* self);
+    /// Samples the disk and the counters, and acts on Health, which changes with the clock and the fleet's lease.
     static Task<void> watch(Coordinator* self);
     /// The part of the watch that asks the clusters, which may be slow.
     static Task<void> watch_clusters(Coordinator* self);

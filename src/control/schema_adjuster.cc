@@ -1,6 +1,7 @@
 #include "control/schema_adjuster.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,6 +32,11 @@ SchemaAdjuster::Intent::Intent(SchemaAdjuster& adjuster, const Migration& migrat
     adjuster_.intents_.push_back(this);
 }
 
+SchemaAdjuster::Intent::~Intent() {
+    adjuster_.intents_.remove(this);
+    adjuster_.changed_.notify();
+}
+
 SchemaAdjuster::SchemaAdjuster(Book& book, const Surroundings& surroundings, routing::Phase default_phase,
                                routing::TenantColumns tenant_column)
     : book_(book), surroundings_(surroundings) {
@@ -41,6 +47,7 @@ SchemaAdjuster::SchemaAdjuster(Book& book, const Surroundings& surroundings, rou
 void SchemaAdjuster::configure(bool defer_indexes, schema::AcceptedLosses accepted) {
     settings_.defer_indexes = defer_indexes;
     settings_.accepted = std::move(accepted);
+    changed_.notify();
 }
 
 Task<Status> SchemaAdjuster::load() {
@@ -49,16 +56,22 @@ Task<Status> SchemaAdjuster::load() {
 }
 
 Task<void> SchemaAdjuster::watch(SchemaAdjuster* self, StopSignal* stop) {
-    constexpr Nanos kPollInterval = Seconds(1), kRetryInterval = Seconds(15);
+    constexpr Nanos kGather = Seconds(1), kRetryInterval = Seconds(15);
+    const std::array<const Notifier*, 3> notifiers{&self->changed_, &self->book_.changed(),
+                                                   self->surroundings_.evidence.clusters_changed.get()};
     for (;;) {
-        const auto pause = self->last_error_.empty() ? kPollInterval : kRetryInterval;
+        const auto pause = self->last_error_.empty() ? kGather : kRetryInterval;
         co_await sleep(pause, stop);
         if (stop->requested()) co_return;
+        const auto seen = Notifier::version_of(notifiers);
         const auto adjusted = co_await self->adjust(nullptr, nullptr);
         self->last_error_ = adjusted ? std::string() : adjusted.error().what;
-        if (!adjusted)
+        if (!adjusted) {
             self->log_.warn("cannot suspend or restore a schema feature; retry in 15 s",
                             {kv("error", adjusted.error())});
+        } else if (!adjusted.value()) {
+            co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), stop);
+        }
     }
 }
 
@@ -69,9 +82,10 @@ Task<Result<bool>> SchemaAdjuster::prepare(const Intent* intent) {
 
 Task<void> SchemaAdjuster::release(routing::Scope scope) {
     const auto adjusted = co_await adjust(&scope, nullptr);
-    if (!adjusted)
-        log_.warn("cannot restore a suspended schema feature yet; retrying in the background",
-                  {kv("error", adjusted.error())});
+    if (adjusted) co_return;
+    log_.warn("cannot restore a suspended schema feature yet; retrying in the background",
+              {kv("error", adjusted.error())});
+    changed_.notify();
 }
 
 cql::SchemaPtr SchemaAdjuster::whole_schema(Side side) const {

@@ -23,7 +23,7 @@ class SchemaAdjuster {
       public:
         Intent(SchemaAdjuster& adjuster, const Migration& migration, Move move);
         Intent(SchemaAdjuster& adjuster, const Migration& migration, JobKind kind);
-        ~Intent() { adjuster_.intents_.remove(this); }
+        ~Intent();
         Intent(const Intent&) = delete;
         Intent& operator=(const Intent&) = delete;
 
@@ -69,6 +69,7 @@ class SchemaAdjuster {
     Adjustments recorded_;
     std::list<const Intent*> intents_;
     std::string last_error_;  ///< of watch()
+    Notifier changed_;        ///< the settings have changed, an intent has ended, or release() has failed
     Turnstile turns_;
     Log log_{"control"};
 };

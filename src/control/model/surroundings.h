@@ -135,6 +135,7 @@ class OwedWrites {
     /// See sync::FollowUps.
     virtual std::optional<Nanos> unshadowed_for() const { return std::nullopt; }
     virtual std::set<routing::ScopeId> take_lost_follow_ups() { return {}; }
+    virtual const Notifier& follow_up_lost() const { return changed(); }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// See sync::WorkOptions::late_list_write. Any thread.
@@ -164,6 +165,7 @@ class JournalOwed final : public OwedWrites {
     Nanos late_window() const override { return follow_ups_.window(); }
     std::optional<Nanos> unshadowed_for() const override { return follow_ups_.unshadowed_for(); }
     std::set<routing::ScopeId> take_lost_follow_ups() override { return follow_ups_.take_lost(); }
+    const Notifier& follow_up_lost() const override { return follow_ups_.lost_changed(); }
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;

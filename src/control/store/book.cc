@@ -221,6 +221,7 @@ Task<Status> Book::flush() {
         unstored_tables_.insert(tables.begin(), tables.end());
     } else if (record) {
         stored_service_ = *record;
+        changed_.notify();
     }
     co_return stored;
 }

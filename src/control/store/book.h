@@ -91,7 +91,7 @@ class Book {
     /// Called when the phase, the proof or the confirmation of a migration has changed.
     void on_proof_change(std::function<void(routing::ScopeId)> listener) { on_proof_change_ = std::move(listener); }
 
-    /// Notified when a migration, its epoch or `changing` has changed.
+    /// Notified when a migration, its epoch or `changing` has changed, and when `service` has been stored.
     const Notifier& changed() const { return changed_; }
 
     const TableRecords& tables() const {

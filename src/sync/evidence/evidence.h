@@ -23,7 +23,7 @@ struct Evidence {
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;
     AtRiskLog* at_risk = nullptr;
-    /// cluster::Cluster::changed() of both clusters.
+    /// cluster::Cluster::changed() of both clusters. The control plane also notifies it when their records change.
     std::shared_ptr<const Notifier> clusters_changed = std::make_shared<Notifier>();
 };
 

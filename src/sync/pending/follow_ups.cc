@@ -48,6 +48,7 @@ void FollowUps::on_appended(routing::ScopeId scope, const Result<journal::EntryI
     const std::lock_guard lock(mutex_);
     if (entry && !is_stopped_) journal_.release(entry.value());
     if (entry || !lost_.insert(scope).second) return;
+    lost_changed_.notify();
     log_.warn("the journal lacks the follow-up of a write that timed out; a verify replaces it",
               {kv("error", entry.error())});
 }

@@ -6,6 +6,7 @@
 
 #include "base/function.h"
 #include "base/log.h"
+#include "runtime/notifier.h"
 #include "sync/pending/pending_rows.h"
 
 namespace penumbra::sync {
@@ -45,6 +46,8 @@ class FollowUps {
     void lose(const journal::EntryInfo& entry, const Error& error);
     /// The scopes that have lost a follow-up since the last call. Only a verify after the window can replace it.
     std::set<routing::ScopeId> take_lost();
+    /// Notified when take_lost() has a new scope.
+    const Notifier& lost_changed() const { return lost_changed_; }
 
     /// The least time until no write of the scope can arrive any more. Nothing if none can.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
@@ -66,6 +69,7 @@ class FollowUps {
     const std::uint64_t max_journal_bytes_;
     PendingRows rows_;
     Log log_{"sync"};
+    Notifier lost_changed_;
     std::mutex mutex_;  // guards the rest
     std::set<routing::ScopeId> lost_;
     SteadyTime unshadowed_until_{};  ///< of this process's last such entry
