@@ -53,6 +53,12 @@ bool ClusterRoles::needs_stand_in(routing::Side side) const {
 }
 
 routing::Availability ClusterRoles::choose(const routing::PhaseSet& migration_phases) {
+    // The caller publishes the router before it suspends, so run() sees that one.
+    wake();
+    return decide(migration_phases);
+}
+
+routing::Availability ClusterRoles::decide(const routing::PhaseSet& migration_phases) {
     records_ = with_.records();
     routing::Availability next;
     for (const auto side : routing::kSides) {
@@ -79,7 +85,7 @@ void ClusterRoles::start() {
 Task<void> ClusterRoles::update() {
     const auto before = chosen_;
     const auto router = with_.router();
-    const bool has_changed = choose(router->migration_phases()) != before;
+    const bool has_changed = decide(router->migration_phases()) != before;
     for (const auto side : routing::kSides) {
         with_.known.allow(side, records_[static_cast<std::size_t>(side)].adopted_hosts);
         with_.clusters[static_cast<std::size_t>(side)]->set_retired(router->is_retired(side));
@@ -89,12 +95,13 @@ Task<void> ClusterRoles::update() {
 }
 
 Task<void> ClusterRoles::run() {
-    // Both clusters notify this. The cluster records and the pending schema changes have no notifier.
-    const auto& changed = with_.clusters.front()->changed();
+    // The clusters share one notifier.
+    const std::array<const Notifier*, 3> notifiers{&changed_, &with_.clusters.front()->changed(),
+                                                   &with_.pending_schema.changed()};
     while (!stop_.requested()) {
-        const auto seen = changed.version();
+        const auto seen = Notifier::version_of(notifiers);
         co_await update();
-        co_await changed.wait(seen, Deadline::in(Shard::here().clock(), Millis(100)), &stop_);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);
     }
 }
 

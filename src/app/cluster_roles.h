@@ -35,12 +35,15 @@ class ClusterRoles {
 
     /// For the next router.
     routing::Availability choose(const routing::PhaseSet& migration_phases);
+    /// Call it when Dependencies::records has changed without a notification of the clusters.
+    void wake() { changed_.notify(); }
     void start();
     Task<void> stop();
 
   private:
     Task<void> run();
     Task<void> update();
+    routing::Availability decide(const routing::PhaseSet& migration_phases);
 
     void remember_handshake(routing::Side side);
     bool needs_stand_in(routing::Side side) const;
@@ -49,6 +52,7 @@ class ClusterRoles {
     control::ClusterRecords records_;
     routing::Availability chosen_;
     std::array<std::optional<cluster::Handshake>, 2> remembered_;
+    Notifier changed_;
     Log log_{"penumbra"};
     Gate gate_;
     StopSignal stop_;

@@ -311,7 +311,9 @@ void FleetNode::serve(admin::AdminServer& admin, admin::ApiOptions api, std::fun
 
 Task<void> FleetNode::watch_leader() {
     const auto leader = admin_view().leader;
+    control::ClusterRecords clusters;
     for (std::string known; !watching_.is_closed();) {
+        if (std::exchange(clusters, state().clusters) != state().clusters) with_->roles.wake();
         if (const auto now = leader(); std::exchange(known, now) != now) admin_->leader_changed();
         if (with_->settings.worker() && store_.view().is_older) {
             fatal_({Errc::conflict, "etcd has gone back to an older state; start this worker again"});
