@@ -217,13 +217,29 @@ Task<Status> JournalReceiver::poll() {
     co_return ok();
 }
 
+bool JournalReceiver::has_work() const {
+    const auto is_in_doubt = [this](ScopeId scope) {
+        const auto* migration = coordinator_.book().find(scope);
+        return migration != nullptr && !migration->sync.doubt.empty();
+    };
+    const auto record = membership_.member().stored().record;
+    return record->term != term_ || std::ranges::any_of(record->journals, [&](const auto& entry) {
+               const auto& journal = entry.second;
+               return journal.state != FormerJournal::State::lost || journal.member == membership_.member().self() ||
+                      !std::ranges::all_of(journal.scopes, is_in_doubt);
+           });
+}
+
 Task<void> JournalReceiver::run() {
+    const auto is_due = [this] { return has_work(); };
     for (bool has_failed = false; !stop_.requested();) {
         const auto polled = co_await poll();
         if (!std::exchange(has_failed, !polled) && !polled)
             log_.warn("cannot finish the handover of a former leader's journal; retrying",
                       {kv("error", polled.error())});
-        co_await sleep(Millis(500), &stop_);  // a journal is given up by the clock
+        co_await sleep(Millis(500), &stop_);  // between attempts, and a journal is given up by the clock
+        // Only a change of leader adds a journal to the record.
+        co_await coordinator_.book().changed().wait_until(Deadline::never(), is_due, &stop_);
     }
 }
 

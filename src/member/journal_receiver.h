@@ -42,6 +42,8 @@ class JournalReceiver {
     Task<Status> doubt_lost(fleet::Scopes scopes);
     Task<void> run();
     Task<Status> poll();
+    /// False if every former journal is lost, and its scopes only wait for a verify.
+    bool has_work() const;
     fleet::Scopes awaited_from(fleet::MemberId member) const;
 
     Membership& membership_;
