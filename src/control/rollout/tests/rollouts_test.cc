@@ -206,6 +206,23 @@ TEST(Rollouts, WhatIsLateGoesBack) {
     testing::in_world(on_rig<times_out>);
 }
 
+Task<void> rests_during_jobs(Rig& rig) {
+    rig.world.work.waits = true;
+    rig.request.spec.soak = Millis(1);
+    co_await rig.begin();
+    co_await rig.until(Rig::copies);
+    // Each step samples the counters. The start of the jobs may still cause a few.
+    const auto before = rig.world.data_plane.samples;
+    co_await sleep(Millis(100));
+    EXPECT_LT(rig.world.data_plane.samples - before, 10);
+    rig.world.work.waits = false;
+    co_await rig.until(Rig::has_ended);
+    EXPECT_THAT(rig.phases(), ElementsAre(kTarget, kTarget, kTarget));
+}
+TEST(Rollouts, TheyTakeNoStepWhileTheirJobsRun) {
+    testing::in_world(on_rig<rests_during_jobs>);
+}
+
 Task<void> yields_to_operators(Rig& rig) {
     rig.world.work.waits = true;
     co_await rig.begin();
