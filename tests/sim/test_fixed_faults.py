@@ -468,6 +468,13 @@ ROUNDS = {
         "create_first:950073 run:526228 cluster_killed:289736 failover:909422 outage_swaps:957097 failover:90276 "
         "cancel:894141 replica_fault:748049 recreate_table:861556 proxy_killed:754391",
     ),
+    "no_part_of_a_timed_out_batch_reaches_a_new_table": (
+        700027,
+        "collections statics batches cursors future_timestamps batch_frames small_capacities",
+        "schema_copy:406090 create_first:543517 load_table:623154 run:496203 follow_advice:750395 link_outage:284058 "
+        "link_outage:644902 link_outage:931339 wait:104674 recreate_table:62974 connections_dropped:960286 "
+        "link_outage:627315 recreate_table:932633",
+    ),
 }
 
 

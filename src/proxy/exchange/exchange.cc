@@ -203,7 +203,7 @@ Task<void> Exchange::run_split(Exchange* self) {
                          .keyspace = whole.keyspace,
                          .batch_type = whole.batch_type,
                          .timestamp = own_timestamp.value_or(self->shard_.timestamps().next()),
-                         .by = {whole.deadline.at()}};
+                         .deadline = self->request_.deadline};
     const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     auto running = run(&request);
@@ -222,6 +222,7 @@ Task<void> Exchange::run_split(Exchange* self) {
 
 void Exchange::start_subrequest() {
     const auto& part = *request_.subrequest;
+    if (part.deadline->is_armed()) shard_.deadlines().share_deadline(request_.deadline, *part.deadline);
     request_.keyspace = part.keyspace;
     request_.phase = part.route.phase;
     request_.scopes = part.route.scopes;

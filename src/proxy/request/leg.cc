@@ -55,6 +55,12 @@ void Leg::submit(const Endpoint* node) {
         const Error error(Errc::unavailable, "the fleet may have a new leader");
         return end(LegOutcome::refused, nullptr, &error);
     }
+    // The client has got its timeout, and may have truncated or dropped a table since.
+    if (request_.subrequest && role_ == Role::primary && !request_.subrequest->deadline->is_armed() &&
+        !INJECT("proxy.send_after_timeout")) [[unlikely]] {
+        const Error error(Errc::unavailable, "the request timed out before this part was sent");
+        return end(LegOutcome::refused, nullptr, &error);
+    }
     auto& pool = shard_.pool(side_);
     const auto keyspace =
         state_.preparing ? std::string_view(state_.preparing->text->keyspace) : request_.required_keyspace();

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "proxy/request/merge_rule.h"
+#include "proxy/shard/deadlines.h"
 #include "runtime/async.h"
 #include "sync/guard/acceptance.h"
 
@@ -31,6 +32,8 @@ struct Subrequest {  // NOLINT(bugprone-exception-escape): moving a small_vector
     std::optional<sync::Acceptance> committed = {};
     std::string keyspace = {};
     std::optional<std::int64_t> timestamp = {};
+    /// The timer of the split request. The part ends with it, and is not sent to its primary once it has fired.
+    Deadlines::Timer* deadline = nullptr;
 
     OneShot<Bytes> response = {};
     LegResult primary = {};  ///< valid with the response

@@ -1,5 +1,6 @@
 #include "proxy/shard/deadlines.h"
 
+#include <iterator>
 #include <utility>
 
 namespace penumbra::proxy {
@@ -28,6 +29,12 @@ bool Deadlines::expire(SteadyTime now) {
     fire(requests_, &Listener::on_request_deadline);
     fire(shadows_, &Listener::on_shadow_deadline);
     return left == 0;
+}
+
+void Deadlines::share_deadline(Timer& timer, Timer& earlier) {
+    timer.cancel();
+    timer.at_ = earlier.at_;
+    requests_.insert(std::next(requests_.iterator_to(earlier)), timer);
 }
 
 void Deadlines::begin_grace(Timer& timer) {

@@ -52,6 +52,8 @@ class Deadlines final : Deferred {
 
     void watch_request(Timer& timer, Nanos timeout) { arm(requests_, timer, timeout); }
     void watch_shadow(Timer& timer, Nanos timeout) { arm(shadows_, timer, timeout); }
+    /// Moves a request's timer to the deadline of an earlier request, and behind its timer. Both must be armed.
+    void share_deadline(Timer& timer, Timer& earlier);
     /// The timer fires after the grace, and not before the end of this turn of the loop.
     void begin_grace(Timer& timer);
     ShadowGrace& grace() { return grace_; }

@@ -69,8 +69,8 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto& options = request->shard.options();
     const bool is_up = request->shard.context().cluster(side).is_connected();
     const auto patience = std::max<Nanos>(options.shadow_timeout, is_up ? options.request_timeout / 2 : Nanos(0));
-    const auto arrived = request->by.at - options.request_timeout;
-    const auto by = Deadline{arrived + patience}.or_sooner(request->by);
+    const auto arrived = request->by().at - options.request_timeout;
+    const auto by = Deadline{arrived + patience}.or_sooner(request->by());
     if (INJECT("proxy.read_unproven_shadow")) co_return true;
     const auto routes = read_routes(*request);
     const auto is_awaited = [request](const routing::Route& route) {
@@ -185,7 +185,7 @@ class PageMerger {
             for (auto& input : inputs_) skip_consumed(input);
             if (std::ranges::all_of(inputs_, [](const Input& input) { return input.position->is_exhausted; })) break;
             const bool needs_rows = std::ranges::any_of(inputs_, &Input::needs_page);
-            const auto left = request_.by.left(Shard::here().now());
+            const auto left = request_.by().left(Shard::here().now());
             const bool is_large = bytes_ > options.max_frame_bytes;
             if (page_size_ && (returned_ == page_size_ || is_large ||
                                (needs_rows && has_consumed_ && left < options.request_timeout / 2)))

@@ -58,7 +58,7 @@ Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* p
         }
         for (const auto* table : tables_on(side, *parts))
             questions.push_back(
-                ask_primary(request->client, side, {}, of_no_partition(*request, "DELETE", *table), request->by));
+                ask_primary(request->client, side, {}, of_no_partition(*request, "DELETE", *table), request->by()));
     }
     auto responses = co_await when_all(std::move(questions));
     for (auto& response : responses) {
@@ -77,7 +77,7 @@ Task<std::optional<Bytes>> refusal_to_read(SplitRequest* request, const cql::Tab
     if (!request->client->identity().login(primary, Role::primary)) co_return std::nullopt;
     if (table == nullptr) co_return unanswered(*request, "its table is unknown");
     auto question =
-        ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table), request->by);
+        ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table), request->by());
     auto response = co_await std::move(question);
     if (!response) co_return unanswered(*request, response.error().what);
     if (cluster::is_result(response)) co_return std::nullopt;

@@ -11,6 +11,7 @@ SubrequestPtr SplitRequest::start(Subrequest part) {
     auto started = std::make_shared<Subrequest>(std::move(part));
     started->keyspace = keyspace;
     started->timestamp = timestamp;
+    started->deadline = &deadline;
     if (!unfinished.empty() && unfinished.back().is_set()) unfinished.pop_back();
     unfinished.push_back(started->finished);
     runner.run(client, started);

@@ -36,11 +36,12 @@ struct SplitRequest {
     std::string keyspace;
     cql::BatchType batch_type;  ///< valid for a BATCH frame
     std::int64_t timestamp;
-    Deadline by;
+    Deadlines::Timer& deadline;
     std::vector<OneShot<Unit>> unfinished = {};
     /// Nothing was sent. The request leaves its gates and begins again, and its response is ignored.
     bool starts_over = false;
 
+    Deadline by() const { return {deadline.at()}; }
     SubrequestPtr start(Subrequest part);
     /// Sends a frame to one cluster only.
     SubrequestPtr send(routing::Side side, Bytes request);

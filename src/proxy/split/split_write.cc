@@ -175,9 +175,6 @@ Task<SplitResponse> split_write(SplitRequest* request) {
         }
     }
     auto& journal = *request->shard.context().journal;
-    // The client has got its timeout, and may have truncated a table since.
-    if (ready && request->by.passed(Shard::here().now()))
-        ready = fail(Errc::timeout, "it timed out before it was sent");
     if (!ready) {
         if (logged) journal.discard(*logged);
         auto refusal = co_await refuse_write(request, ready.error());

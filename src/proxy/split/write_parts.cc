@@ -134,7 +134,7 @@ Task<Result<Tenants>> WriteParts::select(Side side, cluster::LoginPtr login, cql
     for (const auto& value : query.values)
         values.push_back(value.has_value() ? cql::Cell(copy_of(value.bytes())) : cql::Cell());
     cluster::QueryOptions options;
-    options.by = request_.by;
+    options.by = request_.by();
     options.datacenter = request_.client->datacenter(side);
     const auto session = request_.shard.context().cluster(side).session(std::move(login));
     AWAIT_VALUE(const auto rows, session->execute(std::move(query.text), std::move(values), options));

@@ -208,8 +208,14 @@ Task<StepOutcome> Executor::complete_batch(RunningStep step) {
     // probe until then, so the lists are probed again afterwards.
     BatchResyncs resyncs;
     auto sent = co_await send_list_writes(item, batch, &resyncs);
-    if (sent) sent = co_await send_part(item, batch, batch->source_frame, routing::Side::source);
-    if (sent) sent = co_await send_part(item, batch, batch->frame, routing::Side::target);
+    if (sent) {
+        sent = co_await send_part(item, batch, batch->source_frame, routing::Side::source);
+        // A source that does not respond may have its part, and may never return.
+        if (sent || outcome_of(sent.error()).kind == StepOutcome::Kind::outage) {
+            auto on_target = co_await send_part(item, batch, batch->frame, routing::Side::target);
+            if (sent) sent = std::move(on_target);
+        }
+    }
     if (sent) sent = co_await send_list_writes(item, batch, &resyncs);
     for (const auto entry : resyncs.value_or(std::vector<journal::EntryId>())) context_.journal.release(entry);
     if (sent) co_return StepOutcome{};

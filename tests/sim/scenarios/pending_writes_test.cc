@@ -7,6 +7,7 @@
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
+#include "sim/scenarios/users.h"
 
 namespace penumbra::sim::rounds {
 namespace {
@@ -177,6 +178,30 @@ TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
         EXPECT_EQ(scenario.migration("acme").rejected, 0);
         EXPECT_TRUE(world.is_right_on(Side::target, partition));
     });
+}
+
+/// A batch over both primaries times out on the source. Returns the number of its rows that the target gets afterwards.
+std::size_t rows_after_timeout(Scenario& scenario, const std::string& begin) {
+    auto& world = scenario.world();
+    EXPECT_EQ(world.session.send_ddl("CREATE TABLE shop.notes (tenant_id text PRIMARY KEY)"), Outcome::applied);
+    scenario.begin("acme", Phase::target_primary);
+    succeed(world, {"complete", "acme"});
+    const auto insert = [](const std::string& tenant) {
+        return " INSERT INTO shop.notes (tenant_id) VALUES ('" + tenant + "');";
+    };
+    const auto batch = begin + insert("acme") + insert("birch") + " APPLY BATCH";
+    scenario.set_links(Side::source, network::blackhole);
+    EXPECT_THAT(outcome_for(world, kWriter, batch), testing::HasSubstr("write_timeout"));
+    std::this_thread::sleep_for(Seconds(60));
+    return world.site(Side::target).cluster().read("SELECT * FROM shop.notes").value().rows.size();
+}
+
+TEST(PendingWrites, NoPartOfABatchIsSentAfterItsTimeout) {
+    Scenario::play({}, [](Scenario& scenario) { EXPECT_EQ(rows_after_timeout(scenario, "BEGIN UNLOGGED BATCH"), 0); });
+}
+
+TEST(PendingWrites, ALoggedBatchIsCompletedOnTheTargetWhileTheSourceIsSilent) {
+    Scenario::play({}, [](Scenario& scenario) { EXPECT_EQ(rows_after_timeout(scenario, "BEGIN BATCH"), 1); });
 }
 
 }  // namespace

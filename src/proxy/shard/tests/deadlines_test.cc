@@ -40,6 +40,14 @@ TEST_F(DeadlineQueues, FireOnceWhenDueAndRequestsFirst) {
     EXPECT_FALSE(timers.front().is_armed());
 }
 
+TEST_F(DeadlineQueues, FireASharedDeadlineBeforeLaterOnes) {
+    for (const int seconds : {1, 2, 3}) deadlines.watch_request(timer(), Seconds(seconds));
+    deadlines.share_deadline(timers.back(), timers.front());
+    expire_after(Seconds(1));
+    EXPECT_EQ(events, "rr");
+    EXPECT_TRUE(timers[1].is_armed());
+}
+
 TEST_F(DeadlineQueues, FireABoundedNumberInOneTurn) {
     for (int i = 0; i < 100; ++i) deadlines.watch_request(timer(), Seconds(1));
     EXPECT_TRUE(expire_after(Seconds(1)));
