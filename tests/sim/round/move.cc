@@ -106,6 +106,8 @@ void finish_move(World& world, Checkers& checkers, const std::string& name) {
             return world.history.violate({"advice_ends_nowhere", text});
         }
         if (repeats == kRepeatsBeforeRemedies || count == kMostAdvice / 2) world.apply_remedies();
+        // At one row a second, a verify that rereads its busy rows would outlast all advice.
+        if (repeats == 1 && migration.has_job) world.command({"job", "pace", name, "--rate", "1000"});
         if (repeats > 0) std::this_thread::sleep_for(Seconds(1 << (repeats - 1)));
         if (!migration.next_command.empty()) last_answer = follow_advice(world, migration);
         checkers.check();

@@ -63,6 +63,8 @@ void lose_links(World& world, Dice& dice, Side side) {
 
 /// No proxy can help the rows whose authority loses them. A shadow that has them is their only copy.
 void restart_damaged(World& world, Side side) {
+    // A write that only one replica of three has kept would come and go with the quorum.
+    world.site(side).cluster().repair();
     const bool is_known = world.refresh();
     world.only_copies.clear();
     world.explain_differences();
@@ -117,7 +119,9 @@ void rebuild(World& world, Dice& dice, Side side) {
     world.history.note(fmt::format("the {} is lost, and will be rebuilt empty", to_string(side)));
     world.site(side).kill_all();
     world.site(side).cluster().rebuild();
-    for (const auto& statement : world.role_statements) world.site(side).execute(statement);
+    // The clusters may have refused some of these, such as the REVOKE of a role that was never granted.
+    for (const auto& statement : world.role_statements[static_cast<std::size_t>(side)])
+        world.site(side).try_execute(statement);
     world.give_up(side);
     world.older_files = {};
     world.is_cluster_rebuilt = true;

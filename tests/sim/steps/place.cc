@@ -17,9 +17,8 @@ void run_directly(World& world, Place place, const std::string& statement) {
     for (const auto side : routing::kSides) {
         if (place != Place::both && place != place_of(side)) continue;
         // A cluster that lacks the statement's role or table has nothing to change.
-        const auto done = world.site(side).cluster().execute(statement);
-        if (!done && done.error().code != Errc::server) throw std::logic_error(statement + ": " + done.error().what);
-        if (!done) world.history.note(fmt::format("    the {} refuses: {}", to_string(side), done.error().what));
+        if (const auto refusal = world.site(side).try_execute(statement))
+            world.history.note(fmt::format("    the {} refuses: {}", to_string(side), *refusal));
     }
 }
 

@@ -14,7 +14,7 @@ namespace {
 using routing::Side;
 
 void change_roles(World& world, Place place, const std::string& statement) {
-    world.role_statements.push_back(statement);
+    for (auto& statements : world.role_statements) statements.push_back(statement);
     administer(world, place, statement);
 }
 
@@ -36,7 +36,9 @@ void rotate_own_password(World& world, Dice& dice) {
     const auto password = draw_password(dice);
     world.history.note(fmt::format("Penumbra's password changes on the {}, and in its file", to_string(side)));
     world.older_files = {};
-    world.site(side).execute(fmt::format("ALTER ROLE {} WITH PASSWORD = '{}'", kOwnUser, password));
+    const auto statement = fmt::format("ALTER ROLE {} WITH PASSWORD = '{}'", kOwnUser, password);
+    world.site(side).execute(statement);
+    world.role_statements[static_cast<std::size_t>(side)].push_back(statement);
     world.deployment.set_password(side, password);
 }
 

@@ -140,15 +140,16 @@ void World::create_users() {
         return fmt::format("CREATE ROLE IF NOT EXISTS {} WITH LOGIN = true AND SUPERUSER = {} AND PASSWORD = '{}'",
                            user, is_superuser, kFirstPassword);
     };
-    role_statements = {creation(kOwnUser, true),
-                       creation(kAdmin, true),
-                       creation(kWriter, false),
-                       creation(kReader, false),
-                       "GRANT SELECT ON ALL KEYSPACES TO " + kWriter,
-                       "GRANT MODIFY ON ALL KEYSPACES TO " + kWriter,
-                       "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
-    for (const auto& statement : role_statements) source_.execute(statement);
-    if (!features.has(Feature::open_target)) target_.execute(role_statements.front());
+    const Words statements{creation(kOwnUser, true),
+                           creation(kAdmin, true),
+                           creation(kWriter, false),
+                           creation(kReader, false),
+                           "GRANT SELECT ON ALL KEYSPACES TO " + kWriter,
+                           "GRANT MODIFY ON ALL KEYSPACES TO " + kWriter,
+                           "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
+    for (const auto& statement : statements) source_.execute(statement);
+    if (!features.has(Feature::open_target)) target_.execute(statements.front());
+    role_statements.fill(statements);
 }
 
 void World::create_side_tables() {

@@ -124,7 +124,7 @@ class World {
     std::set<const Partition*> ever_excused;
     Nanos scans_allowed_at{};
     Habits habits;
-    std::vector<std::string> role_statements;  ///< which a rebuilt cluster needs again
+    std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
 
   private:

@@ -96,8 +96,14 @@ void Site::abandon() {
 }
 
 void Site::execute(const std::string& cql) {
+    if (const auto refusal = try_execute(cql)) throw std::logic_error(fmt::format("{}: {}", cql, *refusal));
+}
+
+std::optional<std::string> Site::try_execute(const std::string& cql) {
     const auto done = cluster_.execute(cql);
-    if (!done) throw std::logic_error(fmt::format("{}: {}", cql, done.error().what));
+    if (done) return std::nullopt;
+    if (done.error().code != Errc::server) throw std::logic_error(fmt::format("{}: {}", cql, done.error().what));
+    return done.error().what;
 }
 
 }  // namespace penumbra::sim::rounds

@@ -36,6 +36,8 @@ class Site {
 
     /// Runs a statement past Penumbra. A refusal is a fault of the simulation, and throws.
     void execute(const std::string& cql);
+    /// The same for a statement that the cluster may refuse. Returns its reason then.
+    std::optional<std::string> try_execute(const std::string& cql);
 
   private:
     std::vector<Host> hosts_;
