@@ -2,9 +2,12 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <unordered_map>
 #include <utility>
 #include <vector>
+
+#include "base/capacities.h"
 
 namespace penumbra {
 
@@ -14,7 +17,10 @@ namespace penumbra {
 template <class Key, class Value, class Hash = std::hash<Key>, class Equal = std::equal_to<>>
 class BoundedCache {
   public:
-    explicit BoundedCache(std::size_t limit) : limit_(limit) {}
+    /// Each entry that loses its place is counted for `counted`.
+    explicit BoundedCache(std::size_t limit, std::optional<Capacity> counted = std::nullopt)
+        : limit_(limit), counted_(counted) {}
+    BoundedCache(BoundedCache&&) = default;
     BoundedCache(const BoundedCache&) = delete;
     BoundedCache& operator=(const BoundedCache&) = delete;
 
@@ -35,6 +41,7 @@ class BoundedCache {
             return;
         }
         if (ring_.size() == limit_) {
+            if (counted_) count_exceeded(*counted_);
             while (std::exchange(ring_[hand_]->second.used, false)) advance();
             map_.erase(map_.find(ring_[hand_]->first));
             ring_[hand_] = &*map_.emplace(std::move(key), Slot{std::move(value)}).first;
@@ -61,6 +68,7 @@ class BoundedCache {
     void advance() { hand_ = (hand_ + 1) % ring_.size(); }
 
     std::size_t limit_;
+    std::optional<Capacity> counted_;
     Map map_;
     std::vector<typename Map::value_type*> ring_;  ///< every entry once; entries stay where they are in memory
     std::size_t hand_ = 0;

@@ -38,8 +38,18 @@ struct Capacities {
     /// Expiries of key-only rows, such as locks, that are kept while token ranges stand for writes. At least 1.
     std::size_t row_marker_expiries = 50'000;
     /// Bytes of the undo log. Below this bound `undo.quota` decides, which is at least 1 MiB. The empty log has about
-    /// 28 KiB and optional entries get half of the bytes, so at least 65,536.
+    /// 32 KiB and optional entries get half of the bytes, so at least 73,728.
     std::size_t undo_bytes = kUnbounded;
+    /// Logins that are kept for writes which the primary did not confirm. The oldest write loses its login. At least 1.
+    std::size_t senders = 100'000;
+    /// Coverage records of a cluster. Past it one record replaces those that are older than the pending writes.
+    std::size_t coverage_records = 65'536;
+
+    /// Pools past `max-pools`, of each shard and cluster. Each has one connection, so together they cost about as much
+    /// as 256 pools on 30 nodes.
+    std::size_t narrow_pools = 8192;
+    /// Statements that background work has prepared, of each shard and cluster. A table needs about ten.
+    std::size_t background_statements = 32'768;
 
     /// Rows of each partition in a page of a token range. A scan reads the rest of a longer partition alone. At
     /// least 1.
@@ -66,6 +76,20 @@ enum class Capacity : std::uint8_t {
     pending_entries,
     row_marker_expiries,
     undo_bytes,
+    undo_expiries,
+    journal_bytes,
+    journal_queue,
+    senders,
+    coverage_records,
+    list_writes,
+
+    pools,
+    narrow_pools,
+    queued_requests,
+    client_requests,
+    prepared_statements,
+    cached_texts,
+    background_statements,
 };
 
 /// Counts one item that did not fit. Any thread. It is one atomic increment.

@@ -13,7 +13,6 @@ namespace penumbra::cluster {
 
 namespace {
 
-constexpr std::size_t kMostStatements = 4096;  // our own are few; the bound is for replays of many applications' texts
 constexpr int kMostAttempts = 4;
 
 /// A statement that was prepared, and its text, in case that a node does not know it.
@@ -398,14 +397,9 @@ void SessionStatement::set(const Endpoint& node, Ids ids) {
     if (ids.id != first.id || ids.result_metadata_id != first.result_metadata_id) others.emplace_back(node, ids);
 }
 
-SessionStatements::Ptr SessionStatements::find(const std::string& key) const {
-    const auto found = by_key_.find(key);
-    return found == by_key_.end() ? nullptr : found->second;
-}
-
-void SessionStatements::put(const std::string& key, Ptr statement) {
-    if (by_key_.size() >= kMostStatements) by_key_.clear();
-    by_key_.insert_or_assign(key, std::move(statement));
+SessionStatements::Ptr SessionStatements::find(const std::string& key) {
+    const auto* found = by_key_.find(key);
+    return found ? *found : nullptr;
 }
 
 std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login) {

@@ -2,10 +2,10 @@
 
 #include <memory>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "base/bounded_cache.h"
 #include "cluster/identity.h"
 #include "cluster/session.h"
 #include "cluster/table_route.h"
@@ -36,11 +36,11 @@ struct SessionStatement {
 class SessionStatements {
   public:
     using Ptr = std::shared_ptr<SessionStatement>;
-    Ptr find(const std::string& key) const;
-    void put(const std::string& key, Ptr statement);
+    Ptr find(const std::string& key);
+    void put(const std::string& key, Ptr statement) { by_key_.put(key, std::move(statement)); }
 
   private:
-    std::unordered_map<std::string, Ptr> by_key_;
+    BoundedCache<std::string, Ptr> by_key_{capacities().background_statements, Capacity::background_statements};
 };
 
 std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login);

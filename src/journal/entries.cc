@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/capacities.h"
 
 namespace penumbra::journal {
 
@@ -127,6 +128,7 @@ void Entries::add_released(const NewEntry& added) {
     queue.push(*added.at.segment, added.at.offset,
                {.id = added.id, .appended_at = added.appended_at, .tags = added.tags});
     ++spilled;
+    count_exceeded(Capacity::pending_window);
     update(ledger, queue);
 }
 
@@ -159,6 +161,7 @@ bool Entries::release(Entry& entry) {
     queue.push(*entry.at.segment, entry.at.offset, entry.info());
     by_id_.erase(std::uint64_t{entry.id.value()});
     ++spilled;
+    count_exceeded(Capacity::pending_window);
     update(ledger, queue);
     return false;
 }

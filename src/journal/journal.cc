@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "journal/format.h"
 #include "journal/index.h"
 #include "journal/loader.h"
@@ -84,10 +85,11 @@ struct Journal::State {
         writer->pending_bytes -= record;
         ++refused;
         if (too_fast) {
+            count_exceeded(Capacity::journal_queue);
             return fail(
                 Errc::overloaded,
-                fmt::format("{} bytes are queued for the journal's disk, which is the limit of journal.pending: the "
-                            "disk is slower than the writes. Raise the limit, or use a faster disk",
+                fmt::format("{} bytes are queued for the journal's disk, which is the limit: the disk is slower than "
+                            "the writes. Use a faster disk",
                             pending - record));
         }
         writer->shrink_soon();

@@ -447,8 +447,7 @@ TEST_F(JournalTest, MemoryForASlowDiskIsBounded) {
     });
     shard.run([&] { return errors.size() == 6; });
     EXPECT_EQ(errors[0].code, Errc::overloaded);
-    EXPECT_THAT(errors[0].what,
-                HasSubstr("bytes are queued for the journal's disk, which is the limit of journal.pending"));
+    EXPECT_THAT(errors[0].what, HasSubstr("bytes are queued for the journal's disk, which is the limit"));
     disk->hold_syncs(false);
     shard.run([&] { return good == 4; });
     EXPECT_TRUE(try_append(std::string(3000, 'b'))) << "alone, a record may be larger than the bound";

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/capacities.h"
 #include "cql/protocol/requests.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
@@ -87,6 +88,7 @@ void ClientConnection::hold_back_if_busy() {
     // A client that does not read its answers, or asks faster than the clusters answer, waits in its own socket.
     // (Another proxy speaks for many clients: some that wait for a fence must not hold up the others.)
     if ((in_flight_ < shard_.options().max_in_flight_per_client || is_forwarding_) && !is_behind()) return;
+    if (!stream_->paused()) count_exceeded(Capacity::client_requests);
     stream_->pause();
     stream_->tell_when_below(stream_->unsent() / 2);
 }

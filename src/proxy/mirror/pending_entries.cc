@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "proxy/mirror/journal_entries.h"
 #include "proxy/plan/key_only_insert.h"
@@ -70,6 +71,8 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
         promote_intents();
         progress_.state = Owing::durable;
     } else if (shard_.journal_is_full() && request_.touches_rows()) {
+        const bool has_memory = shard_.context().journal->resident_entries() < shard_.options().journal_most_entries;
+        count_exceeded(has_memory ? Capacity::journal_bytes : Capacity::pending_entries);
         append_ranges();
     } else if ((form == PendingForm::rows || !may_replay) && request_.touches_rows()) {
         append_resyncs(outcome);

@@ -52,7 +52,7 @@ class PreparedRegistry {
   public:
     /// Beyond the limit the least used are dropped: whoever executes one of them is told UNPREPARED and prepares it
     /// again, as any driver does.
-    explicit PreparedRegistry(std::size_t limit) : texts_(limit) {}
+    explicit PreparedRegistry(std::size_t limit) : texts_(limit, Capacity::prepared_statements) {}
     /// `listener` hears of each statement that was not known, or not with these columns. Set before shards use this; it
     /// is called on any of them.
     void on_new(std::function<void(const PreparedTextPtr&)> listener) { on_new_ = std::move(listener); }

@@ -15,7 +15,7 @@ namespace penumbra::proxy {
 /// their values inside, which never come back, pass without pushing out those that do.
 class TextCache {
   public:
-    explicit TextCache(std::size_t limit) : plans_(limit) {}
+    explicit TextCache(std::size_t limit) : plans_(limit, Capacity::cached_texts) {}
 
     /// The plan under this router.
     PlanPtr plan(std::string_view text, std::string_view keyspace, const routing::RouterPtr& router);

@@ -2,11 +2,16 @@
 
 #include <utility>
 
+#include "base/capacities.h"
+
 namespace penumbra::sync {
 
 void Senders::add(journal::EntryId entry, Logins logins) {
     const std::lock_guard lock(mutex_);
-    if (logins_.size() >= kCapacity) logins_.erase(logins_.begin());
+    if (logins_.size() >= capacities().senders) {
+        count_exceeded(Capacity::senders);
+        logins_.erase(logins_.begin());
+    }
     logins_[entry] = std::move(logins);
 }
 

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <cstddef>
 #include <map>
 #include <mutex>
 
@@ -13,10 +12,9 @@ namespace penumbra::sync {
 
 /// The logins of the clients whose writes are pending without an Acceptance. The replay repeats such a write as its
 /// sender, as a driver would. Passwords stay off the disk, so after a restart or a change of leader the write is not
-/// repeated, and its rows are resynced. The same applies to the oldest entries past kCapacity. Any thread.
+/// repeated, and its rows are resynced. The same applies to the oldest entries past Capacities::senders. Any thread.
 class Senders {
   public:
-    static constexpr std::size_t kCapacity = 100'000;
     /// By Side. A null login means that the cluster would not check this client.
     using Logins = std::array<cluster::LoginPtr, 2>;
 

@@ -64,6 +64,7 @@ void Claims::remember(const QueuedItem& resynced) {
     const auto [result, is_new] = results_.insert_or_assign(resynced.item, resynced.mark.released_below);
     if (is_new) result_order_.push_back(result);
     if (results_.size() <= capacities().remembered_resyncs) return;
+    count_exceeded(Capacity::remembered_resyncs);
     results_.erase(result_order_.front());
     result_order_.pop_front();
 }

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/protocol/error_phrases.h"
 #include "sync/io/requester.h"
@@ -205,6 +206,7 @@ ListTimes Resyncer::pending_list_times(routing::ScopeId scope, const Rows& parti
         times.merge(queued->list_times);
         return ++seen == kMaxItems;
     });
+    if (seen == kMaxItems) count_exceeded(Capacity::list_writes);
     return times;
 }
 

@@ -26,9 +26,13 @@ std::string draw_capacities(Dice dice) {
     draw("pending_entries", values.pending_entries, 4, 32);
     draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);
     draw("row_marker_expiries", values.row_marker_expiries, 1, 2);
-    draw("undo_bytes", values.undo_bytes, 65536, 98304);
+    draw("undo_bytes", values.undo_bytes, 73728, 106496);
     draw("scan_rows_per_partition", values.scan_rows_per_partition, 1, 5);
     draw("scan_sample_keys", values.scan_sample_keys, 1, 4);
+    draw("senders", values.senders, 1, 2);
+    draw("coverage_records", values.coverage_records, 0, 2);
+    draw("narrow_pools", values.narrow_pools, 0, 2);
+    draw("background_statements", values.background_statements, 1, 8);
     set_capacities(values);
     return drawn;
 }

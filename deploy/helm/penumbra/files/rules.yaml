@@ -149,6 +149,14 @@ groups:
           summary: Client connections are refused
           description: Penumbra is near its limit of open files. Raise the limit, or reduce the number of client connections.
           runbook: docs/operating.md#when-an-alert-fires
+      - alert: PenumbraCapacityExceeded
+        # Normal load exceeds these at little cost.
+        expr: increase(penumbra_capacity_exceeded_total{capacity!~"pending_window|remembered_resyncs|coverage_records|list_writes|undo_expiries|sampled_write_keys|pools|client_requests|cached_texts"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The capacity {{ $labels.capacity }} is exceeded
+          description: Penumbra evicts, slows down or refuses. The manual says which, and names the setting if there is one.
+          runbook: docs/promises.md#capacities
       - alert: PenumbraStateDiskLow
         expr: penumbra_state_disk_low == 1
         labels: {severity: warning}

@@ -6,6 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/bounded_cache.h"
+
 namespace penumbra::app {
 namespace {
 
@@ -29,6 +31,21 @@ TEST(ProcessMetrics, TellWhatRunsSinceWhenAndWhatItTakes) {
     const auto resident = value_of(text, "process_resident_memory_bytes");
     EXPECT_GT(resident, 1 << 20);
     EXPECT_LT(resident, 1e12);
+}
+
+TEST(ProcessMetrics, CountWhatExceedsEachCapacity) {
+    const auto exceeded = [](const std::string& capacity) {
+        metrics::MetricWriter out;
+        collect_process(out, {});
+        return value_of(out.text(), "penumbra_capacity_exceeded_total{capacity=\"" + capacity + "\"}");
+    };
+    const auto texts = exceeded("cached_texts");
+    const auto pools = exceeded("pools");
+    ASSERT_GE(pools, 0) << "a series exists before its first increase";
+    BoundedCache<int, int> cache(2, Capacity::cached_texts);
+    for (int key = 0; key < 5; ++key) cache.put(key, key);
+    EXPECT_EQ(exceeded("cached_texts"), texts + 3);
+    EXPECT_EQ(exceeded("pools"), pools);
 }
 
 }  // namespace

@@ -27,6 +27,20 @@ class EntryBuilder : public PlannedRequest {
     }
 };
 
+TEST_F(EntryBuilder, ACounterUpdateNamesItsRow) {
+    using cluster::testing::as_rows;
+    auto rows = cluster::testing::sample_schema();
+    rows.columns.push_back({"app", "hits", "day", "clustering", "int", 0, "asc"});
+    auto schema =
+        cluster::build_schema(as_rows(rows.keyspace_rows()), as_rows(rows.table_rows()), as_rows(rows.column_rows()),
+                              as_rows(rows.type_rows()), as_rows(rows.view_rows()));
+    router = World::router(Phase::shadow_sync, Phase::source_only, std::move(schema).value());
+    plan("UPDATE app.hits SET n = n + 1 WHERE tenant = 'acme' AND day = 7");
+    const auto named = resyncs({});
+    ASSERT_EQ(named.size(), 1U);
+    EXPECT_EQ(named[0].clustering, std::vector<Bytes>{cql::encode_int(7)});
+}
+
 TEST_F(EntryBuilder, AStatementCarriesTheProxysTimestampAndItsRow) {
     plan(kAcmeWrite, {.consistency = cql::Consistency::one}).timestamp = 42;
     const auto outcome = ended(LegOutcome::unknown, LegOutcome::ok);

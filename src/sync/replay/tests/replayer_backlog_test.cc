@@ -57,6 +57,19 @@ TEST_F(ReplayerBacklogTest, SpilledStatementsAreAllSentOnce) {
     EXPECT_EQ(target.sent_at.size(), kEntries);
 }
 
+TEST_F(ReplayerBacklogTest, LargeStatementsAreSentWithinTheBudgetOfBytes) {
+    Bytes frame, payload;
+    cql::encode_query(frame, {}, "INSERT INTO app.rows (k) VALUES (1)" + std::string(100'000, ' '), {});
+    encode_owed_statement(testing::kAccepted, "app", {}, {row(1)}, frame, payload);
+    for (int i = 0; i < 8; ++i) append(payload);
+    await_appends();
+    options.max_bytes = 1'200'000;  // two statements with their copies
+    target.takes = Millis(20);
+    replay_all();
+    EXPECT_EQ(target.sent_at.size(), 8U);
+    EXPECT_LE(target.most_at_once, 2U);
+}
+
 TEST_F(ReplayerBacklogTest, AResyncDoesNotOvertakeASpilledStatement) {
     owe(row(kEntries - 1));
     append_inserts();
