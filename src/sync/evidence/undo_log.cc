@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "cql/types/value.h"
 
 namespace penumbra::sync {
@@ -18,7 +19,8 @@ CREATE INDEX IF NOT EXISTS entries_by_scope ON entries (scope, id);
 CREATE INDEX IF NOT EXISTS entries_by_age ON entries (saved_at);
 PRAGMA user_version = 1;
 )sql";
-/// UndoEntry::includes_pending and UndoEntry::table_id. Earlier releases ignore these tables, but not a new column.
+/// UndoEntry::includes_pending, UndoEntry::table_id and Need::expiry. Earlier releases ignore these tables, but not a
+/// new column. `total` is the sum of the sizes of all expiries up to that one.
 constexpr const char* kUndoDetailsSchema = R"sql(
 CREATE TABLE IF NOT EXISTS with_pending (id INTEGER PRIMARY KEY) STRICT;
 CREATE TRIGGER IF NOT EXISTS entry_deleted AFTER DELETE ON entries
@@ -26,6 +28,9 @@ CREATE TRIGGER IF NOT EXISTS entry_deleted AFTER DELETE ON entries
 CREATE TABLE IF NOT EXISTS table_ids (id INTEGER PRIMARY KEY, table_id TEXT NOT NULL) STRICT;
 CREATE TRIGGER IF NOT EXISTS table_id_deleted AFTER DELETE ON entries
     BEGIN DELETE FROM table_ids WHERE id = old.id; END;
+CREATE TABLE IF NOT EXISTS expiries (id INTEGER PRIMARY KEY, total INTEGER NOT NULL) STRICT;
+CREATE TRIGGER IF NOT EXISTS expiry_deleted AFTER DELETE ON entries
+    BEGIN DELETE FROM expiries WHERE id = old.id; END;
 )sql";
 
 Result<std::int64_t> select_number(storage::Database& db, std::string_view sql) {
@@ -65,29 +70,65 @@ Status UndoLog::expire() {
     return db_.query("DELETE FROM entries WHERE saved_at < ?").bind(oldest).run();
 }
 
+Status UndoLog::insert_entry(routing::ScopeId scope, const UndoEntry& entry, std::int64_t now) {
+    auto query = db_.query("INSERT INTO entries VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+    query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));
+    query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
+    query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
+    TRY(query.bind(std::int64_t{entry.is_counter}).run());
+    TRY(db_.query("INSERT INTO table_ids VALUES (last_insert_rowid(), ?)").bind(entry.table_id).run());
+    if (!entry.includes_pending) return ok();
+    return db_.query("INSERT INTO with_pending VALUES (last_insert_rowid())").run();
+}
+
+/// Marks the entry that was just inserted, and drops the oldest expiries past their share.
+Status UndoLog::add_expiry(const UndoEntry& entry) {
+    constexpr std::size_t kOverhead = 160;  // numbers, the table's id and the indexes
+    const auto size = kOverhead + entry.keyspace.size() + entry.table.size() + 2 * entry.partition.size() +
+                      entry.before_using.size() + entry.after_using.size();
+    TRY(const auto before,
+        select_number(db_, "SELECT coalesce((SELECT total FROM expiries ORDER BY id DESC LIMIT 1), 0)"));
+    const auto total = before + static_cast<std::int64_t>(size);
+    TRY(db_.query("INSERT INTO expiries VALUES (last_insert_rowid(), ?)").bind(total).run());
+    auto dropping = db_.query(
+        "DELETE FROM entries WHERE id IN (SELECT id FROM expiries WHERE id < "
+        "(SELECT id FROM expiries WHERE total > ? ORDER BY id LIMIT 1))");
+    TRY(dropping.bind(total - static_cast<std::int64_t>(limits_.bytes / 4)).run());
+    for (auto dropped = db_.changes(); dropped > 0; --dropped) count_exceeded(Capacity::undo_expiries);
+    return ok();
+}
+
+Result<bool> UndoLog::has_room(routing::ScopeId scope, Need need) {
+    if (need == Need::expiry) return true;
+    TRY(const auto bytes, select_number(db_,
+                                        "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, "
+                                        "pragma_freelist_count, pragma_page_size"));
+    const auto used = static_cast<std::uint64_t>(bytes);
+    if (need == Need::optional) return used <= limits_.bytes / 2;
+    if (used <= limits_.bytes / 8 * 7 || used > limits_.bytes) return used <= limits_.bytes;
+    // One large repair must not stop those of the other migrations.
+    constexpr std::int64_t kFewEntries = 1000;
+    auto further = db_.query("SELECT id FROM entries WHERE scope = ? LIMIT 1 OFFSET ?");
+    TRY(const bool has_many, further.bind(std::int64_t{scope.value()}).bind(kFewEntries).step());
+    return !has_many;
+}
+
 Status UndoLog::insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need) {
     TRY(auto transaction, db_.begin());
     TRY(expire());
     const auto now = limits_.clock->wall_micros();
     for (const auto& entry : entries) {
-        auto query = db_.query("INSERT INTO entries VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
-        query.bind(std::int64_t{scope.value()}).bind(now).bind(static_cast<std::int64_t>(entry.cluster));
-        query.bind(entry.keyspace).bind(entry.table).bind("0x" + to_hex(entry.partition));
-        query.bind(entry.before_using).bind(entry.after_using).bind(entry.timestamp).bind(entry.expires);
-        TRY(query.bind(std::int64_t{entry.is_counter}).run());
-        TRY(db_.query("INSERT INTO table_ids VALUES (last_insert_rowid(), ?)").bind(entry.table_id).run());
-        if (entry.includes_pending) {
-            TRY(db_.query("INSERT INTO with_pending VALUES (last_insert_rowid())").run());
+        TRY(insert_entry(scope, entry, now));
+        if (need == Need::expiry) {
+            TRY(add_expiry(entry));
         }
     }
-    TRY(const auto used, select_number(db_,
-                                       "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, "
-                                       "pragma_freelist_count, pragma_page_size"));
-    if (static_cast<std::uint64_t>(used) > (need == Need::required ? limits_.bytes : limits_.bytes / 2))
-        return fail(
-            Errc::conflict,
-            "the undo log is full. Raise undo.quota, or free it with `penumbra undo export` and `penumbra undo drop`");
-    return transaction.commit();
+    TRY(const bool fits, has_room(scope, need));
+    if (fits) return transaction.commit();
+    count_exceeded(Capacity::undo_bytes);
+    return fail(
+        Errc::conflict,
+        "the undo log is full. Raise undo.quota, or free it with `penumbra undo export` and `penumbra undo drop`");
 }
 
 Result<std::vector<UndoEntry>> UndoLog::select(routing::ScopeId scope, std::int64_t after, std::size_t limit) {

@@ -47,9 +47,14 @@ class UndoLog {
     };
     static Result<std::unique_ptr<UndoLog>> open(const std::filesystem::path& directory, Limits limits);
 
-    /// The entries are on disk when this returns. Errc::conflict if the log is full. An `optional` save may use only
-    /// half of the quota.
-    enum class Need : std::uint8_t { required, optional };
+    enum class Need : std::uint8_t {
+        required,  ///< The last eighth of the quota is only for scopes with few entries.
+        optional,  ///< It may use half of the quota.
+        /// A row that has expired. A refusal would keep it alive, so it is saved also in a full log. These entries have
+        /// a quarter of the quota, in which the oldest make room.
+        expiry,
+    };
+    /// The entries are on disk when this returns. Errc::conflict if the log is full.
     Task<Status> save(routing::ScopeId scope, std::vector<UndoEntry> entries, Need need);
     /// Entries with an id above `after`, oldest first.
     Task<Result<std::vector<UndoEntry>>> list(routing::ScopeId scope, std::int64_t after, std::size_t limit);
@@ -60,6 +65,9 @@ class UndoLog {
     UndoLog(storage::Database db, Limits limits) : db_(std::move(db)), limits_(limits) {}
     Status expire();
     Status insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need);
+    Status insert_entry(routing::ScopeId scope, const UndoEntry& entry, std::int64_t now);
+    Status add_expiry(const UndoEntry& entry);
+    Result<bool> has_room(routing::ScopeId scope, Need need);
     Result<std::vector<UndoEntry>> select(routing::ScopeId scope, std::int64_t after, std::size_t limit);
 
     storage::Database db_;

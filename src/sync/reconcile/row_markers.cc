@@ -141,7 +141,7 @@ Task<Status> RowMarkers::save_for_undo(ShapePtr shape, const RowKey* key) {
     const std::vector<CellDifference> whole_row(1, {DifferenceKind::extra});
     auto made = undo_entries(*shape, *key, {}, whole_row, routing::Side::target);
     CO_TRY(auto entries, std::move(made));
-    auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), UndoLog::Need::required);
+    auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), UndoLog::Need::expiry);
     if (saved) ++work_.report.saved_for_undo;
     co_return saved;
 }

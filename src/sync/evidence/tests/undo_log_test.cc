@@ -22,6 +22,10 @@ class UndoLogTest : public ::testing::Test {
         entry.before_using = std::move(statement);
         return loop.run<Status>([&] { return undo->save(routing::ScopeId(1), {entry}, need); });
     }
+    Status save_entries(std::uint32_t scope, std::size_t count) {
+        const std::vector<UndoEntry> entries(count);
+        return loop.run<Status>([&] { return undo->save(routing::ScopeId(scope), entries, UndoLog::Need::required); });
+    }
     std::vector<UndoEntry> list(std::uint32_t scope = 1) {
         return loop.run<Result<std::vector<UndoEntry>>>([&] { return undo->list(routing::ScopeId(scope), 0, 100); })
             .value();
@@ -50,6 +54,26 @@ TEST_F(UndoLogTest, AFullLogRefusesAndLosesNothing) {
     ASSERT_FALSE(refused);
     EXPECT_THAT(refused.error().what, ::testing::HasSubstr("undo.quota"));
     EXPECT_EQ(list().size(), 1U);
+}
+
+TEST_F(UndoLogTest, ALargeRepairLeavesRoomForOtherMigrations) {
+    open();
+    ASSERT_TRUE(save_entries(2, 1001));
+    ASSERT_TRUE(save(std::string(800'000, 'a')));
+    EXPECT_FALSE(save_entries(2, 1));
+    EXPECT_TRUE(save_entries(3, 1));
+}
+
+TEST_F(UndoLogTest, AFullLogTakesExpiriesInPlaceOfTheOldestOnes) {
+    open();
+    ASSERT_TRUE(save(std::string(900'000, 'r')));
+    for (const char row : std::string_view("abcde")) {
+        ASSERT_TRUE(save(std::string(100'000, row), UndoLog::Need::expiry));
+        open();
+    }
+    std::string kept;
+    for (const auto& entry : list()) kept += entry.before_using.front();
+    EXPECT_EQ(kept, "rcde");
 }
 
 TEST(UndoEntry, RestoresOnlyTheRemainingTtl) {
