@@ -52,8 +52,8 @@ target: [10.0.2.1:9042,10.0.2.2:9042]
 # Allowed: at least 1, at most 64
 #connections: 1
 
-# Maximum connection pools per shard and cluster. Each pair of user and keyspace has one. The least recently
-# used is evicted.
+# Connection pools per shard and cluster that connect to every node. Each pair of user and keyspace has one.
+# Further pools have one connection.
 # Allowed: at least 1, at most 65536
 #max-pools: 256
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "cluster/pool.h"
 #include "cluster/table_route.h"
 
@@ -26,7 +27,8 @@ bool is_refusal(const Error& error) {
 
 }  // namespace
 
-NodeGroup::NodeGroup(Pool& pool, Endpoint node, const GroupKey& key) : pool_(pool), node_(node), key_(key) {}
+NodeGroup::NodeGroup(Pool& pool, Endpoint node, const GroupKey& key, bool is_narrow)
+    : pool_(pool), node_(node), key_(key), is_narrow_(is_narrow) {}
 
 NodeGroup::~NodeGroup() {
     close({Errc::shutting_down, "pool destroyed"});
@@ -49,6 +51,7 @@ void NodeGroup::close(const Error& why) {
 }
 
 std::size_t NodeGroup::wanted() const {
+    if (is_narrow_) return 1;
     return sharding_ ? std::max<std::size_t>(pool_.options().connections, sharding_->shards)
                      : pool_.options().connections;
 }
@@ -82,6 +85,7 @@ Status NodeGroup::submit(Request& request, const Place& place) {
                     fmt::format("{} node {} is down: {}", pool_.options().cluster, to_string(node_), last_error_.what));
     }
     if (waiting_.size() >= pool_.options().max_waiting) {
+        count_exceeded(Capacity::queued_requests);
         return fail(Errc::overloaded, fmt::format("{} requests are queued for {} node {}", waiting_.size(),
                                                   pool_.options().cluster, to_string(node_)));
     }
@@ -138,6 +142,7 @@ void NodeGroup::open_missing() {
 }
 
 void NodeGroup::open_shards() {
+    if (is_narrow_) return;
     const auto port = pool_.options().tls ? sharding_->port_tls : sharding_->port;
     const bool by_port = port != 0 && shard_port_ != ShardPort::closed;
     bool covered = true;

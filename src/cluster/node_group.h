@@ -22,7 +22,8 @@ struct PoolOptions;
 /// whether the node is up: a firewall may let no other through.
 class NodeGroup final : Connection::Owner {
   public:
-    NodeGroup(Pool& pool, Endpoint node, const GroupKey& key);
+    /// That of a narrow Group has one connection, also to a ScyllaDB node.
+    NodeGroup(Pool& pool, Endpoint node, const GroupKey& key, bool is_narrow);
     ~NodeGroup();
 
     /// Which of a ScyllaDB node's shards the request is for; another takes it where there is no connection to that one.
@@ -45,8 +46,10 @@ class NodeGroup final : Connection::Owner {
     /// Adds a connection that somebody else made.
     void adopt(std::unique_ptr<Connection> connection);
 
+    void widen() { is_narrow_ = false; }
+
+    bool is_busy() const { return in_flight() > 0 || !waiting_.empty(); }
     std::size_t in_flight() const;
-    std::size_t waiting() const { return waiting_.size(); }
     std::size_t connections() const { return connections_.size(); }
     bool is_up() const { return !connections_.empty(); }
     /// Not known to be down: worth trying.
@@ -84,6 +87,7 @@ class NodeGroup final : Connection::Owner {
     Pool& pool_;
     Endpoint node_;
     const GroupKey key_;
+    bool is_narrow_;
     Log log_{"cluster"};
     std::vector<std::unique_ptr<Connection>> connections_;
     std::size_t opening_ = 0;  ///< by the ordinary port

@@ -1,6 +1,7 @@
 #include "cluster/pool.h"
 
 #include <algorithm>
+#include <random>
 
 #include <fmt/format.h>
 
@@ -15,8 +16,7 @@ constexpr Nanos kRetireWithin = 30s;  // longer than any request waits
 }  // namespace
 
 bool Group::is_busy() const {
-    return std::ranges::any_of(nodes_,
-                               [](const auto& one) { return one && (one->in_flight() > 0 || one->waiting() > 0); });
+    return std::ranges::any_of(nodes_, [](const auto& one) { return one && one->is_busy(); });
 }
 
 Pool::Pool(PoolOptions options)
@@ -193,18 +193,22 @@ Status Pool::open(Group& group) {
     if (!group.is_default()) {
         const auto counted = static_cast<std::size_t>(
             std::ranges::count_if(open_groups_, [](const auto& one) { return !one->is_default(); }));
-        if (counted >= options_.max_groups && !evict_one()) {
+        const bool is_full = counted >= options_.max_groups + options_.max_narrow_groups;
+        if (is_full) count_exceeded(Capacity::narrow_pools);
+        if (is_full && !evict_one()) {
             return fail(
                 Errc::overloaded,
                 fmt::format(
                     "all {} connection pools of the {} cluster (one per user and keyspace) are in use. Raise --{}",
                     counted, options_.cluster, options_.max_groups_setting));
         }
+        group.is_narrow_ = wide_groups() >= options_.max_groups;
+        if (group.is_narrow_) count_exceeded(Capacity::pools);
     }
     const auto known = groups_.find(group.key_);
     ASSERT(known != groups_.end());
+    group.next_ = group.is_narrow_ ? random() : next_++;
     assign_nodes(group);
-    group.next_ = next_++;
     group.open_ = true;
     open_groups_.push_back(known->second.lock());
     return ok();
@@ -220,6 +224,28 @@ void Pool::assign_nodes(Group& group) const {
         if (topology_->nodes[i].datacenter != datacenter) continue;
         group.is_coordinator_[i] = true;
         group.coordinators_.push_back(static_cast<NodeIndex>(i));
+    }
+    // Each has its own order, so that the groups of a failed node spread over all others.
+    if (group.is_narrow_) std::ranges::shuffle(group.coordinators_, std::mt19937_64(group.next_));
+}
+
+std::size_t Pool::wide_groups() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(open_groups_, [](const auto& one) { return !one->is_default() && !one->is_narrow_; }));
+}
+
+/// Closes the connections that a narrow group opened while an earlier node of its order failed.
+void Pool::close_spare_nodes(Group& group) {
+    bool has_node = false;
+    for (const auto node : group.coordinators_) {
+        auto& one = group.nodes_[node];
+        if (!one) continue;
+        if (has_node && !one->is_busy()) {
+            one->close({Errc::shutting_down, "Penumbra closed a spare connection"});
+            Shard::here().dispose(std::move(one));
+        } else {
+            has_node |= one->is_up();
+        }
     }
 }
 
@@ -240,8 +266,8 @@ void Pool::close(Group& group) {
 bool Pool::evict_one() {
     Group* oldest = nullptr;
     for (const auto& one : open_groups_) {
-        if (one->is_default() || one->is_busy()) continue;
-        if (!oldest || one->last_used_ < oldest->last_used_) oldest = one.get();
+        const bool is_older = !oldest || one->last_used_ < oldest->last_used_;
+        if (is_older && !one->is_default() && !one->is_busy()) oldest = one.get();
     }
     if (oldest) close(*oldest);
     return oldest != nullptr;
@@ -256,24 +282,39 @@ void Pool::close_idle() {
     }
     for (const auto& one : idle) close(*one);
     idle.clear();
+    auto wide = wide_groups();
+    for (const auto& one : open_groups_) {
+        if (!one->is_narrow_) continue;
+        if (wide >= options_.max_groups) {
+            close_spare_nodes(*one);
+            continue;
+        }
+        ++wide;
+        one->is_narrow_ = false;
+        for (const auto& node : one->nodes_) {
+            if (node) node->widen();
+        }
+    }
     std::erase_if(groups_, [](const auto& entry) { return entry.second.expired(); });
 }
 
 NodeGroup& Pool::make_node_group(Group& group, NodeIndex node) {
     auto& slot = group.nodes_[node];
-    if (!slot) slot = std::make_unique<NodeGroup>(*this, nodes_[node].endpoint, group.key_);
+    if (!slot) slot = std::make_unique<NodeGroup>(*this, nodes_[node].endpoint, group.key_, group.is_narrow_);
     return *slot;
 }
 
 void Pool::adopt(const LoginPtr& login, std::unique_ptr<Connection> connection) {
     const auto found = std::ranges::find(nodes_, connection->peer(), &NodeState::endpoint);
     const auto mine = group({connection->options().version, {}, login});
-    if (found == nodes_.end() || !found->is_local || (!mine->open_ && !open(*mine))) {
+    const auto node = static_cast<NodeIndex>(found - nodes_.begin());
+    if (found == nodes_.end() || !found->is_local || (!mine->open_ && !open(*mine)) ||
+        (mine->is_narrow_ && node != mine->coordinators_.front())) {
         Shard::here().dispose(std::move(connection));
         return;
     }
     mine->last_used_ = Shard::here().now();
-    at(*mine, static_cast<NodeIndex>(found - nodes_.begin())).adopt(std::move(connection));
+    at(*mine, node).adopt(std::move(connection));
 }
 
 // ---- requests
@@ -316,7 +357,7 @@ Status Pool::submit(Request& request, const Placement& placement) {
     request.one_node_only_ = placement.node != nullptr;
     if (placement.node) return submit_to(request, group, *placement.node);
     NodeGroup::Place place;
-    if (placement.token && placement.table) {
+    if (placement.token && placement.table && !group.is_narrow_) {
         place.token = &*placement.token;
         if (topology_ && topology_->tablets) request.learns_ = placement.table->shared_from_this();
         if (auto* replica = replica_for(group, *placement.table, *placement.token, place)) {
@@ -354,10 +395,12 @@ Status Pool::submit_anywhere(Request& request, Group& group, const NodeGroup::Pl
     for (const auto now : {Try::up, Try::hopeful, Try::down}) {
         if (now == Try::down && only_hopeful) break;
         for (std::size_t tries = 0; tries < coordinators.size(); ++tries) {
-            const auto node = coordinators[++group.next_ % coordinators.size()];
+            const auto node = coordinators[group.is_narrow_ ? tries : ++group.next_ % coordinators.size()];
             auto& candidate = at(group, node);
             const bool said_down = nodes_[node].said_down;
-            const auto is = candidate.is_up() && !said_down        ? Try::up
+            // A narrow group waits for its connection, instead of opening one to every node.
+            const bool is_ready = group.is_narrow_ ? candidate.is_hopeful() : candidate.is_up();
+            const auto is = is_ready && !said_down                 ? Try::up
                             : candidate.is_up()                    ? Try::hopeful
                             : candidate.is_hopeful() && !said_down ? Try::hopeful
                                                                    : Try::down;

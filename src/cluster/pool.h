@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/capacities.h"
 #include "base/log.h"
 #include "cluster/connection.h"
 #include "cluster/identity.h"
@@ -30,8 +31,10 @@ struct PoolOptions {
     std::size_t max_in_flight = 4096;   ///< per connection
     std::size_t max_unsent = 4u << 20;  ///< bytes that a node has not taken, per connection
     std::size_t max_waiting = 1024;     ///< requests that wait for a connection, per node and group
-    std::size_t max_groups = 256;       ///< of clients' logins and keyspaces, that have connections at one time
+    std::size_t max_groups = 256;       ///< of clients' logins and keyspaces, that connect to every node
     std::string max_groups_setting = "max-pools";  ///< what an operator calls that
+    /// Further groups, which are narrow. Past it the group that was idle longest closes.
+    std::size_t max_narrow_groups = capacities().narrow_pools;
     Nanos connect_timeout = std::chrono::seconds(5);
     Nanos reconnect_after = std::chrono::milliseconds(200);  ///< doubled with each failure
     Nanos reconnect_at_most = std::chrono::seconds(10);
@@ -46,6 +49,9 @@ struct PoolOptions {
 
 /// One identity, keyspace and protocol version on the nodes of one data centre: where a request's connection comes
 /// from. Opened when first used, closed when idle; whoever holds it may use it again at any time. One shard.
+///
+/// A *narrow* group has one connection, to the first node of its own random order that works. Its requests cost an
+/// extra hop, but thousands of logins need neither a connection to every node nor a login for each request.
 class Group {
   public:
     const GroupKey& key() const { return key_; }
@@ -60,11 +66,12 @@ class Group {
 
     GroupKey key_;
     bool open_ = false;  ///< it is in Pool::open_groups_
+    bool is_narrow_ = false;
     SteadyTime last_used_;
     std::vector<std::unique_ptr<NodeGroup>> nodes_;  ///< by NodeIndex; null until wanted
     std::vector<NodeIndex> coordinators_;            ///< the nodes of its data centre
     std::vector<bool> is_coordinator_;               ///< by NodeIndex
-    std::size_t next_ = 0;                           ///< round robin over coordinators_
+    std::size_t next_ = 0;                           ///< round robin over coordinators_; if narrow, seeds their order
 };
 using GroupPtr = std::shared_ptr<Group>;
 
@@ -168,6 +175,8 @@ class Pool {
     void assign_nodes(Group& group) const;
     void close(Group& group);
     bool evict_one();
+    std::size_t wide_groups() const;
+    static void close_spare_nodes(Group& group);
     void close_idle();
 
     PoolOptions options_;

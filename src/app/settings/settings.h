@@ -89,8 +89,8 @@ struct Settings {
                                              {.min = 1, .max = 64}};
     config::Setting<std::size_t> max_pools{registry,
                                            "max-pools",
-                                           "Maximum connection pools per shard and cluster. Each pair of user and "
-                                           "keyspace has one. The least recently used is evicted.",
+                                           "Connection pools per shard and cluster that connect to every node. Each "
+                                           "pair of user and keyspace has one. Further pools have one connection.",
                                            256,
                                            {.min = 1, .max = 65536}};
     config::Setting<Nanos> pool_idle{registry,

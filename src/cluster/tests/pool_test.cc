@@ -318,7 +318,7 @@ TEST_F(PoolTest, ALoginRefusedLaterFailsItsRequestsWithTheServersAnswer) {
 }
 
 TEST_F(PoolTest, GroupsAreBoundedAndTheOneIdleLongestGoesFirst) {
-    options.max_groups = 2;
+    options.max_groups = options.max_narrow_groups = 1;
     start({nodes[0]->endpoint()});
     const auto in = [](const char* keyspace) {
         return Pool::KeyedPlacement{{cql::ProtocolVersion::v4, keyspace, {}}, nullptr};
@@ -341,6 +341,67 @@ TEST_F(PoolTest, GroupsAreBoundedAndTheOneIdleLongestGoesFirst) {
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::overloaded);
     EXPECT_NE(refused.error().what.find("--max-pools"), std::string::npos);
+}
+
+TEST_F(PoolTest, LoginsPastTheLimitKeepOneConnectionEach) {
+    constexpr std::size_t kTenants = 40;
+    ask_for_passwords();
+    for (auto& node : nodes) node->shards = LyingServer::Shards{};
+    options.max_groups = 0;
+    options.seed = 1;
+    start(std::vector<Endpoint>{});
+    loop.on([&] { pool->set_topology(topology_of({nodes[0].get(), nodes[1].get()}, {0, 100}, "1")); });
+    const auto table = loop.on([&] { return pool->table("app", "rows"); });
+    std::vector<GroupPtr> groups;
+    for (std::uint32_t tenant = 0; tenant < kTenants; ++tenant) {
+        const GroupKey key{cql::ProtocolVersion::v4, {}, in_generation(login("ada", "lace"), tenant)};
+        groups.push_back(loop.on([&] { return pool->group(key); }));
+    }
+    for (const std::int64_t token : {0, 50, 0}) {
+        for (const auto& group : groups) ask_for(*group, *table, token);
+    }
+    EXPECT_EQ(nodes[0]->accepted + nodes[1]->accepted, kTenants);
+    EXPECT_GT(nodes[0]->accepted, kTenants / 4);
+    EXPECT_GT(nodes[1]->accepted, kTenants / 4);
+
+    loop.on([&] { nodes[0]->stop(); });
+    loop.until([&] { return pool->nodes_up() == 1; });
+    for (const auto& group : groups) EXPECT_EQ(ask_for(*group, *table, 0), nodes[1].get());
+    EXPECT_EQ(nodes[1]->accepted, kTenants);
+}
+
+TEST_F(PoolTest, ANarrowGroupLeavesItsSpareNodeAndWidensWhenAPlaceIsFree) {
+    options.max_groups = 1;
+    options.idle_after = 1s;
+    start();
+    const auto in = [](const char* keyspace) {
+        return Pool::KeyedPlacement{{cql::ProtocolVersion::v4, keyspace, {}}, nullptr};
+    };
+    const auto node_of = [&](const char* keyspace) {
+        Probe probe;
+        ask(probe, in(keyspace));
+        return probe.node();
+    };
+    const auto ask_until = [&](std::initializer_list<const char*> keyspaces, std::size_t connections) {
+        const auto by = Deadline::in(Clock::system(), 10s);
+        const auto count = [&] { return nodes[0]->open_connections() + nodes[1]->open_connections(); };
+        while (loop.on(count) != connections && !by.passed(Clock::system().now())) {
+            for (const auto* keyspace : keyspaces) node_of(keyspace);
+        }
+        EXPECT_EQ(loop.on(count), connections);
+    };
+    ask_until({"app", "other"}, 3);
+    const auto own = node_of("other");
+    loop.on([&] { pool->node_is(own, false); });
+    EXPECT_NE(node_of("other"), own);
+    loop.on([&] { pool->node_is(own, true); });
+    ask_until({"app", "other"}, 3);
+    EXPECT_EQ(node_of("other"), own);
+
+    const auto by = Deadline::in(Clock::system(), 10s);
+    bool is_wide = false;
+    while (!is_wide && !by.passed(Clock::system().now())) is_wide = node_of("other") != own;
+    EXPECT_TRUE(is_wide);
 }
 
 TEST_F(PoolTest, AnIdleGroupClosesAndOpensAgain) {
