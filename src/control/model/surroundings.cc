@@ -44,6 +44,9 @@ Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return follow_ups_.rows().awaits_resync(side, scope, partition);
 }
+bool JournalOwed::has_spilled_statements(routing::Side side, routing::ScopeId scope) const {
+    return journal_.spilled(stream_of(side), scope.value()).untagged.has_value();
+}
 std::optional<std::int64_t> JournalOwed::late_list_write(routing::Side side, routing::ScopeId scope,
                                                          const sync::OwedResync& row) const {
     return follow_ups_.rows().late_list_write(side, scope, row);
@@ -118,7 +121,10 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
     options.owes_resync = [&owed, shadow, scope](const sync::OwedResync& partition) {
         return owed.owes_resync(shadow, scope, partition);
     };
-    options.is_undecided = options.owes_resync;
+    // Any spilled statement may be an unconfirmed write of the partition.
+    options.is_undecided = [&owed, shadow, scope](const sync::OwedResync& partition) {
+        return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
+    };
     options.replayed = &owed.changed();
 }
 

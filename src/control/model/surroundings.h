@@ -138,6 +138,8 @@ class OwedWrites {
     virtual const Notifier& follow_up_lost() const { return changed(); }
     /// See sync::WorkOptions::owes_resync. Any thread.
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
+    /// Whether statements are pending whose rows only the disk knows. Any thread.
+    virtual bool has_spilled_statements(routing::Side, routing::ScopeId) const { return false; }
     /// See sync::WorkOptions::late_list_write. Any thread.
     virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
                                                         const sync::OwedResync&) const {
@@ -167,6 +169,7 @@ class JournalOwed final : public OwedWrites {
     std::set<routing::ScopeId> take_lost_follow_ups() override { return follow_ups_.take_lost(); }
     const Notifier& follow_up_lost() const override { return follow_ups_.lost_changed(); }
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
+    bool has_spilled_statements(routing::Side side, routing::ScopeId scope) const override;
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;
     void forget(routing::Side side, routing::ScopeId scope) override;

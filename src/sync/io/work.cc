@@ -64,16 +64,19 @@ Task<Status> Work::await_readers(ShapePtr shape, TokenRange tokens) {
     return pair.range_lock.wait_for_holders(range_of(*shape, tokens), soon(), &stop);
 }
 
-/// What was owed when this was called. What stays unpaid for as long as a request may take (the shadow is away, say) is
-/// a difference like any other.
+/// Waits for the writes that are pending now, for as long as the replay advances. The rows of spilled entries are not
+/// known, so they would count as differences. A write that stays the oldest for a request's timeout does count.
 Task<void> Work::owed_paid() {
     if (!options.oldest_owed || !options.replayed) co_return;
     const auto mark = wall_micros();
-    const auto by = soon();
-    while (!stop.requested() && !by.passed(Shard::here().clock().now())) {
+    auto by = soon();
+    for (std::int64_t reached = 0; !stop.requested();) {
         const auto seen = options.replayed->version();
         const auto oldest = options.oldest_owed();
         if (oldest == 0 || oldest > mark) co_return;
+        if (oldest > reached) by = soon();
+        reached = std::max(reached, oldest);
+        if (by.passed(Shard::here().clock().now())) co_return;
         co_await options.replayed->wait(seen, by, &stop);
     }
 }

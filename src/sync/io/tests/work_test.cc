@@ -46,6 +46,34 @@ TEST(BackgroundWork, ItWaitsForRequestsOnlyAsOftenAsItsOptionsSay) {
     }
 }
 
+/// The replay ends one of 50 old writes at each look, until it stalls. Returns how many are left after settle().
+Task<std::int64_t> left_after_settling(std::int64_t stalls_at) {
+    constexpr std::int64_t kWrites = 50;
+    testing::FakeSession cluster;
+    BusyTraffic traffic;
+    RangeLock range_lock;
+    StopSignal stop;
+    const Notifier replayed;
+    std::int64_t ended = 0;
+    WorkOptions options;
+    options.request_timeout = Millis(1);
+    options.replayed = &replayed;
+    options.oldest_owed = [&] {
+        ended = std::min(ended + 1, stalls_at);
+        return ended == kWrites ? 0 : ended;
+    };
+    Work work(Pair{cluster, cluster, traffic, range_lock}, options, stop);
+    const auto settled = co_await work.settle();
+    EXPECT_TRUE(settled);
+    co_return kWrites - ended;
+}
+
+TEST(BackgroundWork, ItWaitsForABacklogWhileTheReplayAdvances) {
+    cluster::testing::Loop loop;
+    EXPECT_EQ(loop.run<std::int64_t>([] { return left_after_settling(INT64_MAX); }), 0);
+    EXPECT_EQ(loop.run<std::int64_t>([] { return left_after_settling(10); }), 40);
+}
+
 Task<Status> know_a_late_schema() {
     const auto changed = std::make_shared<Notifier>();
     testing::FakeSession cluster;
