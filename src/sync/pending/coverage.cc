@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
 #include "runtime/shard.h"
 #include "sync/pending/payload.h"
 
@@ -23,6 +24,12 @@ Bytes encode_coverage(const Coverage::Rows& rows, bool is_done) {
         write_run(out, BytesView(encoded));
     }
     return record;
+}
+
+Result<std::int64_t> sequence_of(BytesView record) {
+    Reader in(record);
+    TRY(in.u8());
+    return in.i64();
 }
 
 }  // namespace
@@ -110,16 +117,42 @@ Task<void> Coverage::attempt(routing::Side shadow, routing::ScopeId scope, std::
 bool Coverage::prune(routing::Side shadow, const std::function<bool(routing::ScopeId)>& is_suspended) {
     // A replay may move an entry to the end of the journal, where it looks younger than it is.
     constexpr std::int64_t kMargin = Micros(std::chrono::hours(1)).count();
-    constexpr std::size_t kPerCall = 16384;
+    constexpr std::size_t kPerCall = 131'072;
     const auto stream = static_cast<std::uint8_t>(shadow);
     const auto records = records_.owed(stream, kPerCall);
-    for (const auto& record : records) {
-        if (is_suspended && is_suspended(routing::ScopeId(record.scope))) continue;
-        const auto pending = pending_.owed_of(stream, record.scope);
-        if (pending.tagged(tag::kDelta) == 0 || record.appended_at + kMargin < pending.oldest_appended_at)
-            records_.settle(record.id);
+    std::map<routing::ScopeId, std::vector<journal::EntryInfo>> by_scope;
+    for (const auto& record : records) by_scope[routing::ScopeId(record.scope)].push_back(record);
+    for (const auto& [scope, of_scope] : by_scope) {
+        if (is_suspended && is_suspended(scope)) continue;
+        const auto pending = pending_.owed_of(stream, scope.value());
+        std::vector<journal::EntryId> old;
+        for (const auto& record : of_scope) {
+            if (pending.tagged(tag::kDelta) == 0 || record.appended_at + kMargin < pending.oldest_appended_at) {
+                records_.settle(record.id);
+            } else if (record.appended_at < pending.oldest_appended_at) {
+                old.push_back(record.id);
+            }
+        }
+        if (records.size() > capacities().coverage_records && old.size() > 1) fold(shadow, scope, std::move(old));
     }
     return !records.empty();
+}
+
+void Coverage::fold(routing::Side shadow, routing::ScopeId scope, std::vector<journal::EntryId> records) {
+    Rows all{shadow, scope};
+    for (const auto id : records) {
+        const auto record = records_.read(id);
+        const auto sequence = record ? sequence_of(record.value()) : Result<std::int64_t>(fail(record.error()));
+        // A damaged record puts every effect until now in doubt, as it does in snapshot().
+        all.sequence = std::max(all.sequence, sequence ? sequence.value() : next_effect_sequence());
+        count_exceeded(Capacity::coverage_records);
+    }
+    records_.append(static_cast<std::uint8_t>(shadow), scope.value(), encode_coverage(all, false),
+                    [journal = &records_, replaced = std::move(records)](const Result<journal::EntryId>& entry) {
+                        if (!entry) return;  // The records stay, and the next prune() tries again.
+                        journal->release(entry.value());
+                        for (const auto id : replaced) journal->settle(id);
+                    });
 }
 
 }  // namespace penumbra::sync

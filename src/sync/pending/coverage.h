@@ -65,6 +65,9 @@ class Coverage {
 
   private:
     Task<void> record_begin(Rows rows);
+    /// Replaces records by one without rows. An effect that one of them concerned is then in doubt. A busy scope always
+    /// has a pending effect, so its records would otherwise stay for an hour.
+    void fold(routing::Side shadow, routing::ScopeId scope, std::vector<journal::EntryId> records);
 
     const journal::Journal& pending_;
     journal::Journal& records_;

@@ -87,8 +87,9 @@ Task<StepOutcome> PromotionMode::promote_statement(const RunningStep* step, Byte
 
 bool PromotionMode::is_repeat(const Item& item) {
     if (!item.has_list_or_counter_change) return false;
-    if (recent_effects_.size() > kMaxRecent) recent_effects_.erase(recent_effects_.begin());
-    return !recent_effects_.emplace(item.sequence, item.rows).second;
+    std::size_t rows = 0;
+    for (const auto& one : item.rows) boost::hash_combine(rows, list_key(one, one.clustering));
+    return !seen_effects_.emplace(item.sequence, rows).second;
 }
 
 Task<StepOutcome> PromotionMode::promote_effect(const RunningStep* step, BytesView payload) {

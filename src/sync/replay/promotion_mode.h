@@ -7,6 +7,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include <boost/unordered/unordered_flat_set.hpp>
+
 #include "sync/pending/coverage.h"
 #include "sync/replay/executor.h"
 
@@ -65,7 +67,9 @@ class PromotionMode {
     std::string unreadable_;
     std::int64_t attempted_from_ = INT64_MAX;  ///< The Coverage knows of the effects from this sequence on.
     SteadyTime visible_until_{};               ///< see Executor::Transmission::visible_for
-    std::set<std::pair<std::int64_t, std::vector<Rows>>> recent_effects_;
+    /// The sequence and the hash of the rows of each list or counter change. A forgotten one could be applied twice, so
+    /// only the journal's quota bounds this.
+    boost::unordered_flat_set<std::pair<std::int64_t, std::size_t>> seen_effects_;
     std::set<std::pair<Rows, bool>> reversed_;
     /// By the hash of a row or a partition: the sequence of the oldest list change that was applied to it.
     std::unordered_map<std::size_t, std::int64_t> changed_lists_;

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/capacities.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
 #include "sync/tests/accepted.h"
@@ -149,6 +150,20 @@ TEST_F(PromotionTest, AResyncCoversOlderDeltasOfItsRowAcrossARestart) {
     ASSERT_TRUE(promote());
     EXPECT_THAT(applied, ElementsAre("later"));
     EXPECT_THAT(keys_at_risk(), ElementsAre("k=2"));
+}
+
+TEST_F(PromotionTest, RecordsOfABusyScopeStayBoundedAndNothingCountsTwice) {
+    const auto handed_over_late = entry(1, "covered");
+    for (int key = 1; key <= 5; ++key) begin_resync(key);
+    append(entry(2, "later"));
+    append(handed_over_late);
+    set_capacities({.coverage_records = 4});
+    loop.on([this] { coverage->prune(routing::Side::target); });
+    set_capacities({});
+    loop.until([this] { return records->owed_of(1, kScope).entries == 1; });
+    ASSERT_TRUE(promote());
+    EXPECT_THAT(applied, ElementsAre("later"));
+    EXPECT_THAT(keys_at_risk(), ElementsAre("k=1"));
 }
 
 TEST_F(PromotionTest, AnInterruptedFailoverCountsNothingTwice) {
