@@ -77,14 +77,12 @@ Bytes encode(const BacklogItems& items) {
     Writer out(bytes);
     for (const auto& item : items) {
         out.u8(static_cast<std::uint8_t>(item.kind));
-        const bool is_write = item.kind >= Kind::late_write;
-        const auto [head, payload] = is_write ? sync::split_head(item.payload) : sync::Headed{{}, item.payload};
         out.u8(item.kind == Kind::late_write ? sync::write_stream(sync::side_of_stream(item.entry.stream))
                                              : item.entry.stream);
         out.u32(item.entry.scope);
         out.i64(item.entry.appended_at);
-        sync::write_run(out, payload);
-        sync::write_run(out, is_write && item.kind != Kind::rejected ? head : bytes_of(item.reason));
+        sync::write_run(out, BytesView(item.payload));
+        sync::write_run(out, item.reason);
     }
     return bytes;
 }
@@ -101,10 +99,8 @@ Result<BacklogItems> decode_backlog(BytesView bytes) {
         TRY(item.entry.scope, in.u32());
         TRY(item.entry.appended_at, in.i64());
         TRY(const auto payload, sync::read_run(in));
+        item.payload = copy_of(payload);
         TRY(item.reason, sync::read_text(in));
-        if (item.kind == Kind::late_write || item.kind == Kind::pending)
-            item.payload = copy_of(bytes_of(std::exchange(item.reason, {})));
-        item.payload.insert(item.payload.end(), payload.begin(), payload.end());
     }
     return items;
 }
@@ -216,6 +212,35 @@ Task<Result<BacklogItems>> Backlog::read() {
     }
     auto loaded = co_await load(std::move(items));
     co_return loaded;
+}
+
+BacklogItems Backlog::for_earlier_release(const BacklogItems& items) const {
+    BacklogItems readable;
+    for (const auto& item : items) {
+        if (item.kind < Kind::late_write) {
+            readable.push_back(item);
+            continue;
+        }
+        const auto write = sync::decode_owed(item.payload);
+        const auto* statement = write ? std::get_if<sync::OwedStatement>(&write.value()) : nullptr;
+        const auto was_emptied = [&](const sync::OwedResync& rows) {
+            return stores_.schema_changes.was_emptied_since(rows.keyspace, rows.table, item.entry.appended_at);
+        };
+        const bool may_be_sent = statement == nullptr || !statement->for_both ||
+                                 (statement->acceptance && std::ranges::none_of(statement->rows, was_emptied));
+        if (may_be_sent) {
+            readable.push_back({item.kind, item.entry, sync::in_earlier_format(item.payload), item.reason});
+            continue;
+        }
+        for (auto rows : statement->rows) {
+            rows.first_read = cql::Consistency::all;  // The write may be on one replica.
+            Bytes resync;
+            sync::encode_owed_resync(rows, resync);
+            if (!statement->acceptance) readable.push_back({Kind::late_write, item.entry, resync});
+            readable.push_back({item.kind, item.entry, std::move(resync), item.reason});
+        }
+    }
+    return readable;
 }
 
 Task<void> Backlog::remove(const BacklogItems* items) {

@@ -26,9 +26,7 @@ struct BacklogItem {
 };
 using BacklogItems = std::vector<BacklogItem>;
 
-/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs. Earlier releases cannot
-/// read the head of a payload (see sync::split_head()), so it travels in place of the reason, and a rejected write
-/// loses it.
+/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs.
 Bytes encode(const BacklogItems& items);
 Result<BacklogItems> decode_backlog(BytesView bytes);
 
@@ -62,6 +60,8 @@ class Backlog {
 
     /// The next items to hand over, about a megabyte. Leaves out what a request is still working on.
     Task<Result<BacklogItems>> read();
+    /// The same items for a leader that reads no heads, knows no removals, and sends every write as Penumbra's user.
+    BacklogItems for_earlier_release(const BacklogItems& items) const;
     /// For another receiver: the coverage records and the removals are read again.
     void rewind() {
         records_read_ = {};

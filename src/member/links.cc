@@ -47,6 +47,7 @@ Result<Reply> decode_reply(const Result<Bytes>& bytes) {
     TRY(const auto options, cql::decode_supported(frame));
     Reply reply;
     for (const auto& [name, values] : options) {
+        reply.peer.reads_heads |= name == proxy::kPayloadHeadsOption;
         for (const auto value : values) {
             if (name == proxy::kClustersDownOption)
                 reply.peer.clusters_down.push_back(value == to_string(routing::Side::source) ? routing::Side::source

@@ -54,6 +54,7 @@ class Links {
     struct Peer {
         fleet::Protocol protocol = fleet::Protocol::v1;
         std::vector<routing::Side> clusters_down = {};
+        bool reads_heads = false;  ///< see proxy::kPayloadHeadsOption
     };
     /// The proxies that have replied within the last two seconds, and not before `since`.
     std::map<fleet::MemberId, Peer> peers(SteadyTime since = {}) const;

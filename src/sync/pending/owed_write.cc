@@ -73,6 +73,19 @@ std::vector<BytesView> views_of(const std::vector<Bytes>& columns) {
     return {columns.begin(), columns.end()};
 }
 
+/// The statement for the target must follow.
+void begin_batch(BytesView source_frame, const std::vector<GuardedWrite>& list_writes, Bytes& out) {
+    Writer writer(out);
+    writer.u8(static_cast<std::uint8_t>(Kind::logged_batch));
+    write_run(writer, source_frame);
+    writer.u32(static_cast<std::uint32_t>(list_writes.size()));
+    for (const auto& write : list_writes) {
+        writer.u8(write.is_for_source ? 1 : 0);
+        write_columns(writer, views_of(write.probes));
+        write_run(writer, BytesView(write.frame));
+    }
+}
+
 /// The level of what is read first; nothing for 0.
 Result<std::optional<cql::Consistency>> read_level(Reader& in) {
     TRY(const auto number, in.u16());
@@ -258,15 +271,7 @@ void encode_owed_statement(std::optional<Acceptance> acceptance, std::string_vie
 
 void encode_owed_batch(Acceptance acceptance, const std::vector<OwedResync>& tables, BytesView source_frame,
                        BytesView target_frame, const std::vector<GuardedWrite>& list_writes, Bytes& out) {
-    Writer writer(out);
-    writer.u8(static_cast<std::uint8_t>(Kind::logged_batch));
-    write_run(writer, source_frame);
-    writer.u32(static_cast<std::uint32_t>(list_writes.size()));
-    for (const auto& write : list_writes) {
-        writer.u8(write.is_for_source ? 1 : 0);
-        write_columns(writer, views_of(write.probes));
-        write_run(writer, BytesView(write.frame));
-    }
+    begin_batch(source_frame, list_writes, out);
     encode_owed_statement(acceptance, {}, {}, tables, target_frame, out, AddsToLists::no, ForBoth::yes);
 }
 
@@ -362,6 +367,21 @@ Result<Owed> decode_owed(BytesView payload) {
             return decode_row_resync(in, static_cast<Kind>(kind));
     }
     return fail(Errc::malformed, "a pending write has the unknown kind " + std::to_string(kind));
+}
+
+Bytes in_earlier_format(BytesView payload) {
+    const auto rest = split_head(payload).rest;
+    const auto write = decode_owed(rest);
+    const auto* statement = write ? std::get_if<OwedStatement>(&write.value()) : nullptr;
+    if (statement == nullptr || !statement->for_both) return copy_of(rest);
+    std::vector<OwedPreparedView> prepared;
+    prepared.reserve(statement->prepared.size());
+    for (const auto& one : statement->prepared) prepared.push_back({one.id, one.text, one.keyspace});
+    Bytes earlier;
+    if (is_batch_payload(rest)) begin_batch(statement->source_frame, statement->list_writes, earlier);
+    encode_owed_statement(std::nullopt, statement->keyspace, prepared, statement->rows, statement->frame, earlier,
+                          AddsToLists::no, ForBoth::yes);
+    return earlier;
 }
 
 bool is_resync_payload(BytesView payload) {
