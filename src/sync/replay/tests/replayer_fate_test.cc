@@ -159,6 +159,22 @@ TEST_F(ReplayerFateTest, AndAgainWhileAReplicaIsAway) {
     EXPECT_EQ(at_all, 1) << "whoever is away is not asked every time";
 }
 
+TEST_F(ReplayerFateTest, AFollowUpGivesUpOnAReplicaAtItsTime) {
+    late_window = Millis(10);
+    reopen();
+    source.answer = [](const FakeSession::Asked& asked) -> Result<cql::Rows> {
+        if (asked.consistency == cql::Consistency::all) return fail(server_says(ErrorCode::unavailable));
+        return cql::Rows();
+    };
+    auto everywhere = order;
+    everywhere.first_read = cql::Consistency::all;
+    const FollowUpTerms terms{.give_up_at = Clock::system().wall_micros() + 200'000};
+    loop.run_void([&] { return follow_ups->add(routing::Side::target, routing::ScopeId(kScope), terms, everywhere); });
+    start();
+    EXPECT_TRUE(loop.until([this] { return journal->owed_entries() == 0; })) << "a repeat inherits the time";
+    EXPECT_GE(Clock::system().wall_micros(), terms.give_up_at);
+}
+
 TEST_F(ReplayerFateTest, ACancelTakesWhatWasRememberedOfItsEntries) {
     answers(target, ErrorCode::unavailable);
     Bytes frame, payload;
