@@ -53,14 +53,17 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
         return reject_because(progress.error);
     if (progress.delivery > Delivery::on_primary) return std::nullopt;
     if (item.kind == Item::Kind::batch) return batch_step(item, facts);
-    const bool needs_statement = facts.is_primary && item.kind != Item::Kind::list_write;
-    if (facts.is_too_old && needs_statement && !facts.is_recovered)
+    // A statement from before a restart may have been applied already, unless it was rejected.
+    const bool is_missing =
+        facts.is_primary && item.kind != Item::Kind::list_write && (!facts.is_recovered || item.entry.is_retried);
+    if (facts.is_too_old && is_missing)
         return reject_because("the write is older than gc_grace_seconds, so a replay could restore deleted data");
-    if (facts.is_too_old) return std::nullopt;
+    if (facts.is_overtaken && is_missing && item.kind == Item::Kind::mutation)
+        return reject_because("the write is older than a TRUNCATE, DROP or RENAME, so a replay could undo that");
+    if (facts.is_too_old || facts.is_overtaken) return std::nullopt;
     // Until the primary is known to have the write, a resync of its rows would delete it from the shadow.
     if (item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::unsent)
-        return facts.is_overtaken ? std::nullopt : std::optional(Step{Action::send_to_primary});
-    if (facts.is_overtaken && !needs_statement) return std::nullopt;
+        return Step{Action::send_to_primary};
     if (facts.awaits_schema) return kAwaitState;
     return Step{item.kind == Item::Kind::list_write ? Action::send_without_elements : Action::send};
 }
