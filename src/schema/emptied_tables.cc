@@ -7,18 +7,21 @@ namespace penumbra::schema {
 void EmptiedTables::note(std::string keyspace, std::string table, std::int64_t at) {
     auto& latest = latest_[{std::move(keyspace), std::move(table)}];
     latest = std::max(latest, at);
-    if (latest_.size() <= kKept) return;
-    const auto oldest = std::ranges::min_element(latest_, {}, [](const auto& one) { return one.second; });
-    forgotten_ = std::max(forgotten_, oldest->second);
+    const Name all;
+    if (latest_.size() - latest_.count(all) <= kKept) return;
+    const auto time_of = [](const auto& one) { return one.second; };
+    const auto oldest = std::ranges::min_element(latest_.upper_bound(all), latest_.end(), {}, time_of);
+    const auto forgotten = oldest->second;
     latest_.erase(oldest);
+    note({}, {}, forgotten);
 }
 
 bool EmptiedTables::since(std::string_view keyspace, std::string_view table, std::int64_t at) const {
-    const auto is_noted = [&](std::string_view name) {
-        const auto found = latest_.find({std::string(keyspace), std::string(name)});
+    const auto is_noted = [&](const Name& name) {
+        const auto found = latest_.find(name);
         return found != latest_.end() && found->second >= at;
     };
-    return forgotten_ >= at || is_noted(table) || is_noted({});
+    return is_noted(Name(keyspace, table)) || is_noted(Name(keyspace, "")) || is_noted(Name());
 }
 
 }  // namespace penumbra::schema

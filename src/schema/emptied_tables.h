@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <limits>
 #include <map>
 #include <string>
 #include <string_view>
@@ -14,15 +13,16 @@ namespace penumbra::schema {
 class EmptiedTables {
   public:
     static constexpr std::size_t kKept = 4096;
+    using Name = std::pair<std::string, std::string>;  ///< keyspace and table
 
-    /// An empty `table` stands for the whole keyspace.
+    /// An empty `table` stands for the whole keyspace, and an empty `keyspace` for all tables.
     void note(std::string keyspace, std::string table, std::int64_t at);
     bool since(std::string_view keyspace, std::string_view table, std::int64_t at) const;
-    const auto& latest() const { return latest_; }
+    /// Includes the time that counts for all tables.
+    const std::map<Name, std::int64_t>& latest() const { return latest_; }
 
   private:
-    std::map<std::pair<std::string, std::string>, std::int64_t> latest_;
-    std::int64_t forgotten_ = std::numeric_limits<std::int64_t>::min();
+    std::map<Name, std::int64_t> latest_;
 };
 
 }  // namespace penumbra::schema

@@ -20,15 +20,26 @@ using State = OwedSchemaChange::State;
 
 namespace {
 
-/// The part before the blank is the table's id: another one is another table.
+/// The part before the blank is the table's id: another one is another table. A dropped column counts only once it is
+/// back, because no read shows its values until then.
 std::string identity_of(const cql::Table& table) {
     auto identity = to_string(table.id);
-    for (const auto& [column, at] : table.dropped) identity += fmt::format(" {}@{}", column, at);
+    for (const auto& [column, at] : table.dropped) {
+        if (table.column(column) != nullptr) identity += fmt::format(" {}@{}", column, at);
+    }
     return identity;
 }
 
 std::string_view id_in(std::string_view identity) {
     return identity.substr(0, identity.find(' '));
+}
+
+/// Whether a column has come back since the table had that identity.
+bool has_renewed_column(const cql::Table& table, const std::string& identity) {
+    return std::ranges::any_of(table.dropped, [&](const auto& drop) {
+        const auto& [column, at] = drop;
+        return table.column(column) != nullptr && identity.find(fmt::format(" {}@{}", column, at)) == std::string::npos;
+    });
 }
 
 }  // namespace
@@ -201,9 +212,8 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     // The cluster would refuse the older writes afterwards, and a failover cannot resync them.
-    const bool removes_names = drops_columns || !cql::ddl::renamed_columns(*statement).empty();
-    if (removes_names && options_.await_writes && !INJECT("schema.overtake_writes")) {
-        auto awaiting = options_.await_writes(to, object, change.at);
+    if (cql::ddl::removes_names(*statement) && options_.await_writes && !INJECT("schema.overtake_writes")) {
+        auto awaiting = options_.await_writes(to, subject_of(*statement, change.keyspace, nullptr), change.at);
         const bool are_applied = co_await std::move(awaiting);
         if (!are_applied) co_return Paid::awaits_writes;
     }
@@ -309,7 +319,7 @@ bool SchemaKeeper::has_changed(Side side) const {
 Task<bool> SchemaKeeper::watch() {
     std::optional<Identities> now[2];  // none: of a cluster that has not told yet
     std::vector<SeenTable> changed;
-    std::map<TableName, int> remade, narrowed;  // on how many clusters
+    std::map<TableName, int> remade, renewed;  // on how many clusters
     for (const auto side : {Side::source, Side::target}) {
         const auto known = schema(side);
         if (!known) continue;
@@ -322,7 +332,11 @@ Task<bool> SchemaKeeper::watch() {
             changed.push_back({side, table.first, table.second, identity});
             if (first_sight) continue;
             const bool same_table = before != seen.end() && id_in(before->second) == id_in(identity);
-            ++(same_table ? narrowed : remade)[table];
+            if (!same_table) {
+                ++remade[table];
+            } else if (has_renewed_column(*known->table(table.first, table.second), before->second)) {
+                ++renewed[table];
+            }
         }
         for (const auto& [table, identity] : seen) {
             if (!present.contains(table)) changed.push_back({side, table.first, table.second, {}});
@@ -338,7 +352,7 @@ Task<bool> SchemaKeeper::watch() {
         const bool done = co_await resync(table);
         ordered = ordered && done;
     }
-    for (const auto& [table, clusters] : narrowed) {
+    for (const auto& [table, clusters] : renewed) {
         if ((clusters == 2 && !was_late(table)) || remade.contains(table)) continue;
         const bool done = co_await resync(table);
         ordered = ordered && done;

@@ -22,9 +22,9 @@ namespace penumbra::schema {
 /// One
 ///   that the cluster refuses is tried again when the schema there has changed: somebody may have removed what was in
 ///   its way, or made the change by hand.
-/// - It watches each table's identity (its id, and which columns it lost) on both clusters, over restarts too. A table
-///   that was made again or lost a column on one cluster alone, by whatever hand, has other rows there: it is resynced
-///   for each scope that is shadowed, by an order that lasts longer than older entries of the journal.
+/// - It watches each table's identity (its id, and its columns that were dropped and added again) on both clusters,
+///   over restarts too. A table with a new one on one cluster alone, by whatever hand, has other rows there: it is
+///   resynced for each scope that is shadowed, by an order that lasts longer than older entries of the journal.
 ///
 /// Lives on the shard that made it, which is one of both clusters'. It works in turn with clients' schema changes, and
 /// only when a schema was loaded, a change became owed, or a pause is over.

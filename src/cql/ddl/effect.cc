@@ -22,7 +22,7 @@ struct Alteration {
 Alteration alteration_of(const Statement& statement) {
     Alteration found;
     const auto& change = *statement.schema;
-    if (change.verb != Verb::alter || change.object != Object::table) return found;
+    if (change.verb != Verb::alter || (change.object != Object::table && change.object != Object::type)) return found;
     const auto text = statement.text.substr(0, statement.range.end).substr(change.name.range.end);
     std::vector<Lexeme> tokens;
     Lexer lexer(text);
@@ -39,6 +39,7 @@ Alteration alteration_of(const Statement& statement) {
         }
         return found;
     }
+    if (change.object == Object::type) return found;
     if (is(0, "add")) {
         found.kind = Alteration::Kind::add;
     } else if (is(0, "drop") && !(is(1, "compact") && is(2, "storage"))) {
@@ -152,6 +153,12 @@ bool removes_data(const Statement& statement) {
            (change.object == Object::keyspace || change.object == Object::table || change.object == Object::type);
 }
 
+bool removes_names(const Statement& statement) {
+    if (!statement.schema) return false;
+    const auto altered = alteration_of(statement);
+    return altered.kind == Alteration::Kind::drop || !altered.renames.empty();
+}
+
 bool is_kept(const Statement& statement) {
     if (statement.kind == StatementKind::truncate) return true;
     if (!statement.schema) return false;
@@ -165,7 +172,7 @@ std::vector<std::string> altered_columns(const Statement& statement) {
 }
 
 std::vector<std::pair<std::string, std::string>> renamed_columns(const Statement& statement) {
-    if (!statement.schema) return {};
+    if (!statement.schema || statement.schema->object != Object::table) return {};
     return alteration_of(statement).renames;
 }
 

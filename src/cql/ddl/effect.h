@@ -24,6 +24,10 @@ Effect effect_of(const Statement& statement, std::string_view keyspace, const Sc
 /// Whether rows or values are gone once it was carried out: DROP of a keyspace, table, column or type, and TRUNCATE.
 bool removes_data(const Statement& statement);
 
+/// Whether it drops or renames a column, or renames a field of a type. An older write may then be refused, or find
+/// another column or field under that name.
+bool removes_names(const Statement& statement);
+
 /// Whether rows cannot be kept equal where one cluster refused it: it makes, changes or drops a keyspace, a table, its
 /// columns or a type. The rest (indexes, views, functions, options) a comparison of the schemas finds.
 bool is_kept(const Statement& statement);

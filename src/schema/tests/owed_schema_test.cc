@@ -65,9 +65,16 @@ TEST_F(PendingChanges, OnlyADroppedColumnCountsAsAColumnDrop) {
     add("ALTER TABLE a DROP v", 100);
     add("ALTER TABLE b ADD v text", 110);
     add("TRUNCATE b", 120);
-    EXPECT_TRUE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 100));
-    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 101));
-    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "b"}, 0));
+    EXPECT_TRUE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 100));
+    EXPECT_FALSE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 101));
+    EXPECT_FALSE(changes_.awaits_name_removal(kTo, {"ks", "b"}, 0));
+}
+
+TEST_F(PendingChanges, ARenamedFieldOvertakesTheWritesOfItsKeyspace) {
+    add("ALTER TYPE address RENAME street TO road", 100);
+    EXPECT_TRUE(changes_.was_emptied_since("ks", "a", 100));
+    EXPECT_TRUE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 100));
+    EXPECT_FALSE(changes_.was_emptied_since("other", "a", 100));
 }
 
 TEST_F(PendingChanges, AnAdoptedRemovalReplacesOnlyAnOlderOne) {
@@ -80,6 +87,17 @@ TEST_F(PendingChanges, AnAdoptedRemovalReplacesOnlyAnOlderOne) {
         EXPECT_EQ(removals[0].object.name, "a");
         EXPECT_EQ(removals[0].at, std::max<std::int64_t>(at, 100));
     }
+}
+
+TEST_F(PendingChanges, TheNextLeaderLearnsAForgottenTime) {
+    OwedSchema next;
+    for (std::size_t i = 0; i <= EmptiedTables::kKept; ++i) {
+        const auto statement = "TRUNCATE t" + std::to_string(i);
+        const OwedSchema::Announcement truncate(changes_, cql::parse(statement), "ks", 10 + static_cast<int>(i));
+    }
+    for (const auto& removal : changes_.removals()) ASSERT_TRUE(loop_.run<Status>([&] { return next.adopt(removal); }));
+    EXPECT_TRUE(next.was_emptied_since("ks", "t0", 10));
+    EXPECT_FALSE(next.was_emptied_since("ks", "t0", 11));
 }
 
 TEST(EmptiedTables, AForgottenTimeCountsForEveryTable) {

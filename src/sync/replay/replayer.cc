@@ -408,7 +408,7 @@ Task<bool> Replayer::await_writes(Rows table, std::int64_t before, Deadline by) 
     const auto hold = gate_.try_hold();
     if (!hold) co_return false;
     const auto is_in_table = [&table](const Rows& rows) {
-        return rows.keyspace == table.keyspace && rows.table == table.table;
+        return rows.keyspace == table.keyspace && (table.table.empty() || rows.table == table.table);
     };
     // A resync may wait for the schema change itself, so only what is sent counts.
     const auto will_be_sent = [&](const QueuedItem& queued) {

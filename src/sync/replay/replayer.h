@@ -36,7 +36,8 @@ class Replayer {
     /// the control plane's notifiers must announce.
     Task<Result<Promotion>> promote(routing::ScopeId scope, std::function<bool()> is_wanted);
     /// Waits while the cluster is about to get a write of the table from before that wall time. Returns false at the
-    /// deadline. A schema change that would make the cluster refuse those writes calls it first.
+    /// deadline. A schema change that would make the cluster refuse those writes calls it first. An empty
+    /// table name stands for the keyspace.
     Task<bool> await_writes(Rows table, std::int64_t before, Deadline by);
     /// Any thread.
     ReplayCounts counts() const;

@@ -176,6 +176,7 @@ TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
         std::this_thread::sleep_for(Seconds(10));
         succeed(world, {"failover", "acme", "--to", "target"});
         EXPECT_EQ(scenario.migration("acme").rejected, 0);
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0) << "a dropped column leaves no gap";
         EXPECT_TRUE(world.is_right_on(Side::target, partition));
     });
 }

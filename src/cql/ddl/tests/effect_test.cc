@@ -79,6 +79,15 @@ TEST(Effect, KnowsWhatTakesRowsOrValuesAway) {
     EXPECT_EQ(altered_columns(parse("ALTER TABLE t ADD a frozen<map<int, text>>, \"B c\" int static")), both);
 }
 
+TEST(Effect, KnowsWhatTakesNamesAway) {
+    for (const auto* text : {"ALTER TABLE t DROP a", "ALTER TABLE t RENAME a TO b", "ALTER TYPE k.u RENAME a TO b",
+                             "ALTER TYPE IF EXISTS u RENAME IF EXISTS a TO b AND c TO d"})
+        EXPECT_TRUE(removes_names(parse(text))) << text;
+    for (const auto* text : {"ALTER TABLE t ADD a int", "ALTER TYPE u ADD a int", "DROP TYPE u", "TRUNCATE t"})
+        EXPECT_FALSE(removes_names(parse(text))) << text;
+    EXPECT_TRUE(renamed_columns(parse("ALTER TYPE u RENAME a TO b")).empty());
+}
+
 TEST(Effect, FindsANamedIndexInTheKeyspaceOfItsTable) {
     EXPECT_EQ(effect_of(parse("CREATE INDEX i ON ks.t (v)"), "", schema()), Effect::there);
     EXPECT_EQ(effect_of(parse("CREATE INDEX i ON other.t (v)"), "ks", schema()), Effect::missing);

@@ -105,6 +105,7 @@ TEST_F(ReplayerBacklogTest, ASchemaChangeAwaitsTheOlderStatementsOfItsTable) {
     const auto written_at = journal->owed(1, 1).at(0).appended_at;
     create();
     EXPECT_FALSE(await_writes("rows", written_at + 1, at_once));
+    EXPECT_FALSE(await_writes("", written_at + 1, at_once));
     EXPECT_TRUE(await_writes("rows", written_at, at_once));
     EXPECT_TRUE(await_writes("other", INT64_MAX, at_once));
     EXPECT_TRUE(await_writes("resynced", INT64_MAX, at_once)) << "a resync may wait for the change itself";
