@@ -3,24 +3,26 @@
 #include <functional>
 
 #include "control/coordinator.h"
+#include "control/monitors/clock_watch.h"
 #include "schema/owed_schema.h"
 #include "sync/replay/options.h"
 
 namespace penumbra::app {
 
-/// Answers the replay's questions from the coordinator, the fleet and the pending schema changes.
+/// Answers the replay's questions from the coordinator, the clocks, the fleet and the pending schema changes.
 class ReplayLink final : public sync::ReplayControl {
   public:
     using OpenSession = std::function<std::unique_ptr<cluster::Session>(routing::Side, cluster::LoginPtr)>;
 
     /// `fleet` is null for a single process.
-    ReplayLink(const control::Coordinator& coordinator, const control::Others* fleet, schema::OwedSchema& changes,
-               OpenSession open)
-        : coordinator_(coordinator), fleet_(fleet), changes_(changes), open_(std::move(open)) {}
+    ReplayLink(const control::Coordinator& coordinator, const control::ClockWatch& clocks, const control::Others* fleet,
+               schema::OwedSchema& changes, OpenSession open)
+        : coordinator_(coordinator), clocks_(clocks), fleet_(fleet), changes_(changes), open_(std::move(open)) {}
 
     std::optional<sync::ReplayScope> scope(routing::ScopeId id) const override { return coordinator_.replay_scope(id); }
     bool is_suspended(routing::ScopeId id) const override {
-        return coordinator_.is_failing_over(id) || (fleet_ != nullptr && !fleet_->may_resync(id));
+        return coordinator_.is_failing_over(id) || clocks_.is_disputed() ||
+               (fleet_ != nullptr && !fleet_->may_resync(id));
     }
     bool is_changing(routing::Side side, const sync::Rows& table) const override {
         return changes_.concerns(side, table.keyspace, table.table);
@@ -39,7 +41,8 @@ class ReplayLink final : public sync::ReplayControl {
         return changes_.delay_removals({table.keyspace, table.table}, written_at);
     }
     std::vector<const Notifier*> notifiers() const override {
-        std::vector<const Notifier*> all{&coordinator_.replay_scopes_changed(), &changes_.changed()};
+        std::vector<const Notifier*> all{&coordinator_.replay_scopes_changed(), &changes_.changed(),
+                                         &clocks_.dispute_ended()};
         if (fleet_ != nullptr) all.push_back(&fleet_->may_resync_changed());
         return all;
     }
@@ -49,6 +52,7 @@ class ReplayLink final : public sync::ReplayControl {
 
   private:
     const control::Coordinator& coordinator_;
+    const control::ClockWatch& clocks_;
     const control::Others* const fleet_;
     schema::OwedSchema& changes_;
     const OpenSession open_;

@@ -304,8 +304,12 @@ Task<void> Server::on_pending_schema() {
 }
 
 Task<Status> Server::start_routing() {
-    Services services{settings_, {},       *context_, *proxy_, *owed_, {source_view_.get(), target_view_.get()},
-                      *roles_,   evidence_, *failover_records_, default_phase_};
+    Services services{settings_,     {},
+                      *context_,     *proxy_,
+                      *owed_,        {source_view_.get(), target_view_.get()},
+                      *roles_,       *clocks_,
+                      evidence_,     *failover_records_,
+                      default_phase_};
     for (const auto& shard : background_) services.background.push_back(shard.get());
     if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_.version);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);
@@ -400,11 +404,11 @@ Task<Status> Server::start_workers() {
     make_roles();
     make_clock_watch();
     // The replay begins with the routes, and a wrong clock would shorten its TTLs.
-    if (source_->is_connected() && target_->is_connected()) co_await clocks_->set_own_clock();
+    co_await clocks_->set_own_clock();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
     AWAIT_OK(start_routing());
     // Once before anybody is served: the first timestamp must not lie behind either.
-    co_await clocks_->measure();
+    co_await clocks_->lead_on();
     clocks_->start();
     collectors_.add([this](metrics::MetricWriter& out) { clocks_->collect(out); });
     for (auto* cluster : {source_.get(), target_.get()}) {
@@ -430,6 +434,10 @@ void Server::make_clock_watch() {
     control::ClockWatch::Options watching;
     watching.allowed_skew = settings_.allowed_skew();
     watching.own_clock = &clock_;
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : journal_->owed(sync::write_stream(side), SIZE_MAX))
+            watching.written_at = std::max(watching.written_at, entry.appended_at);
+    }
     if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
     clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
 }

@@ -174,7 +174,8 @@ Task<Status> Workflow::start() {
     surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
-    replay_link_.emplace(*coordinator_, fleet_, *context_.owed_schema, std::bind_front(&Workflow::open_session, this));
+    replay_link_.emplace(*coordinator_, with_.clocks, fleet_, *context_.owed_schema,
+                         std::bind_front(&Workflow::open_session, this));
     const auto create = [this] {
         create_replayers();
         return Unit{};

@@ -35,6 +35,7 @@ struct Services {
     control::OwedWrites& owed;
     std::array<control::ClusterView*, 2> views;  ///< by Side
     ClusterRoles& roles;
+    const control::ClockWatch& clocks;
     sync::Evidence evidence;
     journal::Journal& records;  ///< see sync::ReplayContext
     routing::Phase phase;       ///< of everything outside migrations

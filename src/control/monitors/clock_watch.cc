@@ -24,6 +24,8 @@ constexpr Nanos kLook = Millis(250);
 constexpr Nanos kSet = Millis(2);
 /// Writes may get a wrong time while a step is judged, so a silent cluster must not delay that for long.
 constexpr Nanos kStepTimeout = Millis(750);
+/// The replay waits for the end of a dispute, and only a measurement shows it.
+constexpr Nanos kDisputedEvery = Seconds(1);
 
 double seconds(Nanos duration) {
     return std::chrono::duration<double>(duration).count();
@@ -103,6 +105,7 @@ Task<void> ClockWatch::read_and_steer(Nanos timeout) {
         }
     }
     take_clusters_time(fresh);
+    check_first_time();
     warn_of_host();
 }
 
@@ -131,12 +134,38 @@ void ClockWatch::take_clusters_time(const Readings& fresh) {
     const auto earlier = std::min(fresh[0]->ahead, fresh[1]->ahead);
     const auto later = std::max(fresh[0]->ahead, fresh[1]->ahead);
     const auto step = earlier + host_ahead();
-    // A lead can follow clusters that are ahead. Nothing else brings timestamps back to clusters that are behind.
-    if (later - earlier > options_.allowed_skew || (step >= -options_.allowed_skew && step <= kMostLead)) return;
+    const auto uncertainty = std::max(fresh[0]->uncertainty, fresh[1]->uncertainty);
+    // A lead would do for timestamps, but the next process must date the journal's entries as this one does.
+    if (later - earlier > options_.allowed_skew || std::chrono::abs(step) <= options_.allowed_skew + uncertainty)
+        return;
     // The lead covers the later one.
     options_.own_clock->set_offset(host_offset_ + earlier);
     refused_offset_ = host_offset_;
     log_.warn("both clusters agree on another time, so Penumbra takes theirs", {kv("step_seconds", seconds(step))});
+}
+
+void ClockWatch::check_first_time() {
+    if (!options_.own_clock || trust_ == Trust::checked || (!readings_[0] && !readings_[1])) return;
+    const auto confirms_host = [this](const std::optional<ClockReading>& reading) {
+        return reading && std::chrono::abs(reading->ahead) <= options_.allowed_skew + reading->uncertainty;
+    };
+    const bool is_host_right = std::ranges::any_of(readings_, confirms_host);
+    if (is_host_right || (readings_[0] && readings_[1])) {
+        if (trust_ == Trust::disputed && is_host_right) options_.own_clock->set_offset(host_offset_);
+        if (trust_.exchange(Trust::checked) == Trust::disputed) dispute_ended_.notify();
+        return;
+    }
+    if (trust_.exchange(Trust::disputed) == Trust::disputed) return;
+    const auto ahead = (readings_[0] ? readings_[0] : readings_[1])->ahead;
+    const Nanos host_age = Micros(options_.own_clock->host_micros() - options_.written_at);
+    const bool keeps_host = (host_age >= Nanos(0) && host_age + ahead + options_.allowed_skew < Nanos(0)) ||
+                            INJECT("control.keep_first_clock");
+    if (!keeps_host) {
+        options_.own_clock->set_offset(host_offset_ + ahead);
+        refused_offset_ = host_offset_;
+    }
+    log_.warn("replay paused: this host's clock disagrees with the only cluster that responds; check chrony or NTP",
+              {kv("cluster_ahead_seconds", seconds(ahead)), kv("uses", keeps_host ? "host" : "cluster")});
 }
 
 void ClockWatch::warn_of_host() {
@@ -197,7 +226,7 @@ Task<void> ClockWatch::run(ClockWatch* self) {
     while (!self->stop_.requested()) {
         co_await self->measure();
         // A clock drifts, or is set, and nobody tells.
-        const auto next = Shard::here().clock().now() + self->options_.every;
+        const auto next = Shard::here().clock().now() + (self->is_disputed() ? kDisputedEvery : self->options_.every);
         while (Shard::here().clock().now() < next && !self->stop_.requested()) {
             co_await sleep(std::min(kLook, self->options_.every), &self->stop_);  // ends with stop()
             co_await self->follow_own_clock();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <functional>
 #include <optional>
 
@@ -11,6 +12,7 @@
 #include "proxy/data_plane.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::control {
 
@@ -35,7 +37,11 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 ///
 /// Only this class sets the server's OwnClock. It follows a step of the host's clock if that leaves us no further from
 /// each cluster than we are, or than `allowed_skew`. It takes the clusters' time if they agree and we are more than
-/// `allowed_skew` ahead or kMostLead behind. Readings and metrics always refer to the host's clock.
+/// `allowed_skew` from it. Readings and metrics always refer to the host's clock.
+///
+/// A process may start with only one cluster, whose clock contradicts the host's. It then takes that cluster's time,
+/// because a host that has just started is more often wrong, unless the journal has a later write. The time is
+/// *disputed* until the host agrees or the other cluster responds.
 class ClockWatch {
   public:
     struct Options {
@@ -45,6 +51,7 @@ class ClockWatch {
         /// How far the clocks of other proxies are ahead of ours. Empty: there are none.
         std::function<Nanos()> proxies_ahead = {};
         OwnClock* own_clock = nullptr;  ///< null: the process uses the host's clock
+        std::int64_t written_at = 0;    ///< the wall time of a write of an earlier process, as late as is known
     };
     /// A clock that is further ahead than that is wrong, and not followed: cells from the future would win for as long.
     static constexpr Nanos kMostLead = Seconds(60);
@@ -55,6 +62,8 @@ class ClockWatch {
     Task<void> measure();
     /// The part of measure() that sets our clock. It does not require a data plane with routes.
     Task<void> set_own_clock() { return read_and_steer(options_.probe_timeout); }
+    /// The other part.
+    Task<void> lead_on();
     /// Judges a step of the host's clock, and adapts the lead to it and to the other proxies' clocks.
     Task<void> follow_own_clock();
     void start();
@@ -62,10 +71,14 @@ class ClockWatch {
 
     std::optional<ClockReading> of(routing::Side side) const { return readings_[static_cast<std::size_t>(side)]; }
     Nanos lead() const { return lead_; }
+    /// While this is true, the age of a pending write is not known. Any thread.
+    bool is_disputed() const { return trust_ == Trust::disputed; }
+    const Notifier& dispute_ended() const { return dispute_ended_; }
     void collect(metrics::MetricWriter& out) const;
 
   private:
     using Readings = std::array<std::optional<ClockReading>, 2>;
+    enum class Trust : std::uint8_t { unchecked, disputed, checked };
 
     static Task<void> run(ClockWatch* self);
     Task<void> read_and_steer(Nanos timeout);
@@ -76,8 +89,9 @@ class ClockWatch {
     /// Returns true if our clock is the host's afterwards.
     bool follow_host(const Readings& readings);
     void take_clusters_time(const Readings& fresh);
+    /// Decides the time of a process that has not seen two clocks agree yet.
+    void check_first_time();
     void warn_of_host();
-    Task<void> lead_on();
     void judge(routing::Side side);
 
     std::array<ClusterView*, 2> clusters_;
@@ -89,6 +103,8 @@ class ClockWatch {
     Nanos lead_{0};
     Nanos host_offset_{0};                 ///< as of the last shift_readings()
     std::optional<Nanos> refused_offset_;  ///< of the host's clock, if fresh readings have spoken against it
+    std::atomic<Trust> trust_{Trust::unchecked};
+    Notifier dispute_ended_;
     LogLimit host_limit_{Seconds(60)};
     Gate gate_;
     StopSignal stop_;

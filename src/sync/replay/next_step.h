@@ -62,7 +62,7 @@ struct ItemFacts {
     enum class Mode : std::uint8_t {
         replay,
         promotion,  ///< A failover applies the item, without the other cluster.
-        suspended,  ///< A failover has begun, or a former leader may have older writes.
+        suspended,  ///< A failover has begun, a former leader may have older writes, or the time is disputed.
     };
     enum class Scope : std::uint8_t { shadowed, unshadowed, gone };
 

@@ -157,6 +157,81 @@ TEST(PendingWrites, AWriteKeepsTheDefaultTtlThatThePrimaryApplied) {
     });
 }
 
+void insert_for_ten_minutes(World& world, Partition& partition, int row) {
+    Dice dice(1);
+    auto mutation = insertion(partition.table(), row, dice);
+    mutation.text += " USING TTL 600";
+    mutation.ttl = Seconds(600);
+    ASSERT_TRUE(world.session.write(partition, mutation, dice));
+}
+
+TEST(PendingWrites, AProxyThatStartsWithAWrongClockKeepsTheTtls) {
+    for (const Seconds offset : {Seconds(3600), Seconds(-3600), Seconds(-20)}) {
+        Scenario::play({}, [offset](Scenario& scenario) {
+            auto& world = scenario.world();
+            scenario.begin("acme", Phase::shadow_sync);
+            auto& partition = scenario.partition("acme");
+            auto& proxy = scenario.deployment().proxies().front();
+            scenario.set_links(Side::target, network::cut);
+            insert_for_ten_minutes(world, partition, 0);
+            proxy.host.set_clock_offset(offset);
+            restart_gracefully(scenario, proxy);
+            insert_for_ten_minutes(world, partition, 1);
+            std::this_thread::sleep_for(Seconds(20));
+            scenario.set_links(Side::target, network::open);
+            await_in_step(scenario);
+            std::this_thread::sleep_for(Seconds(3));
+            EXPECT_TRUE(world.is_right_on(Side::target, partition));
+            scenario.expect_nothing_lost("acme");
+        });
+    }
+}
+
+TEST(PendingWrites, AFailoverAfterAStartWithAWrongClockKeepsTheTtls) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        auto& proxy = scenario.deployment().proxies().front();
+        scenario.set_links(Side::target, network::cut);
+        insert_for_ten_minutes(world, partition, 0);
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        proxy.host.set_clock_offset(Seconds(3600));
+        scenario.set_links(Side::source, network::cut);
+        scenario.set_links(Side::target, network::open);
+        scenario.deployment().start_all();
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_EQ(scenario.migration("acme").pending, 1) << "its age is not known";
+        succeed(world, {"failover", "acme", "--to", "target"});
+        std::this_thread::sleep_for(Seconds(3));
+        EXPECT_TRUE(world.is_right_on(Side::target, partition));
+    });
+}
+
+TEST(PendingWrites, APendingRenameOfAFieldWaitsForOlderWrites) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        auto& table = partition.table();
+        ASSERT_TRUE(world.session.change_schema(table, "CREATE TYPE shop.address (street text)"));
+        ASSERT_TRUE(world.session.change_schema(table, "ALTER TABLE shop.orders ADD home frozen<address>"));
+        scenario.set_links(Side::target, network::cut);
+        Dice dice(1);
+        const Mutation update{"UPDATE shop.orders SET home = {street: 'High'} WHERE tenant_id = ? AND id = 0"};
+        ASSERT_TRUE(world.session.write(partition, update, dice));
+        // The replay pauses for seconds by now, so the schema change is ready first.
+        std::this_thread::sleep_for(Seconds(7));
+        ASSERT_TRUE(world.session.change_schema(table, "ALTER TYPE shop.address RENAME street TO road"));
+        scenario.set_links(Side::source, network::cut);
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(10));
+        succeed(world, {"failover", "acme", "--to", "target"});
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0);
+        EXPECT_TRUE(world.is_right_on(Side::target, partition));
+    });
+}
+
 TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();

@@ -160,7 +160,8 @@ TEST(ClockWatch, AStepWithinTheAllowedSkewIsFollowedWithoutAQuestion) {
 
 TEST(ClockWatch, AStepTowardsTheClustersIsFollowed) {
     Steered world;
-    world.source.ahead = world.target.ahead = 30s;
+    world.source.ahead = 30s;
+    world.target.ahead = 25s;
     world.measure();
     EXPECT_EQ(world.moved(), 0us);
     world.step_host(20s);
@@ -207,11 +208,56 @@ TEST(ClockWatch, TheTimeOfTwoClustersThatAgreeReplacesAWrongOne) {
     EXPECT_EQ(world.own.wall_micros(), world.host.wall_micros());
 }
 
-TEST(ClockWatch, AProxyThatStartsSecondsAheadTakesTheClustersTime) {
+TEST(ClockWatch, AProxyThatStartsSecondsOffTakesTheClustersTime) {
+    for (const Micros ahead : {Micros(20s), Micros(-20s)}) {
+        Steered world;
+        world.source.ahead = world.target.ahead = ahead;
+        world.measure();
+        EXPECT_EQ(world.moved(), ahead);
+        EXPECT_FALSE(world.watch.is_disputed());
+    }
+}
+
+TEST(ClockWatch, TheTimeOfTheOnlyClusterIsDisputedUntilTheOtherOneDecides) {
+    for (const Micros target_ahead : {Micros(1h), Micros(0)}) {
+        Steered world;
+        world.source.ahead = 1h;
+        world.target.ahead = target_ahead;
+        world.target.down = true;
+        world.measure();
+        world.look();
+        EXPECT_EQ(world.moved(), 1h);
+        EXPECT_TRUE(world.watch.is_disputed());
+        const auto seen = world.watch.dispute_ended().version();
+        world.target.down = false;
+        world.measure();
+        world.look();
+        EXPECT_EQ(world.moved(), target_ahead);
+        EXPECT_FALSE(world.watch.is_disputed());
+        EXPECT_NE(world.watch.dispute_ended().version(), seen);
+    }
+}
+
+TEST(ClockWatch, ACorrectedHostEndsTheDispute) {
     Steered world;
-    world.source.ahead = world.target.ahead = -20s;
+    world.source.ahead = -1h;
+    world.target.down = true;
     world.measure();
-    EXPECT_EQ(world.moved(), -20s);
+    world.step_host(-1h);
+    world.measure();
+    EXPECT_EQ(world.moved(), -1h);
+    EXPECT_FALSE(world.watch.is_disputed());
+}
+
+TEST(ClockWatch, TheOnlyClusterDoesNotSetTheTimeBeforeAPendingWrite) {
+    Steered world;
+    ClockWatch watch{
+        world.source, world.target, world.data_plane, {.own_clock = &world.own, .written_at = world.began}};
+    world.source.ahead = -1h;
+    world.target.down = true;
+    run_here(world.shard, watch.measure());
+    EXPECT_EQ(world.moved(), 0us);
+    EXPECT_TRUE(watch.is_disputed());
 }
 
 }  // namespace
