@@ -9,6 +9,7 @@
 
 #include "cluster/described_options.h"
 #include "cluster/rights.h"
+#include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 
 namespace penumbra::cluster {
@@ -325,8 +326,7 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Endpoint to) {
     const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);
     auto opened = co_await Connection::open(to, options, nullptr, by);
     const auto refuses_version = [](const auto& result) {
-        return !result && result.error().code == Errc::server &&
-               result.error().detail == static_cast<int>(cql::ErrorCode::protocol_error);
+        return !result && cql::has_code(result.error(), cql::ErrorCode::protocol_error);
     };
     if (!refuses_version(opened)) co_return opened;
     options.version = cql::ProtocolVersion::v5;
@@ -723,11 +723,8 @@ Task<Result<MaskedColumns>> Cluster::load_masks() {
     const auto& user = options_.pool.credentials.username;
     if (user.empty()) co_return MaskedColumns{};
     auto masks_read = co_await read("SELECT keyspace_name, table_name, column_name FROM system_schema.column_masks");
-    const auto says = [](const Error& error, cql::ErrorCode code) {
-        return error.code == Errc::server && error.detail == static_cast<int>(code);
-    };
     // A server without masks has no such table.
-    if (!masks_read && says(masks_read.error(), cql::ErrorCode::invalid)) co_return MaskedColumns{};
+    if (!masks_read && cql::has_code(masks_read.error(), cql::ErrorCode::invalid)) co_return MaskedColumns{};
     CO_TRY(const auto masks, std::move(masks_read));
     if (masks.empty()) co_return MaskedColumns{};
     AWAIT_VALUE(const auto roles, read("LIST ROLES OF " + cql::quote_identifier(user)));
@@ -786,7 +783,7 @@ Task<Result<Cluster::LoadedSchema>> Cluster::load_schema() {
         if (answers[i]) continue;
         // Not every release has the tables from `triggers` on.
         const auto& error = answers[i].error();
-        const bool is_absent = error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::invalid);
+        const bool is_absent = cql::has_code(error, cql::ErrorCode::invalid);
         if (i < 9 || !is_absent) co_return fail(error);
         answers[i] = cql::Rows();
     }

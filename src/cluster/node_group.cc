@@ -7,6 +7,7 @@
 #include "base/capacities.h"
 #include "cluster/pool.h"
 #include "cluster/table_route.h"
+#include "cql/protocol/error_message.h"
 
 namespace penumbra::cluster {
 
@@ -286,7 +287,7 @@ void NodeGroup::attempt_failed(const Error& why, std::int32_t shard) {
     last_error_ = why;
     // A keyspace that does not exist is the request's error, not the node's: no pause, or a later CREATE would wait for
     // it. A password that is wrong does not become right by trying: the pause keeps us from asking for each request.
-    const bool no_keyspace = why.code == Errc::server && why.detail == static_cast<int>(cql::ErrorCode::invalid);
+    const bool no_keyspace = cql::has_code(why, cql::ErrorCode::invalid);
     if (!no_keyspace) {
         const auto pause = pool_.pause_after(failures_);
         ++failures_;

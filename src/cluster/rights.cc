@@ -14,10 +14,6 @@ namespace penumbra::cluster {
 
 namespace {
 
-bool is_server_error(const Error& error, cql::ErrorCode code) {
-    return error.code == Errc::server && error.detail == static_cast<int>(code);
-}
-
 Task<Result<cql::Rows>> read_rights(Session* session, std::string text, Deadline by) {
     QueryOptions options;
     options.consistency = cql::Consistency::one;
@@ -125,7 +121,7 @@ Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::s
     const auto name = cql::quote_identifier(user);
     auto answered = co_await read_rights(session, "LIST ROLES OF " + name, by);
     std::optional<OwnRights> found;
-    if (!answered && is_server_error(answered.error(), cql::ErrorCode::invalid)) co_return found;
+    if (!answered && cql::has_code(answered.error(), cql::ErrorCode::invalid)) co_return found;
     CO_TRY(const auto roles, std::move(answered));
     std::vector<std::string> role_names;
     for (const auto role : roles) {
@@ -145,7 +141,7 @@ Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::s
     }
     found->unlimited = listed.error().what.find("AllowAllAuthorizer") != std::string::npos;
     if (found->unlimited) co_return found;
-    if (!session->is_scylla() || !is_server_error(listed.error(), cql::ErrorCode::unauthorized))
+    if (!session->is_scylla() || !cql::has_code(listed.error(), cql::ErrorCode::unauthorized))
         co_return fail(listed.error());
     auto read = co_await read_stored_grants(session, std::move(role_names), by);
     // Without an authorizer the table is absent.

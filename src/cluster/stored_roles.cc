@@ -71,7 +71,7 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
 }
 
 bool is_unauthorized(const Error& error) {
-    return error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::unauthorized);
+    return cql::has_code(error, cql::ErrorCode::unauthorized);
 }
 
 }  // namespace penumbra::cluster

@@ -114,7 +114,7 @@ Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table
         } else {
             const auto& error = found.error();
             reading.unauthorized |=
-                error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::unauthorized);
+                cql::has_code(error, cql::ErrorCode::unauthorized);
             reading.refused.push_back(fmt::format("{}: {}", table->cql_name(), error.what));
         }
     }

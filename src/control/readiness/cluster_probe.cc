@@ -8,22 +8,11 @@
 #include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
+#include "sync/pending/owed_frame.h"
 
 namespace penumbra::control {
 
 namespace {
-
-/// The error of an ERROR frame.
-Status status_of_frame(const Bytes& reply) {
-    TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
-    if (frame.header.opcode != cql::Opcode::error) return ok();
-    TRY(const auto error, cql::decode_error(frame));
-    return fail(cql::to_error(error));
-}
-
-bool has_code(const Error& error, cql::ErrorCode code) {
-    return error.code == Errc::server && error.detail == static_cast<int>(code);
-}
 
 Result<std::set<std::pair<std::string, std::string>>> built_names(const Result<cql::Rows>& rows) {
     if (!rows) return fail(rows.error());
@@ -44,7 +33,7 @@ class LiveProbe final : public ClusterProbe {
         LoginProbe probe;
         probe.is_accepted = verdict.accepted;
         if (!verdict.accepted) {
-            const auto refusal = status_of_frame(verdict.frame);
+            const auto refusal = sync::answer_of(verdict.frame);
             if (!refusal && !cluster::refuses_password(verdict.frame)) co_return fail(refusal.error());
         }
         if (!verdict.accepted || login->user.empty()) co_return probe;
@@ -97,7 +86,7 @@ class LiveProbe final : public ClusterProbe {
         cql::encode_prepare(request, {}, text);
         const std::string no_keyspace;
         AWAIT_VALUE(const auto reply, session_->send(std::move(request), no_keyspace, by));
-        const auto prepared = status_of_frame(reply);
+        const auto prepared = sync::answer_of(reply);
         // A server checks permissions only after it has accepted the text.
         if (prepared || has_code(prepared.error(), cql::ErrorCode::unauthorized)) co_return std::string();
         const auto& error = prepared.error();

@@ -23,7 +23,7 @@ Task<Result<cql::Rows>> read_auth(cluster::Session* session, std::string text, D
 }
 
 bool is_refused_as(const Result<cql::Rows>& rows, cql::ErrorCode code) {
-    return !rows && rows.error().code == Errc::server && rows.error().detail == static_cast<int>(code);
+    return !rows && cql::has_code(rows.error(), code);
 }
 
 std::string text_or_empty(const cql::Row& row, std::string_view column) {

@@ -17,8 +17,7 @@ Task<Result<cql::Rows>> write_auth(cluster::Session* session, std::string text) 
 
 Task<Status> run_role_step(cluster::Session* session, const RoleStep* step) {
     auto done = co_await write_auth(session, step->cql);
-    const bool is_unknown_syntax = !done && done.error().code == Errc::server &&
-                                   done.error().detail == static_cast<int>(cql::ErrorCode::syntax_error);
+    const bool is_unknown_syntax = !done && cql::has_code(done.error(), cql::ErrorCode::syntax_error);
     for (std::size_t i = 0; is_unknown_syntax && i < step->fallback.size() && (i == 0 || done); ++i)
         done = co_await write_auth(session, step->fallback[i]);
     if (done) co_return ok();

@@ -121,6 +121,10 @@ Result<ErrorMessage> decode_error(const FrameView& frame);
 ErrorMessage downgraded(const ErrorMessage& error, ProtocolVersion version);
 /// The Error that an ERROR frame stands for.
 Error to_error(const ErrorMessage& error);
+/// Whether to_error() has made it of a frame with this code.
+inline bool has_code(const Error& error, ErrorCode code) {
+    return error.code == Errc::server && error.detail == static_cast<int>(code);
+}
 /// Appends one whole frame.
 void encode_error(Bytes& out, const ResponseHead& head, const ErrorMessage& error);
 

@@ -8,6 +8,7 @@
 
 #include "base/inject.h"
 #include "cql/ddl/effect.h"
+#include "cql/protocol/error_message.h"
 #include "cql/types/type.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/shard/shard_services.h"
@@ -102,8 +103,7 @@ Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, ro
     const auto cluster = routing::to_string(side);
     const auto rights = co_await rights_on(shard, side, login);
     if (!rights) {
-        const bool is_refused = rights.error().code == Errc::server &&
-                                rights.error().detail == static_cast<int>(cql::ErrorCode::bad_credentials);
+        const bool is_refused = cql::has_code(rights.error(), cql::ErrorCode::bad_credentials);
         co_return error_frame(client->version(), is_refused ? cql::ErrorCode::unauthorized : cql::ErrorCode::overloaded,
                               fmt::format("this statement requires a permission of {} on the {} cluster, which cannot "
                                           "be checked: {}. It was not executed",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cql/protocol/error_message.h"
 #include "cql/types/scalars.h"
 #include "sync/io/write_batch.h"
 #include "sync/rows/expiry.h"
@@ -89,8 +90,7 @@ Task<Status> RowWriter::write(KeyedWrite one) {
     const auto sooner = capped_ttl(write, wall_seconds());
     if (sooner) {
         auto whole = co_await attempt(write, options, TooMuch::try_on, &sending);
-        const bool too_late = !whole && whole.error().code == Errc::server &&
-                              whole.error().detail == static_cast<std::int32_t>(cql::ErrorCode::invalid);
+        const bool too_late = !whole && cql::has_code(whole.error(), cql::ErrorCode::invalid);
         if (whole) co_return ok();
         if (!too_late) co_return fail(std::move(whole.error()));
         write.values[*write.ttl_at] = sooner;
