@@ -321,10 +321,6 @@ json::object preview_json(json::object outcome, bool is_allowed, const std::stri
     return outcome;
 }
 
-std::string plural(std::uint64_t count, std::string_view noun) {
-    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
 json::value latency_json(const metrics::HistogramSnapshot& answers) {
     if (answers.count == 0) return nullptr;
     return json::object{{"p50_ms", millis(answers.quantile(0.5))}, {"p99_ms", millis(answers.quantile(0.99))}};

@@ -27,8 +27,6 @@ boost::json::object to_json(const control::AuditEntry& entry);
 boost::json::object to_json(const control::ClusterStatus& cluster);
 /// The answer to a dry run: the members that the command would answer with, and a sentence for people.
 boost::json::object preview_json(boost::json::object outcome, bool is_allowed, const std::string& summary);
-/// "1 write", "2 writes"
-std::string plural(std::uint64_t count, std::string_view noun);
 /// Null where nothing was recorded.
 boost::json::value latency_json(const metrics::HistogramSnapshot& answers);
 

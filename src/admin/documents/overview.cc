@@ -12,6 +12,7 @@
 
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
+#include "base/plural.h"
 #include "control/store/rows.h"
 
 namespace penumbra::admin {

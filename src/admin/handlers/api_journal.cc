@@ -6,6 +6,7 @@
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
 #include "admin/handlers/api.h"
+#include "base/plural.h"
 
 namespace penumbra::admin {
 

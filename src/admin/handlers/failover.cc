@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "base/plural.h"
 #include "http/problem.h"
 #include "sync/pending/at_risk_log.h"
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "base/plural.h"
 
 namespace penumbra::admin {
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "app/settings/state_access.h"
+#include "base/plural.h"
 #include "control/store/state_recovery.h"
 #include "member/rebuild.h"
 #include "storage/sqlite.h"
@@ -90,8 +91,7 @@ Result<control::StatePlace> place_of(const PlaceSettings& settings) {
 }
 
 std::string summary_of(const control::RoutingState& state) {
-    const auto count = state.migrations.size();
-    return fmt::format("{} migration{} at epoch {}", count, count == 1 ? "" : "s", state.epoch.value());
+    return fmt::format("{} at epoch {}", plural(state.migrations.size(), "migration"), state.epoch.value());
 }
 
 std::string recovered(std::string_view done, const control::RoutingState& state) {

@@ -6,6 +6,7 @@
 
 #include "base/enum_names.h"
 #include "base/inject.h"
+#include "base/plural.h"
 #include "control/model/shadow_state.h"
 #include "sync/pending/effect.h"
 
@@ -22,10 +23,6 @@ constexpr double kInStepSeconds = 1;
 constexpr WallMicros kRetryAfter = Micros(Seconds(30)).count();
 /// A script that has copied goes on to verify, and would replace a job of Penumbra's.
 constexpr WallMicros kOperatorsTurn = Micros(Seconds(10)).count();
-
-std::string plural(std::uint64_t count, std::string_view noun) {
-    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
 
 class Assessment {
   public:

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "base/plural.h"
+
 namespace penumbra::control {
 
 Result<routing::Scope> ScopeEdit::after(routing::Scope scope) const {
@@ -34,7 +36,7 @@ std::string ScopeEdit::text() const {
     std::string out;
     const auto say = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
     const auto counted = [](const std::vector<std::string>& some) {
-        return fmt::format("{} tenant{}", some.size(), some.size() == 1 ? "" : "s");
+        return plural(some.size(), "tenant");
     };
     if (tenants) say(tenants->empty() ? "all tenants" : counted(*tenants));
     if (!add_tenants.empty()) say(counted(add_tenants) + " added");

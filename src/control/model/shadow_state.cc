@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/inject.h"
+#include "base/plural.h"
 
 namespace penumbra::control {
 
@@ -94,8 +95,7 @@ class Transition {
         } else if (job.state == VerifyState::differences && !job.error.empty()) {
             see_differences("the last verify could not read all rows");
         } else if (job.state == VerifyState::differences) {
-            see_differences(
-                fmt::format("the last verify found {} difference{}", job.differences, job.differences == 1 ? "" : "s"));
+            see_differences("the last verify found " + plural(job.differences, "difference"));
         } else if (job.state == VerifyState::failed && job.differences > 0) {
             see_differences("an unfinished verify found differences");
         } else if (job.state == VerifyState::clean && verify_.outdated.empty()) {
