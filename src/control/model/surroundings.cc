@@ -75,36 +75,16 @@ void JournalOwed::forget(routing::ScopeId scope) {
 
 namespace {
 
-class CopyMover final : public Mover {
+template <class Job>
+class MoverOf final : public Mover {
   public:
-    CopyMover(sync::Pair pair, sync::WorkOptions options, sync::ScanOptions scan)
-        : copy_(std::move(pair), std::move(options), std::move(scan)) {}
-    Task<Result<sync::Report>> run(StopSignal& stop) override { return copy_.run(stop); }
-    sync::Progress snapshot() const override { return copy_.snapshot(); }
+    template <class... Arguments>
+    explicit MoverOf(sync::Pair pair, Arguments... arguments) : job_(std::move(pair), std::move(arguments)...) {}
+    Task<Result<sync::Report>> run(StopSignal& stop) override { return job_.run(stop); }
+    sync::Progress snapshot() const override { return job_.snapshot(); }
 
   private:
-    sync::Copy copy_;
-};
-
-class CleanupMover final : public Mover {
-  public:
-    CleanupMover(sync::Pair pair, sync::WorkOptions options, sync::ScanOptions scan, WallMicros timestamp)
-        : cleanup_(std::move(pair), std::move(options), std::move(scan), timestamp) {}
-    Task<Result<sync::Report>> run(StopSignal& stop) override { return cleanup_.run(stop); }
-    sync::Progress snapshot() const override { return cleanup_.snapshot(); }
-
-  private:
-    sync::Cleanup cleanup_;
-};
-
-class VerifyMover final : public Mover {
-  public:
-    VerifyMover(sync::Pair pair, sync::VerifyOptions options) : verify_(std::move(pair), std::move(options)) {}
-    Task<Result<sync::Report>> run(StopSignal& stop) override { return verify_.run(stop); }
-    sync::Progress snapshot() const override { return verify_.snapshot(); }
-
-  private:
-    sync::Verify verify_;
+    Job job_;
 };
 
 }  // namespace
@@ -176,9 +156,9 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     return !is_resumed && one.scope == order.migration.id &&
                            one.kind == sync::Observation::unknown_ttl_on(routing::other(primary));
                 });
-                return std::make_unique<CopyMover>(std::move(pair), std::move(options), std::move(scan));
+                return std::make_unique<MoverOf<sync::Copy>>(std::move(pair), std::move(options), std::move(scan));
             case JobKind::cleanup:
-                return std::make_unique<CleanupMover>(std::move(pair), std::move(options), std::move(scan),
+                return std::make_unique<MoverOf<sync::Cleanup>>(std::move(pair), std::move(options), std::move(scan),
                                                       order.started_at);
             case JobKind::verify: {
                 // A full verify from the start finds those again that are still there.
@@ -204,7 +184,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                                                                          : std::numeric_limits<std::int64_t>::min();
                 verify.work.discards_newer = order.discards_newer || leader_explains_doubt(order.migration);
                 verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
-                return std::make_unique<VerifyMover>(std::move(pair), std::move(verify));
+                return std::make_unique<MoverOf<sync::Verify>>(std::move(pair), std::move(verify));
             }
         }
         return nullptr;
