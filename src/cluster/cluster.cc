@@ -633,31 +633,19 @@ Task<Result<cql::SchemaPtr>> Cluster::schema_anew() {
 }
 
 Task<void> Cluster::end_of_load() {
-    if (!refreshing_) co_return;
-    const OneShot<Unit> over;
-    load_watchers_.push_back(over);
-    co_await over;
+    if (refreshing_) co_await load_ended_.wait(Deadline::never());
 }
 
 /// A batch of resyncs asks at one moment, and one look answers all of them.
 Task<Result<cql::SchemaPtr>> Cluster::look_in_turn(SteadyTime when, Deadline by) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, "stopping");
-    const bool is_first = !look_watchers_;
-    if (is_first) {
-        look_watchers_.emplace();
-    } else {
-        const OneShot<Unit> ended;
-        look_watchers_->push_back(ended);
-        const auto timer = control_.call_at(by.at, [ended] { ended.set(Unit{}); });
-        co_await ended;
-        control_.cancel(timer);
-    }
+    const bool is_first = !std::exchange(is_looking_, true);
+    if (!is_first) co_await look_ended_.wait(by);
     auto schema = co_await look_at_schema(when, by);
     if (!is_first) co_return schema;
-    const auto watchers = std::move(*look_watchers_);
-    look_watchers_.reset();
-    for (const auto& watcher : watchers) watcher.set(Unit{});
+    is_looking_ = false;
+    look_ended_.notify();
     co_return schema;
 }
 
@@ -714,7 +702,7 @@ Task<void> Cluster::refresh_loop(Cluster* self) {
             self->load_began_ = {};  // the change that was to be seen has not been
         }
         for (const auto& waiter : waiters) waiter.set(status);
-        for (const auto& watcher : std::exchange(self->load_watchers_, {})) watcher.set(Unit{});
+        self->load_ended_.notify();
     }
     self->refreshing_ = false;
 }

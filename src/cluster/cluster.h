@@ -196,9 +196,9 @@ class Cluster final : Connection::Owner {
     std::map<std::string, Replication> replications_;  ///< by keyspace, as last read
     std::string why_not_;                              ///< what the last round of attempts failed of, by contact point
     std::vector<OneShot<Status>> refresh_waiters_;
-    std::vector<OneShot<Unit>> load_watchers_;  ///< told when the load that is under way has ended
-    SteadyTime load_began_{};                   ///< of the schema, the latest one
-    std::optional<std::vector<OneShot<Unit>>> look_watchers_;  ///< set while look_at_schema() reads
+    Notifier load_ended_, look_ended_;
+    SteadyTime load_began_{};  ///< of the schema, the latest one
+    bool is_looking_ = false;  ///< set while look_at_schema() reads
     std::vector<Bytes> schema_events_;
     SteadyTime schema_event_at_{};             ///< the latest
     std::optional<cql::Uuid> schema_version_;  ///< of schema_; nothing: it may be of none
