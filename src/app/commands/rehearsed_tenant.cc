@@ -124,8 +124,7 @@ class CqlTenant final : public cli::RehearsedTenant {
         const auto answer = co_await std::move(asking);
         if (answer) co_return ok();
         auto error = answer.error();
-        if (cql::has_code(error, cql::ErrorCode::already_exists))
-            error.code = Errc::already_exists;
+        if (cql::has_code(error, cql::ErrorCode::already_exists)) error.code = Errc::already_exists;
         co_return fail(std::move(error));
     }
     Task<Status> make_tables() {

@@ -113,8 +113,7 @@ Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table
             ++reading.unseen;
         } else {
             const auto& error = found.error();
-            reading.unauthorized |=
-                cql::has_code(error, cql::ErrorCode::unauthorized);
+            reading.unauthorized |= cql::has_code(error, cql::ErrorCode::unauthorized);
             reading.refused.push_back(fmt::format("{}: {}", table->cql_name(), error.what));
         }
     }

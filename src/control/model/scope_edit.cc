@@ -35,9 +35,7 @@ Result<routing::Scope> ScopeEdit::after(routing::Scope scope) const {
 std::string ScopeEdit::text() const {
     std::string out;
     const auto say = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
-    const auto counted = [](const std::vector<std::string>& some) {
-        return plural(some.size(), "tenant");
-    };
+    const auto counted = [](const std::vector<std::string>& some) { return plural(some.size(), "tenant"); };
     if (tenants) say(tenants->empty() ? "all tenants" : counted(*tenants));
     if (!add_tenants.empty()) say(counted(add_tenants) + " added");
     if (!remove_tenants.empty()) say(counted(remove_tenants) + " removed");

@@ -159,7 +159,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 return std::make_unique<MoverOf<sync::Copy>>(std::move(pair), std::move(options), std::move(scan));
             case JobKind::cleanup:
                 return std::make_unique<MoverOf<sync::Cleanup>>(std::move(pair), std::move(options), std::move(scan),
-                                                      order.started_at);
+                                                                order.started_at);
             case JobKind::verify: {
                 // A full verify from the start finds those again that are still there.
                 options.evidence.observations->erase_if([&](const sync::Observation& one) {
