@@ -168,19 +168,19 @@ Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, 
     if (!target) co_return gates;
     const auto tables = sync::tables_in_scope(*source, migration.scope, options_.tenant_column);
     const auto& evidence = surroundings_.evidence;
+    const auto seen = evidence.observations->all();
     gates.push_back(tombstones_gate(tables, *target));
     gates.push_back(ttls_gate(tables, migration, routing::primary_of(move.to), evidence));
     if (move.changes_primary()) {
         const auto conditional = surroundings_.readiness ? surroundings_.readiness->with_conditions(tables) : Tables();
-        gates.push_back(future_cells_gate(tables, conditional, migration, routing::primary_of(move.to),
-                                          evidence.observations->all(), Shard::here().clock().wall_micros()));
+        gates.push_back(future_cells_gate(tables, conditional, migration, routing::primary_of(move.to), seen,
+                                          Shard::here().clock().wall_micros()));
     }
     auto divided = tables;
     std::erase_if(divided, [this](const cql::Table* table) {
         return !routes_.router()->has_rows_on(Side::source, table->keyspace, table->name);
     });
-    gates.push_back(reads_gate(divided, evidence.observations->all(), options_.unmergeable_reads,
-                               Shard::here().clock().wall_micros()));
+    gates.push_back(reads_gate(divided, seen, options_.unmergeable_reads, Shard::here().clock().wall_micros()));
     co_return gates;
 }
 

@@ -1,6 +1,7 @@
 #include "control/model/data_gates.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -15,12 +16,6 @@ std::string first_items(const std::vector<std::string>& items) {
     const auto shown = std::span(items).first(std::min(items.size(), kShown));
     return fmt::format("{}{}", fmt::join(shown, "; "),
                        items.size() > kShown ? fmt::format(" (and {} more)", items.size() - kShown) : "");
-}
-
-bool is_about(const sync::Observation& observation, const Tables& tables) {
-    return std::ranges::any_of(tables, [&](const auto* table) {
-        return table->keyspace == observation.keyspace && table->name == observation.table;
-    });
 }
 
 bool is_compared_since_switch(const Migration& migration) {
@@ -57,12 +52,17 @@ GateResult tombstones_gate(const Tables& source, const cql::Schema& target) {
 GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::Side new_primary,
                      const sync::Evidence& evidence) {
     std::vector<std::string> doubtful;
-    for (const auto& [one, at] : evidence.observations->all()) {
-        if (one.kind != sync::Observation::unknown_ttl_on(new_primary) || !is_about(one, tables)) continue;
-        const auto rule = evidence.ttl_rules->find(one.keyspace, one.table);
-        const bool needs_copy = one.scope == migration.id && (!rule || rule->kind != sync::TtlRule::Kind::none);
-        if (needs_copy || (one.scope == routing::kDefaultScope && !rule))
-            doubtful.push_back(one.keyspace + "." + one.table);
+    const auto& seen = *evidence.observations;
+    const auto kind = sync::Observation::unknown_ttl_on(new_primary);
+    const bool has_overflowed = seen.contains(sync::Observation::overflow_of(kind, migration.id));
+    for (const auto* table : tables) {
+        const bool is_shared = seen.contains({kind, table->keyspace, table->name});
+        const bool is_own =
+            (is_shared && has_overflowed) || seen.contains({kind, table->keyspace, table->name, {}, migration.id});
+        if (!is_shared && !is_own) continue;
+        const auto rule = evidence.ttl_rules->find(table->keyspace, table->name);
+        if (!rule || (is_own && rule->kind != sync::TtlRule::Kind::none))
+            doubtful.push_back(table->keyspace + "." + table->name);
     }
     if (doubtful.empty()) return {MoveGate::ttls_known, true, "no collection has an unknown TTL"};
     return {
@@ -76,10 +76,14 @@ GateResult ttls_gate(const Tables& tables, const Migration& migration, routing::
 GateResult reads_gate(const Tables& tables, const sync::Observations::Seen& seen, UnmergeableReads choice,
                       WallMicros now) {
     std::vector<std::string> shapes;
-    for (const auto& [one, at] : seen) {
-        if (one.kind == sync::Observation::Kind::unmergeable_read && Micros(now - at) < kReadShapeRetention &&
-            is_about(one, tables))
-            shapes.push_back(fmt::format("`{}` on {}.{}", one.shape, one.keyspace, one.table));
+    for (const auto* table : tables) {
+        const sync::Observation first{sync::Observation::Kind::unmergeable_read, table->keyspace, table->name};
+        for (const auto& [one, at] : std::ranges::subrange(seen.lower_bound(first), seen.end())) {
+            if (one.kind != first.kind || one.keyspace != first.keyspace || one.table != first.table) break;
+            if (Micros(now - at) >= kReadShapeRetention) continue;
+            const auto shape = one.shape.empty() ? "reads whose text did not fit" : fmt::format("`{}`", one.shape);
+            shapes.push_back(fmt::format("{} on {}.{}", shape, one.keyspace, one.table));
+        }
     }
     if (shapes.empty()) return {MoveGate::reads_mergeable, true, "every read that was seen can still be served"};
     auto detail =
@@ -92,20 +96,18 @@ GateResult reads_gate(const Tables& tables, const sync::Observations::Seen& seen
 
 GateResult future_cells_gate(const Tables& tables, const Tables& conditional, const Migration& migration,
                              routing::Side new_primary, const sync::Observations::Seen& seen, WallMicros now) {
-    const auto latest_on = [&](routing::Side side, const cql::Table& table) {
-        auto latest = now;
-        for (const auto scope : {migration.id, routing::kDefaultScope}) {
-            const auto found =
-                seen.find({sync::Observation::future_cells_on(side), table.keyspace, table.name, {}, scope});
-            if (found != seen.end()) latest = std::max(latest, found->second);
-        }
-        return latest;
+    const auto latest_on = [&](routing::Side side, const cql::Table& table, routing::ScopeId scope) {
+        const auto found = seen.find({sync::Observation::future_cells_on(side), table.keyspace, table.name, {}, scope});
+        return found == seen.end() ? now : std::max(now, found->second);
     };
     std::vector<std::string> closing, others;
     for (const auto* table : tables) {
-        const auto latest = latest_on(routing::other(new_primary), *table);
+        // Cells in the default scope may belong to any migration, so they close the gate and never open it.
+        const auto latest = std::max(latest_on(routing::other(new_primary), *table, migration.id),
+                                     latest_on(routing::other(new_primary), *table, routing::kDefaultScope));
         // The source's ballots are past the cells that it had before the switch.
-        if (latest <= (new_primary == routing::Side::source ? latest_on(new_primary, *table) : now)) continue;
+        if (latest <= (new_primary == routing::Side::source ? latest_on(new_primary, *table, migration.id) : now))
+            continue;
         (std::ranges::count(conditional, table) > 0 ? closing : others)
             .push_back(fmt::format("{} (until {})", table->cql_name(), to_iso(latest)));
     }

@@ -7,6 +7,7 @@
 #include "control/model/shadow_state.h"
 #include "control/store/adjustment_rows.h"
 #include "control/store/failover_records.h"
+#include "control/store/observation_rows.h"
 #include "control/store/ownership_rows.h"
 #include "control/store/records.h"
 #include "control/store/row_json.h"
@@ -285,7 +286,7 @@ Rows rows_of(const RoutingState& state) {
     set_note(rows, kTenantColumnNote, state.tenant_column);
     set_note(rows, kClustersNote, encode_clusters(state.clusters));
     set_note(rows, kFailoverNote, encode_failover(state.failover));
-    set_note(rows, kObservationsNote, encode_observations(state.observations));
+    rows.merge(observation_rows(state.observations));
     for (const auto& [name, table] : state.tables) apply_changes({table_change(name, table)}, rows);
     apply_changes(service_changes(state.service, rows), rows);
     for (const auto& [name, text] : state.cleanups) set_note(rows, std::string(kCleanupNotes) + name, text);
@@ -332,8 +333,7 @@ Result<RoutingState> routing_notes_in(const Rows& rows) {
     TRY(state.clusters, decode_clusters(clusters));
     TRY(const auto failover, read_note(rows, kFailoverNote));
     TRY(state.failover, decode_failover(failover));
-    TRY(const auto observations, read_note(rows, kObservationsNote));
-    TRY(state.observations, decode_observations(observations));
+    TRY(state.observations, observations_in(rows));
     TRY(state.adjustments, adjustments_in(rows));
     TRY(state.tables, tables_in(rows));
     TRY(state.service, service_in(rows));

@@ -13,6 +13,7 @@
 #include "control/store/checkpoint_store.h"
 #include "control/store/failover_records.h"
 #include "control/store/job_store.h"
+#include "control/store/observation_rows.h"
 #include "control/store/open_place.h"
 #include "control/store/ownership_rows.h"
 #include "control/store/record_rows.h"
@@ -257,12 +258,11 @@ Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_
 }
 
 Result<sync::Observations::Seen> StateStore::observations() {
-    TRY(const auto text, read_note(state_->rows.routing(), kObservationsNote));
-    return decode_observations(text);
+    return observations_in(state_->rows.routing());
 }
 
 Status StateStore::set_observations(const sync::Observations::Seen& seen) {
-    return state_->commit({.changes = {note_change(kObservationsNote, encode_observations(seen))}});
+    return state_->commit({.changes = observation_changes(state_->rows.routing(), seen)}, RowStore::Write::in_steps);
 }
 
 Result<std::map<std::string, std::string>> StateStore::rollout_notes() {

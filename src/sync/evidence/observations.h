@@ -38,6 +38,8 @@ struct Observation {
     static constexpr Kind future_cells_on(routing::Side side) {
         return side == routing::Side::source ? Kind::future_cells_on_source : Kind::future_cells_on_target;
     }
+    /// Says that the unknown TTLs of `scope` are among those of the default scope.
+    static Observation overflow_of(Kind kind, routing::ScopeId scope) { return {kind, {}, {}, {}, scope}; }
     auto operator<=>(const Observation&) const = default;
 };
 
@@ -48,8 +50,8 @@ class Observations {
     using Seen = std::map<Observation, std::int64_t>;
     static constexpr std::int64_t kResolution = 3'600'000'000;
 
-    /// Past Capacities::observations_per_kind a new statement replaces the oldest one, and an unknown TTL is recorded
-    /// for all scopes.
+    /// Past Capacities::observations_per_kind nothing is lost but detail. The oldest statement loses its shape.
+    /// Another observation moves to the default scope, and an unknown TTL also leaves an Observation::overflow_of().
     void add(Observation observation, std::int64_t now);
     bool contains(const Observation& observation) const;
     void erase_if(const std::function<bool(const Observation&)>& matches);
@@ -58,8 +60,11 @@ class Observations {
     std::uint64_t version() const;
 
   private:
+    void put(Observation observation, std::int64_t now);
+
     mutable std::mutex mutex_;
     Seen seen_;
+    std::map<Observation::Kind, std::size_t> detailed_;  ///< how many name a statement, or a table and a migration
     std::uint64_t version_ = 0;
 };
 

@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/capacities.h"
 #include "control/model/data_gates.h"
 #include "control/model/shadow_state.h"
 
@@ -216,6 +217,33 @@ TEST(Jobs, RunWhileShadowed) {
         EXPECT_FALSE(may_run(kind, to));
     }
     EXPECT_THAT(may_run(JobKind::copy, so).error().what, HasSubstr("switch to shadow_async first"));
+}
+
+TEST(Gates, AnUnknownTtlPastTheCapacityStillRequiresANewCopy) {
+    const cql::Table carts{"shop", "carts"};
+    const sync::Evidence evidence;
+    set_capacities({.observations_per_kind = 1});
+    for (const routing::ScopeId scope : {routing::ScopeId(1), routing::ScopeId(2)})
+        evidence.observations->add({sync::Observation::unknown_ttl_on(Side::target), "shop", "carts", {}, scope}, 1);
+    set_capacities({});
+    Migration second;
+    second.id = routing::ScopeId(2);
+    evidence.ttl_rules->set(sync::parse_ttl_rules({"shop.carts=row"}).value());
+    EXPECT_FALSE(ttls_gate({&carts}, second, Side::target, evidence).passed);
+    evidence.observations->erase_if([&](const sync::Observation& one) { return one.scope == second.id; });
+    EXPECT_TRUE(ttls_gate({&carts}, second, Side::target, evidence).passed) << "a new copy has begun";
+}
+
+TEST(Gates, AReadPastTheCapacityStillClosesTheGateOfItsTable) {
+    const cql::Table carts{"shop", "carts"};
+    sync::Observations seen;
+    set_capacities({.observations_per_kind = 1});
+    seen.add({sync::Observation::Kind::unmergeable_read, "shop", "carts", "select sum(a)"}, 1);
+    for (const auto* shape : {"select sum(b)", "select sum(c)"})
+        seen.add({sync::Observation::Kind::unmergeable_read, "shop", "orders", shape}, 2);
+    set_capacities({});
+    EXPECT_EQ(seen.all().size(), 3U);
+    EXPECT_FALSE(reads_gate({&carts}, seen.all(), UnmergeableReads::gate, 3).passed);
 }
 
 TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
