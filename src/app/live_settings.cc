@@ -112,6 +112,7 @@ Status Server::apply_choices() {
     evidence_.ttl_rules->set(std::move(rules).value());
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
     if (context_) context_->restricted_roles->accept({settings_.accept_new_rights()});
+    if (context_) context_->usage->set_window(settings_.usage_window());
     TRY(check_webhook(settings_));
     return check_failover_after(settings_);
 }

@@ -193,6 +193,9 @@ Task<Status> Workflow::start() {
 Task<Status> Workflow::start_upkeep() {
     usage_keeper_ = std::make_unique<control::UsageKeeper>(*context_.usage, coordinator_->book());
     AWAIT_OK(usage_keeper_->start());
+    statement_trimmer_ = std::make_unique<control::StatementTrimmer>(
+        *context_.usage, readiness_->probe(routing::Side::source), readiness_->probe(routing::Side::target));
+    statement_trimmer_->start();
     rights_watch_->start();
     const auto record = context_.usage->changes_after(0);
     for (const auto& incident : record.incidents) {
@@ -389,6 +392,7 @@ Task<void> Workflow::stop_commands() {
     detaching.spawn(stop_rollouts());
     if (admin_) detaching.spawn(admin_->detach());
     if (usage_keeper_) detaching.spawn(usage_keeper_->stop());
+    if (statement_trimmer_) detaching.spawn(statement_trimmer_->stop());
     if (rights_watch_) detaching.spawn(rights_watch_->stop());
     if (schema_keeper_) co_await schema_keeper_->stop();
     if (coordinator_) co_await coordinator_->stop();

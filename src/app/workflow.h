@@ -12,6 +12,7 @@
 #include "app/webhook.h"
 #include "control/coordinator.h"
 #include "control/readiness/readiness.h"
+#include "control/readiness/statement_trimmer.h"
 #include "control/readiness/usage_keeper.h"
 #include "control/set_aside.h"
 #include "member/lease_links.h"
@@ -121,6 +122,7 @@ class Workflow {
     std::optional<ReplayLink> replay_link_;
     std::unique_ptr<control::RightsWatch> rights_watch_;
     std::unique_ptr<control::UsageKeeper> usage_keeper_;
+    std::unique_ptr<control::StatementTrimmer> statement_trimmer_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
     std::unique_ptr<schema::SchemaCopy> schema_copy_;
     std::unique_ptr<control::SetAside> set_aside_;

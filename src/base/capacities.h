@@ -15,15 +15,31 @@ struct Capacities {
     /// The default of a capacity that only lowers a value which a setting or the load determines.
     static constexpr std::size_t kUnbounded = std::numeric_limits<std::size_t>::max();
 
-    /// Statement shapes that the gates remember. Past it the one that was seen least recently is dropped. At least 1.
-    std::size_t statement_shapes = 4096;
-    /// Users that the gates remember, and likewise passwords. At least 1.
-    std::size_t users = 4096;
-    /// Observations of one kind. Past it a statement replaces the oldest one, and other kinds lose their scope. At
-    /// least 1.
-    std::size_t observations_per_kind = 1000;
-    /// Combinations of statement shape, migration and primary that the write sampler of a shard tracks. At least 1.
-    std::size_t sampled_write_keys = 16384;
+    /// Statement shapes that the gates keep. A text counts once more for each 512 bytes, so one count takes at most
+    /// 1 KiB. Past it the oldest ones are tried on both clusters, and the harmless ones are dropped. At least 1.
+    std::size_t statement_shapes = 32'768;
+    /// Further shapes, which wait for that check or have failed it. Past it the table with the most unchecked shapes
+    /// loses them, and gets a proxy::UsageGap.
+    std::size_t unchecked_statements = 98'304;
+    /// Statement shapes that the shadow refused or executed differently, at most 2.3 KiB each. Past it the table gets a
+    /// gap.
+    std::size_t incidents = 4096;
+    /// Pairs of a user and a password, about 0.5 KiB each. Past it all tables get a gap.
+    std::size_t users = 32'768;
+    /// Combinations of user, table and permission, about 200 bytes each. Past it the table gets a gap.
+    std::size_t user_permissions = 131'072;
+    /// Pairs of shape and user that a shard reports only once in 20 s, about 16 bytes each. It reports each use of the
+    /// others, which costs a lock.
+    std::size_t reported_uses = 200'000;
+    /// Bytes of each of the 64 notes that store the entries above. The table of an entry that does not fit has a gap
+    /// after a restart.
+    std::size_t stored_usage_bytes = 384 << 10;
+    /// Observations of one kind that name a statement or a migration, about 200 bytes and the statement each. Past it
+    /// they name only the table. At least 1.
+    std::size_t observations_per_kind = 8192;
+    /// Combinations of statement shape, migration and primary that the write sampler of a shard tracks, about 64 bytes
+    /// each. At least 1.
+    std::size_t sampled_write_keys = 131'072;
 
     /// Pending entries of a cluster that the replay has in memory. Younger ones are only on disk. At least 1.
     std::size_t pending_window = 16'384;
@@ -67,7 +83,12 @@ void set_capacities(const Capacities& values);
 /// `penumbra_capacity_exceeded_total`.
 enum class Capacity : std::uint8_t {
     statement_shapes,
+    unchecked_statements,
+    incidents,
     users,
+    user_permissions,
+    reported_uses,
+    stored_usage_bytes,
     observations_per_kind,
     sampled_write_keys,
 

@@ -41,6 +41,7 @@ Task<Status> UsageSender::send() {
     const auto leader = peers.find(current->leader);
     // A leader of protocol 1 has no such gates.
     if (leader == peers.end() || leader->second.protocol == fleet::Protocol::v1) co_return ok();
+    const auto surplus = usage_.surplus(Shard::here().now());
     const auto record = usage_.changes_after(sent_version_);
     const auto messages = control::usage_messages(record, Shard::here().clock());
     for (const auto& message : messages) {
@@ -51,6 +52,8 @@ Task<Status> UsageSender::send() {
         AWAIT_OK(membership_.links().call(current->leader, std::move(call)));
     }
     sent_version_ = record.version;
+    // The leader checks and stores them now.
+    for (const auto& one : surplus) usage_.settle(one, proxy::Usage::Verdict::harmless, Shard::here().now());
     co_return ok();
 }
 

@@ -11,10 +11,10 @@
 namespace penumbra::member {
 
 /// Sends the users and statement shapes of a follower's clients to the leader, whose gates judge them. A new leader
-/// gets all of them. Control shard.
+/// gets all that the follower still has. Control shard.
 class UsageSender {
   public:
-    UsageSender(Membership& membership, const proxy::Usage& usage) : membership_(membership), usage_(usage) {}
+    UsageSender(Membership& membership, proxy::Usage& usage) : membership_(membership), usage_(usage) {}
 
     void start() { gate_.spawn(run()); }
     Task<void> stop();
@@ -24,7 +24,7 @@ class UsageSender {
     Task<Status> send();
 
     Membership& membership_;
-    const proxy::Usage& usage_;
+    proxy::Usage& usage_;
     fleet::Term term_{0};
     std::uint64_t sent_version_ = 0;  ///< to the leader of `term_`
     Log log_{"fleet"};

@@ -6,6 +6,16 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_refused_statement_is_kept_past_the_capacity": (
+        427,
+        "fleet key_only_tables collections small_capacities",
+        "create_first:415939 guardrail:149828",
+    ),
+    "a_user_past_the_capacity_closes_the_gate": (
+        57,
+        "collections logins ttl_elements small_capacities",
+        "create_first:956994 role_created:25457 writes_fail:570813",
+    ),
     "a_verify_confirms_no_phase_without_a_renamed_table": (
         1214076,
         "",

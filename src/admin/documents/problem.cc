@@ -20,6 +20,8 @@ std::string remedy_of(const control::GateResult& closed, const std::string& migr
             return fmt::format("penumbra verify {} --discard-newer", migration);
         case control::Remedy::decide_rights:
             return "revoke the new rights, or set accept-new-rights; `penumbra roles diff` shows the differences";
+        case control::Remedy::await_window:
+            return "wait until usage-window has passed, or lower that setting";
         case control::Remedy::usual:
             break;
     }

@@ -69,7 +69,7 @@ std::optional<MoveGate> parse_gate(std::string_view text);
 std::vector<MoveGate> gates_of(const Move& move);
 
 /// What opens a gate that has several remedies.
-enum class Remedy : std::uint8_t { usual, await_job, copy, repair, discard_newer, decide_rights };
+enum class Remedy : std::uint8_t { usual, await_job, copy, repair, discard_newer, decide_rights, await_window };
 
 struct GateResult {
     MoveGate gate = MoveGate::clusters_reachable;
@@ -101,7 +101,7 @@ struct Facts {
     std::optional<JobKind> running;
     Health health;
     bool has_failed_over = false;
-    
+
     std::vector<GateResult> decided;  ///< the gates of data_gates.h and of Readiness
 };
 

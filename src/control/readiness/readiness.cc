@@ -1,8 +1,8 @@
 #include "control/readiness/readiness.h"
 
 #include "control/readiness/incidents.h"
+#include "control/readiness/usage_gaps.h"
 #include "control/readiness/verdict.h"
-#include "cql/language/parser.h"
 #include "runtime/async.h"
 
 namespace penumbra::control {
@@ -42,14 +42,17 @@ Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::
     judgements.push_back(gates.statements.judge(std::move(used.statements), by));
     // This one asks every node, so a single frozen node takes all of its time.
     judgements.push_back(gates.indexes.judge(tables, Deadline::in(clock, timeout / 4)));
-    judgements.push_back(judge_new_rights(next_primary, std::move(tables), by));
+    judgements.push_back(judge_new_rights(next_primary, tables, by));
     auto results = co_await when_all(std::move(judgements));
     add_verdict(results.front(), results.back());
     results.pop_back();
+    if (!used.gaps.empty())
+        add_user_gaps(results[0], used.gaps, next_primary, rights_.losers(next_primary, std::move(tables)));
     // The permission has been granted since.
     if (gates.users.has_proven_permissions())
         std::erase_if(used.incidents, [](const auto& one) { return one.kind == proxy::Incident::Kind::forbidden; });
     add_incidents(results[1], used.incidents, next_primary);
+    add_statement_gaps(results[1], used.gaps);
     co_return results;
 }
 
@@ -63,13 +66,10 @@ Task<Result<std::vector<std::string>>> Readiness::compare_limits(routing::Side n
 }
 
 std::vector<const cql::Table*> Readiness::with_conditions(std::vector<const cql::Table*> tables) const {
-    std::set<proxy::UsedTable> found;
-    const auto used = usage_.of(used_names(tables), Shard::here().clock().now() - window_);
-    for (const auto& statement : used.statements) {
-        if (!found.contains(statement->table) && cql::parse(statement->text).conditional())
-            found.insert(statement->table);
-    }
-    std::erase_if(tables, [&](const auto* table) { return !found.contains({table->keyspace, table->name}); });
+    const auto since = Shard::here().clock().now() - window_;
+    std::erase_if(tables, [&](const auto* table) {
+        return !usage_.has_conditional_write({table->keyspace, table->name}, since);
+    });
     return tables;
 }
 

@@ -130,25 +130,43 @@ bool RightsCheck::knows(const std::string& user) const {
     });
 }
 
-std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std::set<proxy::UsedTable> tables) const {
-    if (!has_logins() || INJECT("control.ignore_new_rights")) return Findings();
-    const auto& current = known(routing::other(next_primary)).roles;
-    const auto& next = known(next_primary).roles;
-    if (!current || !next) return std::nullopt;
-    const bool has_tables = !tables.empty();
+PrimaryChange RightsCheck::change_of(Side next_primary, std::set<proxy::UsedTable> tables) const {
     std::set<proxy::UsedTable> masked;
     const auto definitions = schema(routing::other(next_primary));
     for (const auto& name : tables) {
         const auto* table = definitions ? definitions->table(name.first, name.second) : nullptr;
         if (table && !table->masks.empty()) masked.insert(name);
     }
-    const PrimaryChange change{.next = next_primary,
-                               .tables = std::move(tables),
-                               .masked_tables = std::move(masked),
-                               .is_login_cluster = next_primary == login_side_,
-                               .names = mapped_names(logins_, next_primary),
-                               .own_user = probes_[static_cast<std::size_t>(next_primary)]->own_user(),
-                               .accepted = accepted_};
+    return {.next = next_primary,
+            .tables = std::move(tables),
+            .masked_tables = std::move(masked),
+            .is_login_cluster = next_primary == login_side_,
+            .names = mapped_names(logins_, next_primary),
+            .own_user = probes_[static_cast<std::size_t>(next_primary)]->own_user(),
+            .accepted = accepted_};
+}
+
+std::optional<std::vector<std::string>> RightsCheck::losers(Side next_primary,
+                                                            std::set<proxy::UsedTable> tables) const {
+    const auto& current = known(routing::other(next_primary)).roles;
+    const auto& next = known(next_primary).roles;
+    if (!current || !next || !current->is_complete || !next->is_complete) return std::nullopt;
+    // A lost right is one that the way back would give.
+    auto back = change_of(routing::other(next_primary), std::move(tables));
+    back.is_login_cluster = true;  // only rights on rows count
+    back.accepted = {};
+    std::vector<std::string> users;
+    std::ranges::transform(new_rights(*next, *current, back), std::back_inserter(users), &NewRight::user);
+    return users;
+}
+
+std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std::set<proxy::UsedTable> tables) const {
+    if (!has_logins() || INJECT("control.ignore_new_rights")) return Findings();
+    const auto& current = known(routing::other(next_primary)).roles;
+    const auto& next = known(next_primary).roles;
+    if (!current || !next) return std::nullopt;
+    const bool has_tables = !tables.empty();
+    const auto change = change_of(next_primary, std::move(tables));
     Findings findings{new_rights(*current, *next, change), weaker_checks(*current, *next, next_primary)};
     // The cluster that checks the logins accepts its own passwords in every phase.
     if (has_tables && !change.is_login_cluster) add_old_passwords(next_primary, findings.gained);

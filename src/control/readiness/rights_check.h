@@ -47,6 +47,8 @@ class RightsCheck {
     bool knows(const std::string& user) const;
     /// Nothing until both clusters have been read.
     std::optional<Findings> compare(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
+    /// The users that would lose a right on these tables. Nothing unless all roles of both clusters have been read.
+    std::optional<std::vector<std::string>> losers(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
 
   private:
     /// A cluster's answer to one password of a client.
@@ -69,6 +71,7 @@ class RightsCheck {
     std::string hash_of(routing::Side side, const std::string& user) const;
     Task<Status> try_passwords(routing::Side side, const std::vector<proxy::UsageRecord::Login>* seen, Deadline by);
     Task<Status> try_password(routing::Side side, const proxy::UsageRecord::Login* login, Deadline by);
+    PrimaryChange change_of(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
     void add_old_passwords(routing::Side next_primary, std::vector<NewRight>& out) const;
 
     const proxy::Usage& usage_;

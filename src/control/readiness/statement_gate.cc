@@ -8,13 +8,15 @@
 
 namespace penumbra::control {
 
+bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema& source, const cql::Schema& target) {
+    return statement.has_json_condition && target.is_scylla() && !source.is_scylla();
+}
+
 Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, Deadline by) {
     const auto cluster = routing::to_string(side_);
     const auto schema = schema_;
     const auto current_schema = current_.schema();
-    // ScyllaDB prepares this and ignores the condition, so the proxy refuses it.
-    if (statement->has_json_condition && side_ == routing::Side::target && schema->is_scylla() && current_schema &&
-        !current_schema->is_scylla())
+    if (side_ == routing::Side::target && current_schema && ignores_condition(*statement, *current_schema, *schema))
         co_return fmt::format("the {} ignores the condition of `{}`", cluster, cql::shape(statement->text));
     const auto there = co_await next_.prepare(statement->text, by);
     if (!there) co_return fmt::format("the {} did not prepare all statements: {}", cluster, there.error().what);
@@ -32,7 +34,10 @@ Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, D
 
 Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by) {
     const auto schema = next_.schema();
-    if (schema != schema_ || accepted_.size() > 2 * capacities().statement_shapes) accepted_.clear();
+    if (schema != schema_) accepted_.clear();
+    // The Usage has dropped a statement that has no other owner.
+    if (accepted_.size() > capacities().statement_shapes)
+        std::erase_if(accepted_, [](const auto& one) { return one.use_count() == 1; });
     schema_ = schema;
     // A missing table is the business of schemas_agree.
     std::erase_if(statements,

@@ -1,7 +1,7 @@
 #pragma once
 
-#include <set>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "control/model/workflow.h"
@@ -9,6 +9,9 @@
 #include "proxy/stats/usage.h"
 
 namespace penumbra::control {
+
+/// ScyllaDB prepares INSERT JSON with a condition and ignores the condition, so the proxy refuses it.
+bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema& source, const cql::Schema& target);
 
 /// The gate statements_ready for switches to one cluster. It prepares each statement shape there, once for each version
 /// of that cluster's schema. Control shard.
@@ -29,7 +32,7 @@ class StatementGate {
     ClusterProbe& next_;
     ClusterProbe& current_;
     cql::SchemaPtr schema_;  ///< under which accepted_ holds
-    std::set<proxy::UsedStatementPtr> accepted_;
+    std::unordered_set<proxy::UsedStatementPtr> accepted_;
 };
 
 }  // namespace penumbra::control

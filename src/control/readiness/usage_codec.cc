@@ -10,6 +10,7 @@
 
 #include <boost/json.hpp>
 
+#include "base/capacities.h"
 #include "control/store/row_json.h"
 
 namespace penumbra::control {
@@ -36,21 +37,32 @@ class WallSeconds {
     std::int64_t resolution_;
 };
 
+using GapKind = proxy::UsageGap::Kind;
+
 struct UsageEntry {
     std::uint64_t key = 0;
     std::int64_t seen_at = 0;
     std::string json;
+    GapKind kind = GapKind::statements;  ///< of the gaps that its tables get if it is left out
+    std::vector<const proxy::UsedTable*> tables;
 };
+
+std::string encode_gap(GapKind kind, const proxy::UsedTable& table, std::int64_t seen_at) {
+    return boost::json::serialize(boost::json::object{
+        {"gap", static_cast<int>(kind)}, {"keyspace", table.first}, {"table", table.second}, {"at", seen_at}});
+}
 
 void encode_user(const proxy::UsageRecord::User& user, const WallSeconds& wall, std::vector<UsageEntry>& out) {
     constexpr std::size_t kPermissionsPerEntry = 32;
     for (std::size_t first = 0; first < user.permissions.size(); first += kPermissionsPerEntry) {
         UsageEntry entry;
         entry.key = std::hash<std::string>()(user.name) + first / kPermissionsPerEntry;
+        entry.kind = GapKind::permissions;
         boost::json::array permissions;
         for (auto i = first; i < std::min(first + kPermissionsPerEntry, user.permissions.size()); ++i) {
             const auto& [used, seen_at] = user.permissions[i];
             entry.seen_at = std::max(entry.seen_at, wall.of(seen_at));
+            entry.tables.push_back(&used.table);
             permissions.emplace_back(boost::json::array{static_cast<int>(used.permission), wall.of(seen_at),
                                                         used.table.first, used.table.second, used.function.first,
                                                         used.function.second});
@@ -69,7 +81,8 @@ std::vector<UsageEntry> public_entries(const proxy::UsageRecord& record, const W
                                       {"text", statement->text},
                                       {"json_condition", statement->has_json_condition},
                                       {"at", wall.of(seen_at)}};
-        entries.push_back({shape, wall.of(seen_at), boost::json::serialize(out)});
+        entries.push_back(
+            {shape, wall.of(seen_at), boost::json::serialize(out), GapKind::statements, {&statement->table}});
     }
     for (const auto& one : record.incidents) {
         const boost::json::object out{{"incident", static_cast<int>(one.kind)},
@@ -80,7 +93,8 @@ std::vector<UsageEntry> public_entries(const proxy::UsageRecord& record, const W
                                       {"statement", one.statement},
                                       {"detail", one.detail},
                                       {"at", wall.of(one.seen_at)}};
-        entries.push_back({one.shape, wall.of(one.seen_at), boost::json::serialize(out)});
+        entries.push_back(
+            {one.shape, wall.of(one.seen_at), boost::json::serialize(out), GapKind::statements, {&one.table}});
     }
     for (const auto& user : record.users) encode_user(user, wall, entries);
     return entries;
@@ -140,6 +154,12 @@ Result<proxy::UsageRecord> decode_entries(const boost::json::array& entries, con
                  text_column(in, "statement"),
                  text_column(in, "detail"),
                  wall.steady(in.at("at"))});
+        } else if (in.contains("gap")) {
+            const auto kind = in.at("gap").to_number<std::uint8_t>();
+            if (kind > static_cast<std::uint8_t>(GapKind::passwords)) continue;
+            record.gaps.push_back({static_cast<GapKind>(kind),
+                                   {text_column(in, "keyspace"), text_column(in, "table")},
+                                   wall.steady(in.at("at"))});
         } else if (in.contains("permissions")) {
             record.users.push_back(decode_user(in, wall));
         } else if (in.contains("login")) {
@@ -152,10 +172,10 @@ Result<proxy::UsageRecord> decode_entries(const boost::json::array& entries, con
     return record;
 }
 
-/// Returns false if `text` has no room for the entry.
-bool append_entry(const std::string& entry, std::string& text) {
+/// Returns false if `text` would exceed `limit`. An empty text takes any entry.
+bool append_entry(const std::string& entry, std::size_t limit, std::string& text) {
     constexpr std::string_view kStart = "{\"entries\":[", kEnd = "]}";
-    if (std::max(text.size(), kStart.size() + kEnd.size()) + entry.size() >= kMaxUsageText) return false;
+    if (!text.empty() && text.size() + entry.size() >= limit) return false;
     if (text.empty()) {
         text = kStart;
     } else {
@@ -165,14 +185,41 @@ bool append_entry(const std::string& entry, std::string& text) {
     return true;
 }
 
+using GapTimes = std::map<std::pair<GapKind, proxy::UsedTable>, std::int64_t>;
+
+/// A gap for all tables stands for those that do not fit.
+std::string gaps_note(const GapTimes& gaps) {
+    std::string text;
+    std::map<GapKind, std::int64_t> rest;
+    for (const auto& [gap, seen_at] : gaps) {
+        if (!append_entry(encode_gap(gap.first, gap.second, seen_at), capacities().stored_usage_bytes, text))
+            rest[gap.first] = std::max(rest[gap.first], seen_at);
+    }
+    for (const auto& [kind, seen_at] : rest) append_entry(encode_gap(kind, {}, seen_at), Capacities::kUnbounded, text);
+    return text;
+}
+
 }  // namespace
 
 std::map<std::string, std::string> usage_notes(const proxy::UsageRecord& record, const Clock& clock) {
     constexpr std::int64_t kHour = 3600;
-    auto entries = public_entries(record, WallSeconds(clock, kHour));
+    const WallSeconds wall(clock, kHour);
+    auto entries = public_entries(record, wall);
     std::ranges::sort(entries, std::greater(), [](const UsageEntry& one) { return std::tie(one.seen_at, one.json); });
     std::map<std::string, std::string> notes;
-    for (const auto& entry : entries) append_entry(entry.json, notes[std::to_string(entry.key % kUsageNotes)]);
+    GapTimes gaps;
+    for (const auto& gap : record.gaps) gaps[{gap.kind, gap.table}] = wall.of(gap.seen_at);
+    for (const auto& entry : entries) {
+        auto& note = notes[std::to_string(entry.key % kUsageNotes)];
+        if (append_entry(entry.json, capacities().stored_usage_bytes, note)) continue;
+        count_exceeded(Capacity::stored_usage_bytes);
+        for (const auto* table : entry.tables) {
+            auto& seen_at = gaps[{entry.kind, *table}];
+            seen_at = std::max(seen_at, entry.seen_at);
+        }
+    }
+    // Notes are written in the order of their names, so a gap is stored before its entries are removed.
+    if (!gaps.empty()) notes["-gaps"] = gaps_note(gaps);
     return notes;
 }
 
@@ -180,10 +227,12 @@ std::vector<std::string> usage_messages(const proxy::UsageRecord& record, const 
     const WallSeconds wall(clock, 1);
     std::vector<std::string> messages;
     const auto add = [&](const std::string& entry) {
-        if (!messages.empty() && append_entry(entry, messages.back())) return;
-        if (std::string next; append_entry(entry, next)) messages.push_back(std::move(next));
+        constexpr std::size_t kMaxMessage = 56 << 10;
+        if (messages.empty() || !append_entry(entry, kMaxMessage, messages.back()))
+            append_entry(entry, kMaxMessage, messages.emplace_back());
     };
-    // Logins come first, so that the leader does not judge a user without its password.
+    for (const auto& gap : record.gaps) add(encode_gap(gap.kind, gap.table, wall.of(gap.seen_at)));
+    // Logins come before permissions, so that the leader does not judge a user without its password.
     for (const auto& login : record.logins) {
         add(boost::json::serialize(boost::json::object{{"login", login.id},
                                                        {"user", login.user},

@@ -15,12 +15,12 @@
 namespace penumbra::control {
 
 inline constexpr std::size_t kUsageNotes = 64;
-inline constexpr std::size_t kMaxUsageText = 56 << 10;
 
-/// For the state store: at most kUsageNotes texts by name, without logins. An entry always goes into the same text, and
-/// times are rounded up to the hour, so few texts change. A full text keeps its newest entries.
+/// For the state store: at most kUsageNotes texts by name and one for the gaps, without logins. An entry always goes
+/// into the same text, and times are rounded up to the hour, so few texts change. A text of
+/// Capacities::stored_usage_bytes keeps its newest entries, and gaps stand for the others.
 std::map<std::string, std::string> usage_notes(const proxy::UsageRecord& record, const Clock& clock);
-/// For the leader of a fleet: all entries, with passwords.
+/// For the leader of a fleet: all entries, with passwords. A text exceeds 56 KiB only if it has a single entry.
 std::vector<std::string> usage_messages(const proxy::UsageRecord& record, const Clock& clock);
 Result<proxy::UsageRecord> decode_usage(std::string_view name, std::string_view text, const Clock& clock);
 

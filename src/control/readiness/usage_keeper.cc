@@ -1,18 +1,23 @@
 #include "control/readiness/usage_keeper.h"
 
 #include <algorithm>
+#include <chrono>
+#include <functional>
 #include <utility>
 
+#include "base/capacities.h"
 #include "control/readiness/usage_codec.h"
 
 namespace penumbra::control {
 
 Task<Status> UsageKeeper::start() {
-    AWAIT_VALUE(stored_, book_.on_store(&StateStore::usage_notes));
-    for (const auto& [name, text] : stored_) {
+    AWAIT_VALUE(const auto notes, book_.on_store(&StateStore::usage_notes));
+    for (const auto& [name, text] : notes) {
+        stored_[name] = std::hash<std::string>()(text);
         CO_TRY(const auto record, decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock()));
         usage_.merge(record);
     }
+    rewrite_at_ = Shard::here().clock().now();
     gate_.spawn(run());
     co_return ok();
 }
@@ -24,56 +29,99 @@ Task<void> UsageKeeper::stop() {
 }
 
 Task<void> UsageKeeper::run() {
-    constexpr Nanos kPollInterval = Millis(500);
+    constexpr Nanos kGather = Millis(500);
+    const auto can_append = [this] { return !is_failing_ && usage_.has_news_after(saved_version_); };
     for (;;) {
-        co_await sleep(kPollInterval, &stop_);
+        co_await usage_.news().wait_until(Deadline{rewrite_at_}, can_append, &stop_);
+        co_await sleep(kGather, &stop_);
         if (stop_.requested()) break;
-        const auto now = Shard::here().clock().now();
-        const bool is_due = is_failing_ || now >= refresh_at_ || usage_.additions() != saved_additions_;
-        if (is_due && now >= paused_until_) co_await save();
+        const bool is_due = is_failing_ || Shard::here().clock().now() >= rewrite_at_;
+        co_await save(is_due ? Save::rewrite : Save::append);
     }
     // A store that does not answer must not delay the next leader.
-    if (!is_failing_) co_await save();
+    if (!is_failing_) co_await save(Save::rewrite);
 }
 
-Task<void> UsageKeeper::save() {
-    constexpr Nanos kRefreshInterval = Seconds(600), kRetryInterval = Seconds(30);
+Task<void> UsageKeeper::save(Save how) {
+    constexpr Nanos kRewriteInterval = Seconds(600), kRetryInterval = Seconds(30);
     // etcd keeps every revision until it is compacted. The budget is 250 bytes a second, with a burst of 4 MiB.
     constexpr Nanos kTimePerByte = Millis(4), kBurst = kTimePerByte * (4 << 20);
     const auto* clock = &Shard::here().clock();
-    saved_additions_ = usage_.additions();
-    auto writing = book_.on_store([this, clock](StateStore& store) { return write_changes(store, *clock); });
+    auto writing = book_.on_store([this, how, clock](StateStore& store) { return write(store, how, *clock); });
     const auto written = co_await std::move(writing);
     const auto now = clock->now();
-    refresh_at_ = now + kRefreshInterval;
     is_failing_ = !written;
-    if (written) {
-        paused_until_ =
-            std::max(paused_until_, now - kBurst) + kTimePerByte * static_cast<std::int64_t>(written.value());
+    if (!written) {
+        rewrite_at_ = now + kRetryInterval;
+        log_.warn("cannot store the users and statements of applications; retry in 30 s",
+                  {kv("error", written.error())});
         co_return;
     }
-    paused_until_ = now + kRetryInterval;
-    log_.warn("cannot store the users and statements of applications; retry in 30 s", {kv("error", written.error())});
+    budget_spent_until_ =
+        std::max(budget_spent_until_, now - kBurst) + kTimePerByte * static_cast<std::int64_t>(written.value());
+    if (how == Save::rewrite) rewrite_at_ = std::max(now + kRewriteInterval, budget_spent_until_);
 }
 
-Result<std::size_t> UsageKeeper::write_changes(StateStore& store, const Clock& clock) {
-    auto notes = usage_notes(usage_.changes_after(0), clock);
-    for (const auto& [name, text] : stored_) notes.try_emplace(name);
-    std::map<std::string, std::string> changed;
+Result<std::size_t> UsageKeeper::write(StateStore& store, Save how, const Clock& clock) {
+    const auto notes = how == Save::append ? appended_notes(clock) : rewritten_notes(clock);
     std::size_t bytes = 0;
     for (const auto& [name, text] : notes) {
-        // A failed write may have left any of its notes changed or removed.
-        if (!is_failing_ && stored_[name] == text) continue;
-        changed.emplace(name, text);
+        stored_[name] = std::hash<std::string>()(text);
         bytes += text.size();
     }
-    if (const auto stored = store.set_usage_notes(changed); !stored) {
+    if (const auto stored = store.set_usage_notes(notes); !stored) {
         // After Errc::io the Book would spend the disk's reserve, which a restart or a change of phase needs.
         const auto& error = stored.error();
         return fail(error.code == Errc::io ? Error(Errc::unavailable, error.what) : error);
     }
-    stored_ = std::move(notes);
+    for (const auto& [name, text] : notes) {
+        if (text.empty()) stored_.erase(name);
+    }
     return bytes;
+}
+
+UsageKeeper::Notes UsageKeeper::appended_notes(const Clock& clock) {
+    constexpr std::size_t kMaxNotes = 8192;
+    auto record = usage_.changes_after(saved_version_, proxy::Usage::Changes::news);
+    saved_version_ = record.version;
+    record.logins.clear();
+    if (appended_.notes >= kMaxNotes || appended_.bytes >= kUsageNotes / 2 * capacities().stored_usage_bytes) {
+        // The gap also stands for later entries. A time in the future is read as the time of the restart.
+        const auto far_future = clock.now() + std::chrono::days(365);
+        proxy::UsageRecord only_gaps;
+        const auto leave_out = [&](proxy::UsageGap::Kind kind, const proxy::UsedTable& table) {
+            count_exceeded(Capacity::stored_usage_bytes);
+            if (appended_.gaps.emplace(kind, table).second) only_gaps.gaps.push_back({kind, table, far_future});
+        };
+        using enum proxy::UsageGap::Kind;
+        for (const auto& one : record.gaps) leave_out(one.kind, one.table);
+        for (const auto& one : record.statements) leave_out(statements, one.statement->table);
+        for (const auto& one : record.incidents) leave_out(statements, one.table);
+        for (const auto& user : record.users) {
+            for (const auto& one : user.permissions) leave_out(permissions, one.first.table);
+        }
+        record = std::move(only_gaps);
+    }
+    Notes notes;
+    for (auto& text : usage_messages(record, clock)) {
+        appended_.bytes += text.size();
+        // These names sort last, so a rewrite removes the notes after it has stored their entries.
+        notes["new-" + std::to_string(appended_.notes++)] = std::move(text);
+    }
+    return notes;
+}
+
+UsageKeeper::Notes UsageKeeper::rewritten_notes(const Clock& clock) {
+    const auto record = usage_.changes_after(0);
+    saved_version_ = record.version;
+    appended_ = {};
+    auto notes = usage_notes(record, clock);
+    for (const auto& [name, hash] : stored_) {
+        const auto note = notes.try_emplace(name).first;
+        // A failed write may have left any of its notes changed or removed.
+        if (!is_failing_ && std::hash<std::string>()(note->second) == hash) notes.erase(note);
+    }
+    return notes;
 }
 
 }  // namespace penumbra::control

@@ -101,10 +101,10 @@ void report_usage(Usage& usage, const ClientIdentity& client, const cql::Stateme
         report_login(usage, client, now);
         auto required = required_permissions(*child, *table, used);
         add_function_calls(own_text, *schema, used, required);
-        for (auto& permission : required) usage.add_permission(client.user(), std::move(permission), now);
+        for (const auto& permission : required) usage.add_permission(client.user(), permission, now);
     }
+    if (usage.see_statement(used, part.shape, now)) return;
     const auto text = without_literals(own_text);
-    if (text.size() > Usage::kMaxText) return;
     usage.add_statement(
         part.shape, {used, cql::qualify(cql::parse(text), part.keyspace), child->json && child->conditional()}, now);
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
+
 namespace penumbra::proxy {
 
 void RefusedTexts::add(std::span<const routing::ScopeId> scopes, routing::Side by, std::string_view shape,
@@ -12,7 +14,11 @@ void RefusedTexts::add(std::span<const routing::ScopeId> scopes, routing::Side b
         auto& texts = texts_[scope];
         auto found = texts.find({by, cut});
         if (found == texts.end()) {
-            if (texts.size() >= kKept) continue;
+            if (texts.size() >= (count_ < capacities().incidents ? kKept : 1)) {
+                count_exceeded(Capacity::incidents);
+                continue;
+            }
+            ++count_;
             found = texts.emplace(std::pair(by, cut), RefusedText{by, cut, {}, 0, 0}).first;
         }
         found->second.error = error.substr(0, kMaxText);

@@ -28,7 +28,8 @@ struct RefusedText {
 /// These of all shards, by migration. In memory: since the process began. Any thread.
 class RefusedTexts {
   public:
-    static constexpr std::size_t kKept = 256;  ///< shapes of a migration; the first ones
+    /// The first shapes of a migration. Past Capacities::incidents for all migrations, each keeps only its first one.
+    static constexpr std::size_t kKept = 256;
     static constexpr std::size_t kMaxText = 1024;
 
     void add(std::span<const routing::ScopeId> scopes, routing::Side by, std::string_view shape, std::string_view error,
@@ -39,6 +40,7 @@ class RefusedTexts {
   private:
     mutable std::mutex mutex_;
     std::map<routing::ScopeId, std::map<std::pair<routing::Side, std::string>, RefusedText>> texts_;
+    std::size_t count_ = 0;
 };
 
 }  // namespace penumbra::proxy

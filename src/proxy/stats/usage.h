@@ -7,16 +7,21 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
+#include <boost/unordered/unordered_flat_set.hpp>
+
+#include "base/capacities.h"
 #include "base/clock.h"
 #include "cluster/identity.h"
 #include "routing/phase.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::proxy {
 
@@ -68,6 +73,15 @@ struct UsedPermission {
 /// proxy uses the configured user there.
 using Logins = std::array<cluster::LoginPtr, 2>;
 
+/// Stands for entries that did not fit before they were checked. It closes their gate for as long as they would count.
+struct UsageGap {
+    /// The numbers are stored.
+    enum class Kind : std::uint8_t { statements = 0, permissions = 1, passwords = 2 };
+    Kind kind = Kind::statements;
+    UsedTable table;  ///< empty for all tables
+    SteadyTime seen_at = {};
+};
+
 /// The entries of a Usage, for the state store or for another proxy.
 struct UsageRecord {
     struct Statement {
@@ -90,17 +104,19 @@ struct UsageRecord {
     std::vector<User> users;
     std::vector<Login> logins;
     std::vector<Incident> incidents;
+    std::vector<UsageGap> gaps;
     std::uint64_t version = 0;  ///< of the Usage when the record was taken
 };
 
 /// The users and statement shapes that applications have used, by table. The gates before a switch try them on the
 /// other cluster. Any thread.
+///
+/// An entry leaves only if it is older than the window, if it was found harmless, or if a UsageGap stands for it.
+/// Capacities has the sizes.
 class Usage {
   public:
-    /// Past a limit the entry that was seen least recently is dropped. Capacities has those of statements and users.
-    static constexpr std::size_t kMaxIncidents = 512;
-    /// Of a longer statement only the permissions are recorded.
-    static constexpr std::size_t kMaxText = 16 << 10;
+    /// A longer statement leaves a gap, unless its shape is known.
+    static constexpr std::size_t kMaxText = 128 << 10;
 
     /// A user with one of its passwords.
     struct User {
@@ -114,68 +130,117 @@ class Usage {
         std::vector<UsedStatementPtr> statements;
         std::vector<User> users;
         std::vector<Incident> incidents;
+        std::vector<UsageGap> gaps;
     };
+    enum class Changes : std::uint8_t {
+        all,
+        news,  ///< entries that are new, or that came back after an hour
+    };
+    enum class Verdict : std::uint8_t { harmless, harmful, unknown };
 
+    /// The setting usage-window.
+    void set_window(Nanos window);
+
+    /// Returns false if the shape is not known. The caller must then add it.
+    bool see_statement(const UsedTable& table, std::uint64_t shape, SteadyTime now);
     void add_statement(std::uint64_t shape, UsedStatement statement, SteadyTime now);
     void add_login(std::uint64_t id, const std::string& user, const Logins& logins, SteadyTime now);
-    void add_permission(const std::string& user, UsedPermission permission, SteadyTime now);
+    void add_permission(const std::string& user, const UsedPermission& permission, SteadyTime now);
     /// A difference counts as seen again with each use of its shape, because Penumbra resyncs such writes from then on.
     void add_incident(Incident incident);
     void merge(const UsageRecord& record);
 
+    /// The cost follows the entries of these tables.
     Snapshot of(const std::set<UsedTable>& tables, SteadyTime since) const;
+    /// Also true if a gap may hide one.
+    bool has_conditional_write(const UsedTable& table, SteadyTime since) const;
     /// The entries that were seen again after UsageRecord::version was `version`. Zero returns all.
-    UsageRecord changes_after(std::uint64_t version) const;
+    UsageRecord changes_after(std::uint64_t version, Changes which = Changes::all) const;
     std::vector<UsageRecord::Login> logins() const;
-    /// Grows with each new shape, incident and permission of a user.
-    std::uint64_t additions() const;
+    bool has_news_after(std::uint64_t version) const;
+    /// Notifies with each of Changes::news.
+    const Notifier& news() const { return news_; }
+
+    bool has_surplus() const;
+    /// The oldest statements past Capacities::statement_shapes that are due for a check. The last conditional write of
+    /// each table is never among them.
+    std::vector<UsageRecord::Statement> surplus(SteadyTime now) const;
+    /// Drops a harmless statement. Another one is left out of surplus() for a while.
+    void settle(const UsageRecord::Statement& statement, Verdict verdict, SteadyTime now);
 
   private:
     struct Sighting {
         SteadyTime seen_at = SteadyTime::min();
         std::uint64_t version = 0;
+        std::uint64_t news_version = 0;
     };
     struct StatementEntry : Sighting {
         UsedStatementPtr statement;
+        SteadyTime check_at = SteadyTime::min();
+        bool is_conditional = false;
+        bool is_harmful = false;
     };
     struct LoginEntry : Sighting {
-        std::string user;
         Logins logins;
     };
     struct IncidentEntry : Sighting {
         Incident incident;
     };
-    struct UserEntry : Sighting {
-        std::map<UsedPermission, SteadyTime> permissions;
+    struct GapEntry : Sighting {
+        SteadyTime announced_at = SteadyTime::min();
+    };
+    /// The user, the permission and its function.
+    using PermissionKey = std::tuple<std::string, Permission, std::pair<std::string, std::string>>;
+    struct TableEntry {
+        std::unordered_map<std::uint64_t, StatementEntry> statements;  ///< by shape
+        std::map<PermissionKey, Sighting> permissions;
+        std::uint64_t last_conditional = 0;  ///< a shape
+        SteadyTime conditional_at = SteadyTime::min();
     };
 
     void touch(Sighting& entry, SteadyTime at);
+    void announce(Sighting& entry);
+    /// Drops what is older than the window. Returns false, and does nothing, within a second of the last sweep.
+    bool sweep(SteadyTime now);
+    void drop_most_unchecked();
+    void add_gap(UsageGap gap);
 
     mutable std::mutex mutex_;
-    std::unordered_map<std::uint64_t, StatementEntry> statements_;
-    std::unordered_map<std::uint64_t, LoginEntry> logins_;
-    std::unordered_map<std::string, UserEntry> users_;
+    std::map<UsedTable, TableEntry> tables_;
+    std::map<std::pair<std::string, std::uint64_t>, LoginEntry> logins_;  ///< by user and id
     std::unordered_map<std::uint64_t, IncidentEntry> incidents_;
+    std::map<std::pair<UsageGap::Kind, UsedTable>, GapEntry> gaps_;
+    std::size_t statement_count_ = 0;  ///< of all tables, as Capacities::statement_shapes counts
+    std::size_t permission_count_ = 0;
+    std::optional<Nanos> window_;
+    SteadyTime sweep_at_ = SteadyTime::min();
     std::uint64_t version_ = 0;
-    std::uint64_t additions_ = 0;
+    std::uint64_t news_version_ = 0;
+    Notifier news_;
 };
 
 /// Lets one shard report each pair of shape and user once in an interval. All other requests cost one lookup.
 class UsageFilter {
   public:
     static constexpr Nanos kInterval = Seconds(20);
-    static constexpr std::size_t kMaxPerInterval = 8192;
 
     bool is_due(std::uint64_t key, SteadyTime now) {
         if (now >= ends_at_) [[unlikely]] {
             reported_.clear();
             ends_at_ = now + kInterval;
         }
-        return !reported_.contains(key) && reported_.size() < kMaxPerInterval && reported_.insert(key).second;
+        if (reported_.contains(key)) [[likely]]
+            return false;
+        if (reported_.size() < capacities().reported_uses) {
+            reported_.insert(key);
+        } else {
+            count_exceeded(Capacity::reported_uses);
+        }
+        return true;
     }
 
   private:
-    std::unordered_set<std::uint64_t> reported_;
+    boost::unordered_flat_set<std::uint64_t> reported_;
     SteadyTime ends_at_;
 };
 

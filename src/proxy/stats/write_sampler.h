@@ -56,6 +56,7 @@ class WriteSampler {
         }
         if (now < replaces_at_) return false;
         replaces_at_ = now + kRetryInterval;
+        count_exceeded(Capacity::sampled_write_keys);
         // The new key takes over the node, so a full sampler does not allocate.
         auto node = keys_.extract(std::exchange(admitted_[oldest_], key));
         oldest_ = (oldest_ + 1) % capacity_;

@@ -18,7 +18,7 @@ std::string draw_capacities(Dice dice) {
         drawn += fmt::format(" {}={}", name, capacity);
     };
     draw("statement_shapes", values.statement_shapes, 2, 8);
-    draw("users", values.users, 1, 2);
+    draw("user_permissions", values.user_permissions, 1, 2);
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
     draw("pending_window", values.pending_window, 1, 4);

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/capacities.h"
+#include "control/readiness/statement_trimmer.h"
 #include "control/readiness/usage_codec.h"
 #include "control/tests/fakes.h"
 #include "cql/protocol/error_message.h"
@@ -60,7 +62,16 @@ Task<void> judge_into(Readiness* readiness, routing::Side side, std::vector<Gate
     *gates = co_await readiness->judge(side, std::move(tables), Seconds(10));
 }
 
+Task<void> trim_once(StatementTrimmer* trimmer) {
+    co_await trimmer->trim();
+}
+
 struct ReadinessGates : ::testing::Test {
+    void TearDown() override { set_capacities({}); }
+    void trim() {
+        StatementTrimmer trimmer(usage, *source, *target);
+        testing::run_here(shard, trim_once(&trimmer));
+    }
     GateResult judged(MoveGate gate, routing::Side side = routing::Side::target) {
         std::vector<GateResult> gates;
         testing::run_here(shard, judge_into(&readiness, side, &gates));
@@ -141,16 +152,17 @@ TEST_F(ReadinessGates, ViewsMasksAndFunctionsRequireFurtherRights) {
 }
 
 TEST_F(ReadinessGates, TheStoredFormIsBoundedAndHasNoPassword) {
+    set_capacities({.stored_usage_bytes = 56 << 10});
     writes("app", "orders");
     const std::string padding(4000, 'c');
     for (int i = 0; i < 2000; ++i) sends(fmt::format("SELECT {}{} FROM shop.orders", padding, i), Seconds(7200));
     sends("SELECT newest FROM shop.orders");
     const auto record = usage.changes_after(0);
     const auto notes = usage_notes(record, shard.clock());
-    EXPECT_LE(notes.size(), kUsageNotes);
+    EXPECT_LE(notes.size(), kUsageNotes + 1);
     proxy::Usage restarted;
     for (const auto& [name, text] : notes) {
-        EXPECT_LE(text.size(), kMaxUsageText);
+        EXPECT_LE(text.size(), capacities().stored_usage_bytes);
         restarted.merge(decode_usage(name, text, shard.clock()).value());
     }
     EXPECT_TRUE(restarted.changes_after(0).logins.empty());
@@ -158,6 +170,8 @@ TEST_F(ReadinessGates, TheStoredFormIsBoundedAndHasNoPassword) {
     ASSERT_EQ(recent.statements.size(), 1U);
     EXPECT_EQ(recent.statements[0]->text, "SELECT newest FROM shop.orders");
     EXPECT_EQ(recent.users.at(0).name, "app");
+    EXPECT_TRUE(recent.gaps.empty());
+    EXPECT_EQ(restarted.of({{"shop", "orders"}}, SteadyTime::min()).gaps.size(), 1U) << "older ones were left out";
 
     proxy::Usage leader;
     for (const auto& text : usage_messages(record, shard.clock()))
@@ -166,6 +180,88 @@ TEST_F(ReadinessGates, TheStoredFormIsBoundedAndHasNoPassword) {
     EXPECT_EQ(*leader.changes_after(0).logins.at(0).logins[1], *cluster::plain_login({"app", "secret"}));
     sends("SELECT newest FROM shop.orders");
     EXPECT_EQ(usage.changes_after(record.version).statements.size(), 1U);
+}
+
+TEST_F(ReadinessGates, OnlyHarmlessStatementsMakeRoom) {
+    set_capacities({.statement_shapes = 3, .unchecked_statements = 10});
+    target->refusals["SELECT rare FROM shop.orders"] = "no index";
+    sends("SELECT rare FROM shop.orders", Seconds(120));
+    sends("DELETE FROM shop.orders WHERE id = ? IF EXISTS", Seconds(100));
+    for (int i = 0; i < 100; ++i) {
+        sends(fmt::format("SELECT c{} FROM shop.orders", i));
+        trim();
+    }
+    EXPECT_EQ(usage.changes_after(0).statements.size(), 3U);
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("refuses `select rare"));
+    target->refusals.clear();
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    proxy::Usage restarted;
+    restarted.merge(usage.changes_after(0));
+    EXPECT_TRUE(restarted.has_conditional_write({"shop", "orders"}, shard.clock().now() - Seconds(200)));
+}
+
+TEST_F(ReadinessGates, AFloodOfUncheckedStatementsClosesOnlyTheGateOfItsTable) {
+    set_capacities({.statement_shapes = 2, .unchecked_statements = 2});
+    const auto now = shard.clock().now();
+    for (std::uint64_t i = 0; i < 4; ++i) usage.add_statement(i, {{"shop", "logs"}, "SELECT * FROM shop.logs"}, now);
+    sends("SELECT * FROM shop.orders");
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("all statement shapes that were seen (1)"));
+    EXPECT_EQ(usage.of({{"shop", "logs"}}, now).gaps.size(), 1U);
+}
+
+TEST_F(ReadinessGates, AGapClosesItsGateUntilTheWindowHasPassed) {
+    set_capacities({.incidents = 0, .users = 1});
+    writes("one", "orders", Seconds(120));
+    writes("two", "orders", Seconds(120));
+    target->users["one"].unlimited = target->users["two"].unlimited = true;
+    proxy::Usage follower;
+    proxy::Incident incident;
+    incident.table = {"shop", "orders"};
+    incident.seen_at = shard.clock().now() - Seconds(120);
+    follower.add_incident(incident);
+    for (const auto& text : usage_messages(follower.changes_after(0), shard.clock()))
+        usage.merge(decode_usage("usage", text, shard.clock()).value());
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("some passwords did not fit"));
+    const auto gate = judged(MoveGate::statements_ready);
+    EXPECT_FALSE(gate.passed);
+    EXPECT_EQ(gate.remedy, Remedy::await_window);
+    EXPECT_THAT(gate.detail, HasSubstr("some statements on shop.orders did not fit"));
+    readiness.set_window(Seconds(60));
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST_F(ReadinessGates, EntriesPastTheWindowMakeRoom) {
+    set_capacities({.statement_shapes = 1, .unchecked_statements = 0, .users = 1, .user_permissions = 1});
+    usage.set_window(Seconds(60));
+    writes("old", "orders", Seconds(120));
+    sends("SELECT old FROM shop.orders", Seconds(120));
+    writes("new", "orders");
+    sends("SELECT new FROM shop.orders");
+    const auto record = usage.changes_after(0);
+    EXPECT_TRUE(record.gaps.empty());
+    EXPECT_EQ(record.users.at(0).name, "new");
+}
+
+TEST_F(ReadinessGates, PastTheCapacityOfPermissionsEveryRoleCounts) {
+    set_capacities({.user_permissions = 0});
+    writes("rare", "orders");
+    source->roles.checks_passwords = target->roles.checks_passwords = true;
+    source->roles.roles["rare"].can_login = source->roles.roles["rare"].is_superuser = true;
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("rare has fewer rights on the target"));
+    target->roles = source->roles;
+    EXPECT_TRUE(judged(MoveGate::users_ready).passed);
+    target->roles.is_complete = false;
+    EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("permissions on shop.orders did not fit"));
+}
+
+TEST_F(ReadinessGates, AShardReportsEveryUseThatItsFilterCannotHold) {
+    set_capacities({.reported_uses = 1});
+    proxy::UsageFilter filter;
+    const auto now = shard.clock().now();
+    EXPECT_TRUE(filter.is_due(1, now));
+    EXPECT_TRUE(filter.is_due(2, now));
+    EXPECT_FALSE(filter.is_due(1, now));
 }
 
 TEST_F(ReadinessGates, WhatBothClustersRefuseDoesNotCount) {

@@ -19,8 +19,9 @@ std::size_t write_keys(WriteSampler& sampler, std::uint64_t keys, SteadyTime& no
 
 TEST(WriteSampler, SamplesFewWritesPastItsCapacity) {
     constexpr std::uint64_t kKeys = 20'000;
-    ASSERT_GT(kKeys, capacities().sampled_write_keys);
+    set_capacities({.sampled_write_keys = 16'384});
     WriteSampler sampler;
+    set_capacities({});
     SteadyTime now;
     for (int round = 0; round < WriteSampler::kFirstWrites; ++round) write_keys(sampler, kKeys, now);
     EXPECT_LT(write_keys(sampler, kKeys, now), kKeys / 100);
