@@ -53,6 +53,8 @@ struct Capacities {
     std::uint64_t journal_segment_bytes = 64 << 20;
     /// Expiries of key-only rows, such as locks, that are kept while token ranges stand for writes. At least 1.
     std::size_t row_marker_expiries = 50'000;
+    /// Keys of copied rows that may have a hidden TTL. Past it their tables are scanned. At least 1.
+    std::size_t key_only_rows = 250'000;
     /// Bytes of the undo log. Below this bound `undo.quota` decides, which is at least 1 MiB. The empty log has about
     /// 32 KiB and optional entries get half of the bytes, so at least 73,728.
     std::size_t undo_bytes = kUnbounded;
@@ -96,6 +98,7 @@ enum class Capacity : std::uint8_t {
     remembered_resyncs,
     pending_entries,
     row_marker_expiries,
+    key_only_rows,
     undo_bytes,
     undo_expiries,
     journal_bytes,

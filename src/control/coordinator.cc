@@ -203,8 +203,11 @@ Task<bool> Coordinator::confirm_proof(routing::ScopeId scope, WallMicros read_at
     const auto seen = co_await surroundings_.source.see_schema(Deadline::in(Shard::here().clock(), options_.probe_timeout));
     const auto* migration = book_.find(scope);
     if (!seen || !migration || !restarts_.is_checked(Side::source) || book_.changing() == scope) co_return false;
+    // Each row waits for its own pending writes. The rows of a rejected write are not known.
+    const auto state = health_.sync_of(*migration);
     co_return source_known_until(*migration) && migration->sync.proven_at <= read_at &&
-        health_.of(*migration).sync == SyncState::in_step;
+        (state == SyncState::in_step || state == SyncState::behind) &&
+        surroundings_.owed.of(Side::source, scope).set_aside == 0;
 }
 
 Task<void> Coordinator::close_unbuilt(Side to, std::vector<routing::ScopeId> arriving) {
@@ -269,6 +272,7 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->failover_.poll(self->options_.failover_after);
         co_await self->lifecycle_.poll();
         self->state_watch_.see_pending();
+        self->state_watch_.see_lost_ttls();
         self->state_watch_.see_journal_demand();
         self->state_watch_.see_proofs();
         co_await self->state_watch_.store_observations(self->stop_watching_.requested());

@@ -83,6 +83,13 @@ void StateWatch::see_lost_follow_ups() {
     }
 }
 
+void StateWatch::see_lost_ttls() {
+    for (const auto scope : surroundings_.owed.take_expired_losses(Shard::here().clock().wall_micros() / 1'000'000)) {
+        if (book_.find(scope) != nullptr)
+            book_.note(scope, event::WritesLost{"rows were resynced without their TTL while the journal was full"});
+    }
+}
+
 void StateWatch::see_pending() {
     if (surroundings_.owed.total().entries == 0 && !pending_watch_.has_lags()) return;
     const auto now = Shard::here().clock().wall_micros();

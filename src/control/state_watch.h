@@ -27,6 +27,8 @@ class StateWatch {
     void see_pending();
     /// Puts a migration in doubt for which sync::FollowUps could not append an entry.
     void see_lost_follow_ups();
+    /// Doubts a shadow once the rows that it got without their TTL have expired on the primary.
+    void see_lost_ttls();
     void see_journal_demand();
     void see_copied();
     /// Tells the proxy which shadows may answer reads.

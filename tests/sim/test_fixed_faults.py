@@ -16,6 +16,7 @@ ROUNDS = {
         "collections logins ttl_elements small_capacities",
         "create_first:956994 role_created:25457 writes_fail:570813",
     ),
+    "locks_expire_under_load": (446, "key_only_tables ttl_locks steady_appends", "create_first:901471"),
     "a_verify_confirms_no_phase_without_a_renamed_table": (
         1214076,
         "",

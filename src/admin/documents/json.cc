@@ -151,6 +151,7 @@ json::object to_json(const control::Health& health, const control::Migration& mi
             {"exposed", health.exposed},
             {"at_risk_listed", health.at_risk_listed},
             {"client_errors", health.client_errors},
+            {"overdue_expiry", text_or_null(health.overdue_expiry)},
             {"failed_over_at", optional_time(migration.sync.failed_over_at)},
             {"severity", control::to_string(health.severity)},
             {"summary", health.summary},

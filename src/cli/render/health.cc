@@ -112,6 +112,7 @@ void add_health(Table& table, const json::value& migration) {
     if (const auto exposed = count(migration, "health/exposed"); exposed > 0)
         table.add(
             {"exposed", counted(exposed, "write") + " would be lost with the site of the primary and this proxy"});
+    if (const auto why = text_or_empty(migration, "health/overdue_expiry"); !why.empty()) table.add({"expiry", why});
     table.add({"client errors", client_errors_of(migration) + " in the last minute"});
     if (const auto at = text_or_empty(migration, "health/failed_over_at"); !at.empty()) table.add({"failed over", at});
 }

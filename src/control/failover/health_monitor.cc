@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "control/model/lifetimes.h"
 #include "sync/pending/at_risk_log.h"
 
 namespace penumbra::control {
@@ -41,6 +42,8 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         facts.missing_table = std::move(missing.table);
         facts.awaits_table = missing.is_pending;
         facts.dispute = tables_.dispute_of(migration);
+        facts.lost_ttls = with_.owed.lost_ttls(migration.id);
+        facts.overdue_expiry = overdue_expiry(migration, *with_.evidence.key_only_rows, facts.now);
     }
     facts.is_failing_over = replay_.is_failing_over(migration.id);
     if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);
@@ -89,6 +92,8 @@ void HealthMonitor::collect(metrics::MetricWriter& out) const {
                   static_cast<double>(health.exposed), labels);
         out.gauge("penumbra_migration_at_risk_listed", "Writes that a failover could not apply exactly.",
                   static_cast<double>(health.at_risk_listed), labels);
+        out.gauge("penumbra_migration_expiry_overdue", "1 while copied rows may outlive their TTL on the primary.",
+                  health.overdue_expiry.empty() ? 0 : 1, labels);
         out.counter("penumbra_migration_client_errors_total",
                     "Timeouts and other server errors returned to the migration's clients.",
                     errors_of(failures_, id).failures, labels);

@@ -36,6 +36,7 @@ class Assessment {
         health_.is_served = state_of(primary_) == ClusterState::up && !facts_.is_failing_over && !sync_.is_unconfirmed;
         health_.at_risk_listed = facts_.at_risk_listed;
         health_.client_errors = facts_.client_errors;
+        health_.overdue_expiry = facts_.overdue_expiry;
         health_.is_verified = is_verified(migration_);
         if (routing::is_shadowed(migration_.phase)) {
             assess_shadow();
@@ -90,7 +91,8 @@ void Assessment::assess_shadow() {
     health_.is_copied = !sync_.is_partial && migration_.copy.outdated.empty();
     health_.is_in_doubt = !sync_.doubt.empty() || facts_.awaits_journal;
     health_.has_newer_values = sync_.has_newer_values && migration_.verify.state == VerifyState::differences;
-    health_.at_risk = std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside);
+    health_.at_risk =
+        std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside) + facts_.lost_ttls;
     if (state_of(shadow_) == ClusterState::replaced) {
         health_.unknown_reason =
             fmt::format("a different cluster is at the addresses of the {}", routing::to_string(shadow_));
@@ -240,6 +242,10 @@ void Assessment::report_state() {
         return say(Severity::trouble,
                    fmt::format("values are newer on the {}: find their writer first", routing::to_string(shadow_)));
     if (health_.sync == SyncState::unknown) return say(Severity::trouble, health_.unknown_reason);
+    if (!facts_.overdue_expiry.empty()) return say(Severity::trouble, facts_.overdue_expiry);
+    if (facts_.lost_ttls > 0)
+        return say(Severity::trouble,
+                   plural(facts_.lost_ttls, "key-only row") + " lost the TTL on the shadow while the journal was full");
     if (facts_.client_errors > 0)
         return say(Severity::trouble, plural(facts_.client_errors, "client error") + " in the last minute");
     if (const auto& job = facts_.job) {

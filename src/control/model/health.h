@@ -41,6 +41,8 @@ struct HealthFacts {
     bool awaits_table = false;          ///< a schema change of one is pending for the shadow
     std::uint64_t soaking_rollout = 0;  ///< the id of the rollout that watches it, or 0
     std::string dispute = {};           ///< see TableWatch::dispute_of()
+    std::uint64_t lost_ttls = 0;        ///< see sync::KeyOnlyEnds::lost()
+    std::string overdue_expiry = {};    ///< see control::overdue_expiry()
 };
 
 /// A job that a migration requires to be proven whole.
@@ -58,6 +60,7 @@ struct Health {
     std::uint64_t exposed = 0;  ///< of these: only the primary and the journal have them, and their site may be one
     std::uint64_t at_risk_listed = 0;
     std::uint64_t client_errors = 0;
+    std::string overdue_expiry;  ///< why copied rows may outlive their TTL on the primary; empty if none do
 
     bool is_copied = false;         ///< the shadow has got the rows of every table
     bool is_verified = false;       ///< see control::is_verified()

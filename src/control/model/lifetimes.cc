@@ -50,4 +50,20 @@ std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migrati
     return open;
 }
 
+std::string overdue_expiry(const Migration& migration, const sync::KeyOnlyRows& rows, WallMicros now) {
+    if (!has_copied_markers(migration)) return {};
+    const auto overdue = rows.overdue(migration.id, migration.last_switch->at, now);
+    if (!overdue) return {};
+    const auto& check = overdue->check;
+    const auto table = overdue->table.first + "." + overdue->table.second;
+    if (!source_known_until(migration))
+        return fmt::format("the expiry of copied rows of {} waits until the source is verified", table);
+    if (check.rows > 0)
+        return fmt::format("the expiry of {} copied row{} of {} is overdue: {}", check.rows, check.rows == 1 ? "" : "s",
+                           table, check.obstacle);
+    return fmt::format(
+        "the expiry of copied rows of {} may be overdue: {}", table,
+        check.obstacle.empty() ? "a check takes over a minute; raise background.idle-rows-per-second" : check.obstacle);
+}
+
 }  // namespace penumbra::control

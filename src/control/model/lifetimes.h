@@ -9,6 +9,7 @@
 
 #include "control/model/migration.h"
 #include "cql/schema/schema.h"
+#include "sync/evidence/key_only_rows.h"
 #include "sync/evidence/observations.h"
 
 namespace penumbra::control {
@@ -43,5 +44,8 @@ class EndedRows {
 std::vector<std::string> open_lifetimes(const cql::Schema& source, const Migration& migration,
                                         const routing::TenantColumns& tenant_column, const EndedRows::Tables& ended,
                                         const sync::Observations& observed, WallMicros now);
+
+/// Why copied rows of a migration in target_primary may outlive their TTL there, as a phrase. Empty if none do.
+std::string overdue_expiry(const Migration& migration, const sync::KeyOnlyRows& rows, WallMicros now);
 
 }  // namespace penumbra::control

@@ -164,13 +164,18 @@ inline WallMicros unknown_timestamp(const Migration& migration) {
     return timestamp;
 }
 
+/// Whether the target is the primary, and may have row markers that a copy from the source has guessed. A source that
+/// was refilled from the target knows nothing of its own.
+inline bool has_copied_markers(const Migration& migration) {
+    return migration.phase == routing::Phase::target_primary && migration.last_switch &&
+           migration.shadow_since <= migration.last_switch->at;
+}
+
 /// When the target became the primary, in the phases where both clusters are kept in step: what the source shows of
 /// row markers from before is no guess (see sync::RowMarkers).
 inline std::optional<WallMicros> source_known_until(const Migration& migration) {
-    if (migration.phase != routing::Phase::target_primary || !migration.last_switch) return std::nullopt;
+    if (!has_copied_markers(migration)) return std::nullopt;
     if (!migration.sync.proven_at) return std::nullopt;  // the source may lack rows that have not expired
-    // A source that was refilled from the target knows nothing of its own.
-    if (migration.shadow_since > migration.last_switch->at) return std::nullopt;
     return migration.last_switch->at;
 }
 

@@ -47,6 +47,11 @@ bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const 
 bool JournalOwed::has_spilled_statements(routing::Side side, routing::ScopeId scope) const {
     return journal_.spilled(stream_of(side), scope.value()).untagged.has_value();
 }
+bool JournalOwed::has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
+                              std::int64_t appended_by) const {
+    return ranges_.unwritten(stream_of(side), scope) > 0 ||
+           follow_ups_.rows().has_pending(side, scope, row, appended_by);
+}
 std::optional<std::int64_t> JournalOwed::late_list_write(routing::Side side, routing::ScopeId scope,
                                                          const sync::OwedResync& row) const {
     return follow_ups_.rows().late_list_write(side, scope, row);
@@ -70,6 +75,7 @@ void JournalOwed::forget(routing::ScopeId scope) {
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
     journal_.forget_scope(scope.value());
+    ranges_.ends().forget_losses(scope);
     ranges_.forget(scope);
 }
 
@@ -105,6 +111,7 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
     options.is_undecided = [&owed, shadow, scope](const sync::OwedResync& partition) {
         return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
     };
+    options.has_pending = std::bind_front(&OwedWrites::has_pending, &owed, shadow, scope);
     options.replayed = &owed.changed();
 }
 

@@ -140,6 +140,13 @@ class OwedWrites {
     virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// Whether statements are pending whose rows only the disk knows. Any thread.
     virtual bool has_spilled_statements(routing::Side, routing::ScopeId) const { return false; }
+    /// See sync::WorkOptions::has_pending. Any thread.
+    virtual bool has_pending(routing::Side, routing::ScopeId, const sync::OwedResync&, std::int64_t) const {
+        return false;
+    }
+    /// See sync::KeyOnlyEnds.
+    virtual std::uint64_t lost_ttls(routing::ScopeId) const { return 0; }
+    virtual std::vector<routing::ScopeId> take_expired_losses(std::int64_t /*now_seconds*/) { return {}; }
     /// See sync::WorkOptions::late_list_write. Any thread.
     virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
                                                         const sync::OwedResync&) const {
@@ -170,6 +177,12 @@ class JournalOwed final : public OwedWrites {
     const Notifier& follow_up_lost() const override { return follow_ups_.lost_changed(); }
     bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
     bool has_spilled_statements(routing::Side side, routing::ScopeId scope) const override;
+    bool has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
+                     std::int64_t appended_by) const override;
+    std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
+    std::vector<routing::ScopeId> take_expired_losses(std::int64_t now_seconds) override {
+        return ranges_.ends().take_expired_losses(now_seconds);
+    }
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;
     void forget(routing::Side side, routing::ScopeId scope) override;
@@ -200,8 +213,8 @@ struct MoverOrder {
     std::shared_ptr<sync::Checkpoint> checkpoint;
     std::shared_ptr<sync::JobPace> pace;
     bool discards_newer = false;
-    double sample = 1;  ///< see sync::ScanOptions
-    WallMicros started_at = 0;  ///< a cleanup deletes with this timestamp
+    double sample = 1;                          ///< see sync::ScanOptions
+    WallMicros started_at = 0;                  ///< a cleanup deletes with this timestamp
     std::function<void()> on_differences = {};  ///< see sync::WorkOptions::on_difference
 };
 

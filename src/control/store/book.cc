@@ -18,6 +18,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.name = migration.name;
     if (!migration.scope.all_tenants()) scope.scope.except = migration.scope.except;
     scope.unknown_timestamp = unknown_timestamp(migration);
+    scope.shadow_since = migration.shadow_since.value_or(0);
     scope.primary = routing::primary_of(migration.phase);
     scope.source_known_until = source_known_until(migration);
     scope.switched_at = migration.sync.switched_at;

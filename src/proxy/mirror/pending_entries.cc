@@ -173,7 +173,8 @@ void PendingEntries::note_row_marker_expiries() const {
             const auto resync = part.key_only ? key_only_order(part, piece.values, {}, now) : std::nullopt;
             if (resync) {
                 using enum sync::KeyOnlyEnds::Sure;
-                expiries.add(*resync, is_applied ? yes : no, now);
+                if (expiries.add(*resync, is_applied ? yes : no, now)) continue;
+                for (const auto scope : pending_scopes(request_)) expiries.lose(scope, resync->expires);
             } else if (is_applied && !expiries.is_empty()) {
                 sync::OwedResync rows{part.keyspace, part.table};
                 append_partition_key(part, piece.values, rows.partition_key);

@@ -61,10 +61,36 @@ KeyOnlyInsertPtr key_only_of(const Statement& statement, const ValueFinder& find
     return seconds ? key_only_insert(table, part, std::move(seconds)) : nullptr;
 }
 
+enum class Removal : std::uint8_t { none, by_bound_null, possible };
+
+/// Whether the statement may leave a row without cells and without a marker of its own, now or when a TTL ends.
+Removal cell_removal_of(const Statement& statement, const cql::Table& table) {
+    if (table.is_counter) return Removal::none;
+    if (statement.kind == StatementKind::delete_)
+        return statement.deletions.empty() && statement.complete ? Removal::none : Removal::possible;
+    if (statement.kind != StatementKind::update) return Removal::none;
+    if (statement.with.ttl || table.default_ttl > 0 || !statement.complete) return Removal::possible;
+    auto removal = Removal::none;
+    for (const auto& assignment : statement.assignments) {
+        using enum cql::AssignmentKind;
+        if (assignment.kind == add || assignment.kind == prepend) continue;
+        const auto* column = table.column(assignment.column);
+        const bool overwrites = assignment.kind == set && column != nullptr && column->type->is_multi_cell();
+        if (overwrites || assignment.kind == subtract || assignment.value.kind == cql::TermKind::null)
+            return Removal::possible;
+        if (statement.marker_count > 0) removal = Removal::by_bound_null;
+    }
+    return removal;
+}
+
 void add_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table, Plan& plan) {
     using Kind = sync::Observation::Kind;
     if (writes_collection_with_ttl(statement, table))
         plan.observations.push_back({Kind::collection_ttl, table.keyspace, table.name});
+    if (const auto removal = cell_removal_of(statement, table); removal != Removal::none) {
+        auto& list = removal == Removal::possible ? plan.observations : plan.observations_of_null;
+        list.push_back({Kind::cell_removal, table.keyspace, table.name});
+    }
     const auto* tenant =
         plan.is_select ? table.column(plan.router->tenant_column_of(table.keyspace, table.name)) : nullptr;
     if (!tenant) return;

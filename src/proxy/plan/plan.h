@@ -82,10 +82,10 @@ struct PlanPart {
     mutable cluster::TableRoutePtr place[2];
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
     CollectionEffectPtr collection_effect;
-    std::optional<std::int32_t> default_ttl;      ///< of its table, unless that is unknown or has counters
-    std::uint64_t shape = 0;                      ///< see shape_hash()
-    std::vector<std::string> restricted;          ///< the columns that a SELECT searches by; empty without closures
-    bool deletes_rows = false;                    ///< a DELETE that names no columns
+    std::optional<std::int32_t> default_ttl;          ///< of its table, unless that is unknown or has counters
+    std::uint64_t shape = 0;                          ///< see shape_hash()
+    std::vector<std::string> restricted;              ///< the columns that a SELECT searches by; empty without closures
+    bool deletes_rows = false;                        ///< a DELETE that names no columns
     std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
 };
 
@@ -158,6 +158,7 @@ struct Plan {
     routing::RouterPtr router;
     /// Recorded when a cluster has executed the statement. Empty for most.
     std::vector<sync::Observation> observations;
+    std::vector<sync::Observation> observations_of_null;  ///< the same, if the request binds a null
 };
 /// Of one shard: plans and what holds them never leave the shard that made them, so counting needs no atomics.
 using PlanPtr = boost::local_shared_ptr<const Plan>;

@@ -60,10 +60,11 @@ void report_json_statics(ShardServices& shard, const ClientRequest& request) {
 }
 
 /// Takes the lock of the shared set only for what this shard has not reported within the last hour.
-void report_observations(ShardServices& shard, const Plan& plan) {
+void report_observations(ShardServices& shard, const std::vector<sync::Observation>& observations) {
+    if (observations.empty()) return;
     auto& observed = shard.stats().observed;
     const auto now = Shard::here().clock().wall_micros();
-    for (const auto& observation : plan.observations) {
+    for (const auto& observation : observations) {
         if (observed.size() > capacities().observations_per_kind) observed.clear();
         auto& reported = observed[observation];
         if (now - reported < sync::Observations::kResolution) continue;
@@ -90,7 +91,13 @@ void report_executed(ShardServices& shard, const ClientRequest& request) {
             report_json_statics(shard, request);
     }
     if (request.traits.has_observations) [[unlikely]] {
-        for (const auto& piece : request.pieces) report_observations(shard, *piece.plan);
+        const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
+        for (const auto& piece : request.pieces) {
+            report_observations(shard, piece.plan->observations);
+            const auto& of_null = piece.plan->observations_of_null;
+            if (!of_null.empty() && std::any_of(piece.values.begin(), piece.values.end(), is_null))
+                report_observations(shard, of_null);
+        }
     }
 }
 

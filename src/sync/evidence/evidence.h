@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "runtime/notifier.h"
+#include "sync/evidence/key_only_rows.h"
 #include "sync/evidence/observations.h"
 #include "sync/evidence/ttl_rules.h"
 #include "sync/guard/write_guard.h"
@@ -18,6 +19,7 @@ class UndoLog;
 struct Evidence {
     std::shared_ptr<Observations> observations = std::make_shared<Observations>();
     std::shared_ptr<TtlRules> ttl_rules = std::make_shared<TtlRules>();
+    std::shared_ptr<KeyOnlyRows> key_only_rows = std::make_shared<KeyOnlyRows>();
     std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>(WriteGuard::Options());
     bool probes_ttls = false;  ///< see date_by_fragments()
     UndoLog* undo = nullptr;

@@ -25,6 +25,10 @@ struct Observation {
         /// A job read cells with a future timestamp there. The value in Observations::Seen is the latest timestamp.
         future_cells_on_source = 5,
         future_cells_on_target = 6,
+        key_only_rows = 7,  ///< the table has rows that may have a hidden TTL: see KeyOnlyRows
+        cell_removal = 8,   ///< an application's write may have left a row without cells
+        /// The two kinds above are recorded since this time. Earlier releases did not record them.
+        records_key_only_rows = 9,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;

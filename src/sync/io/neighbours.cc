@@ -28,14 +28,16 @@ bool shares_all_but_last(const TableShape& shape, const RowKey& a, const RowKey&
 }
 
 /// How many of the keys one request reads; 1: the first is read by itself.
-std::size_t run_length(const TableShape& shape, std::span<const RowKey> keys) {
+std::size_t run_length(const TableShape& shape, std::span<const RowKey> keys, const Density* density) {
+    if (density != nullptr && *density == Density::sparse) return 1;
     const auto follows = [&](std::size_t at) { return std::is_lt(shape.compare(keys[at - 1], keys[at])); };
     std::size_t length = 1;
-    if (shape.clustering().empty()) {
-        if (shape.selects_partitions()) return 1;  // other tenants' partitions stand in between
+    while (!shape.clustering().empty() && length < keys.size() && follows(length) &&
+           shares_all_but_last(shape, keys[0], keys[length]))
+        ++length;
+    // Other tenants' partitions would stand in between.
+    if (length < kFewest && !shape.selects_partitions() && (shape.clustering().empty() || density != nullptr)) {
         while (length < keys.size() && follows(length)) ++length;
-    } else {
-        while (length < keys.size() && follows(length) && shares_all_but_last(shape, keys[0], keys[length])) ++length;
     }
     return length < kFewest ? 1 : length;
 }
@@ -46,7 +48,7 @@ struct Question {
 };
 
 Question from_first_to_last(const TableShape& shape, ElementTimes times, std::span<const RowKey> run) {
-    if (shape.clustering().empty()) {
+    if (shape.clustering().empty() || !shares_all_but_last(shape, run.front(), run.back())) {
         const TokenRange tokens{TokenRange::of(run.front().token).start, run.back().token};
         return {shape.select_range(tokens, times, ""), shape.range_values(tokens)};
     }
@@ -67,7 +69,8 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
 
 /// `into`: the run's places in the answer.
 Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
-                      std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into) {
+                      std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into,
+                      Density* density) {
     auto question = from_first_to_last(*shape, times, run);
     const auto most = static_cast<std::int32_t>(run.size() * kMostBetween);
     auto read = co_await from->read_page(std::move(question.text), std::move(question.values), {}, most, level);
@@ -81,6 +84,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
         CO_TRY(decoder.page(read.value(), now, items));
     }
     const bool is_all = read && !read.value().paging_state();
+    if (!is_all && density != nullptr) *density = Density::sparse;
     std::vector<Task<Status>> alone;
     auto next = items.begin();
     for (std::size_t i = 0; i < run.size(); ++i) {
@@ -107,15 +111,15 @@ Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, con
 }
 
 Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, ElementTimes times, std::vector<RowKey> keys,
-                                     std::optional<cql::Consistency> level) {
+                                     std::optional<cql::Consistency> level, Density* density) {
     Images images(keys.size());
     std::vector<Task<Status>> tasks;
     for (std::size_t begin = 0; begin < keys.size();) {
         const auto rest = std::span(keys).subspan(begin);
-        const auto length = run_length(*shape, rest);
+        const auto length = run_length(*shape, rest, density);
         tasks.push_back(length == 1 ? read_alone(shape, from, times, &keys[begin], level, &images[begin])
                                     : read_run(shape, from, times, rest.first(length), level,
-                                               std::span(images).subspan(begin, length)));
+                                               std::span(images).subspan(begin, length), density));
         begin += length;
     }
     AWAIT_OK(all_succeed(std::move(tasks)));

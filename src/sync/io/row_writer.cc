@@ -203,6 +203,7 @@ Task<RowWriter::Fate> RowWriter::write_together(std::span<const KeyedWrite> writ
     auto options = observed();
     options.consistency = cql::Consistency::local_quorum;
     options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+    if (writes.front().write.deletes_row) options.timestamp = writes.front().write.timestamp;
     auto sending = session_.batch(std::move(permitted.value()), batch.statements(), std::move(options));
     auto done = co_await std::move(sending);
     write_bytes().give(size);

@@ -38,14 +38,17 @@ Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait
 }
 
 Task<Status> Work::settle() {
+    AWAIT_OK(settle_requests());
+    co_await owed_paid();
+    co_return ok();
+}
+
+Task<Status> Work::settle_requests() {
     WaitNote::Wait wait(options.note);
     for (std::size_t attempt = 1;; ++attempt) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
         auto settled = co_await pair.traffic.settle(pair.scope_id, soon());
-        if (settled) {
-            co_await owed_paid();
-            co_return settled;
-        }
+        if (settled) co_return settled;
         const bool again = co_await goes_on(settled.error(), attempt, &wait);
         if (!again) co_return settled;
     }

@@ -49,6 +49,8 @@ class Work {
     Task<Status> know_schemas();
     /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.
     Task<Status> settle();
+    /// The first part of settle(), which waits for no pending write.
+    Task<Status> settle_requests();
     /// Call it before the primary is read for a write, and keep the guard until the write has ended.
     [[nodiscard]] RangeLock::Guard lock_range(const TableShape& shape, const TokenRange& tokens) const;
     /// Before a comparison whose deletions are not repeated: after it, the shadow has what other work had read of these

@@ -40,7 +40,10 @@ std::size_t WriteBatch::count(std::span<const KeyedWrite> writes, std::int64_t n
     std::size_t count = 0, partitions = 0, bytes = 0;
     for (; count < writes.size() && count < kMostWrites; ++count) {
         const auto& one = writes[count];
-        if (!may_go_together(one.write, now_micros)) break;
+        const auto& first = writes.front().write;
+        const bool fits = first.deletes_row ? one.write.deletes_row && one.write.timestamp == first.timestamp
+                                            : may_go_together(one.write, now_micros);
+        if (!fits) break;
         if (count == 0 || one.key.partition != writes[count - 1].key.partition) ++partitions;
         bytes += bytes_of(one.write);
         if (partitions > kMostPartitions || bytes > (partitions > 1 ? kBytesOfSeveral : kBytesOfOne)) break;

@@ -19,7 +19,8 @@ class WriteBatch {
     /// Cassandra logs a warning of a batch for more.
     static constexpr std::size_t kMostPartitions = 10;
 
-    /// How many writes from the first on go together; 1: the first goes alone.
+    /// How many writes from the first on go together; 1: the first goes alone. Deletions of rows take the timestamp
+    /// of the frame, so they go only with each other.
     static std::size_t count(std::span<const KeyedWrite> writes, std::int64_t now_micros);
 
     /// The same for writes to one partition, which servers apply as one mutation of any size. Those without a TTL take

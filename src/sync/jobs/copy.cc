@@ -75,6 +75,7 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
             Observation::Kind::row_without_cells, table.keyspace, table.name, {}, work->pair.scope_id};
         work->options.evidence.observations->add(seen, work->wall_micros());
     }
+    record_key_only(work->options.evidence, work->pair.scope_id, *shape, bare);
     auto begun = co_await markers.begin(std::move(shape), std::move(bare));
     co_return begun;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <random>
+#include <set>
 #include <utility>
 
 #include "sync/rows/schema_check.h"
@@ -18,14 +19,23 @@ bool is_searched(const WatchedScopes::value_type& scope) {
     return scope.second.source_known_until.has_value();
 }
 
+bool has_row_markers(const cql::Table& table) {
+    return !table.is_counter && table.compact == cql::Compact::no;
+}
+
 }  // namespace
 
 RowWatch::RowWatch(WatchedClusters clusters, RowWatchOptions options)
     : clusters_(clusters), options_(std::move(options)) {}
 
 void RowWatch::start() {
+    updated_at_ = Shard::here().clock().wall_micros();
+    auto& observations = *options_.evidence.observations;
+    const Observation recording{Observation::Kind::records_key_only_rows, {}, {}};
+    if (!observations.contains(recording)) observations.add(recording, updated_at_);
+    recording_since_ = observations.all().at(recording);
     gate_.spawn(follow_changes(this));
-    for (const auto lane : {Lane::small_tables, Lane::large_tables, Lane::verify}) gate_.spawn(work(this, lane));
+    for (const auto lane : kLanes) gate_.spawn(work(this, lane));
 }
 
 Task<void> RowWatch::stop() {
@@ -43,21 +53,51 @@ bool RowWatch::is_watched(Lane lane) const {
     return options_.verify_period() > Nanos(0) && std::ranges::any_of(scopes_, is_copied);
 }
 
+void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql::Schema& schema) const {
+    const auto& evidence = options_.evidence;
+    const bool is_recorded = scope.shadow_since >= recording_since_;
+    for (const auto* table : tables_in_scope(schema, scope.scope, scope.tenant_column)) {
+        if (!has_row_markers(*table)) continue;
+        if (!is_recorded ||
+            evidence.observations->contains({Observation::Kind::key_only_rows, table->keyspace, table->name}))
+            evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, updated_at_);
+    }
+}
+
 void RowWatch::update_scopes() {
-    const auto before = std::exchange(scopes_, options_.scopes());
-    searched_scopes_ = static_cast<std::size_t>(std::ranges::count_if(scopes_, is_searched));
-    const bool has_new_scope = std::ranges::any_of(scopes_, [&](const auto& scope) {
-        const auto known = before.find(scope.first);
-        return is_searched(scope) && (known == before.end() || !is_searched(*known));
-    });
     const auto schema = clusters_.target.schema();
     if (!schema) return;
+    const auto updated_before = std::exchange(updated_at_, Shard::here().clock().wall_micros());
+    const auto before = std::exchange(scopes_, options_.scopes());
+    searched_scopes_ = static_cast<std::size_t>(std::ranges::count_if(scopes_, is_searched));
+    std::set<routing::ScopeId> edited;
+    bool has_new_scope = false;
+    for (const auto& one : scopes_) {
+        const auto known = before.find(one.first);
+        has_new_scope |= is_searched(one) && (known == before.end() || !is_searched(*known));
+        if (known != before.end() && known->second.scope != one.second.scope) edited.insert(one.first);
+    }
+    auto& record = *options_.evidence.key_only_rows;
+    record.forget_if([&](routing::ScopeId id, const Checkpoint::TableName& name) {
+        return !scopes_.contains(id) || edited.contains(id) || schema->table(name.first, name.second) == nullptr;
+    });
+    for (const auto& [id, scope] : scopes_) {
+        const bool is_older = !before.contains(id) && scope.shadow_since < updated_before;
+        if (scope.is_shadowed && (is_older || edited.contains(id))) inherit(id, scope, *schema);
+    }
     std::erase_if(tables_, [&](const auto& table) {
         return !table.second.is_searched && schema->table(table.first.first, table.first.second) == nullptr;
     });
     if (!is_watched(Lane::small_tables) && !is_watched(Lane::verify)) return;
+    const auto recorded = record.tables();
     for (const auto* table : tables_in_scope(*schema, {}, "")) {
-        auto& state = tables_[{table->keyspace, table->name}];
+        const Checkpoint::TableName name(table->keyspace, table->name);
+        auto& state = tables_[name];
+        const bool loses_cells =
+            options_.evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
+        const auto found = recorded.find(name);
+        state.may_expire = has_row_markers(*table) && (found != recorded.end() || loses_cells);
+        if (found != recorded.end() && found->second) state.pause = std::min(state.pause, options_.pause);
         if (has_new_scope) state.pause = Nanos(0);
     }
 }
@@ -66,7 +106,7 @@ Task<void> RowWatch::follow_changes(RowWatch* self) {
     while (!self->stop_.requested()) {
         self->update_scopes();
         const auto now = Shard::here().clock().now();
-        for (const auto lane : {Lane::small_tables, Lane::large_tables, Lane::verify}) {
+        for (const auto lane : kLanes) {
             auto& worker = self->workers_[static_cast<std::size_t>(lane)];
             const bool is_too_slow = lane == Lane::small_tables && now - worker.started_at > kSmallTableTime;
             if (worker.stop && (is_too_slow || !self->is_watched(lane))) worker.stop->request();
@@ -94,6 +134,8 @@ std::optional<Checkpoint::TableName> RowWatch::next_table(Lane lane) {
     const auto due_at = [&](const Table& table) {
         if (lane == Lane::verify)
             return table.verified_at ? *table.verified_at + options_.verify_period() : SteadyTime{};
+        if (!table.may_expire) return SteadyTime::max();
+        if (lane == Lane::recorded_rows) return table.checked_at + options_.pause;
         if (table.lane != lane || table.is_searched) return SteadyTime::max();
         const bool may_have_changed = table.requests != requests && !table.has_rows_left;
         return table.searched_at + (may_have_changed ? std::min(table.pause, options_.pause) : table.pause);
@@ -115,24 +157,28 @@ Task<void> RowWatch::run_pass(Lane lane, Checkpoint::TableName name) {
     auto& worker = workers_[static_cast<std::size_t>(lane)];
     worker.stop.emplace();
     worker.started_at = Shard::here().clock().now();
-    const bool is_search = lane != Lane::verify;
-    if (is_search) {
+    using enum WatchPass::Kind;
+    const auto kind = lane == Lane::verify ? verify : lane == Lane::recorded_rows ? recorded_rows : listing;
+    if (kind == listing) {
         tables_[name].is_searched = true;
         tables_[name].requests = options_.requests();
     }
-    WatchPass pass(clusters_, options_, scopes_, is_search ? WatchPass::Kind::expired_rows : WatchPass::Kind::verify);
+    WatchPass pass(clusters_, options_, scopes_, kind);
     const auto passed = co_await pass.run(name, &*worker.stop);
     std::uint64_t dropped = 0;
     if (!passed && !worker.stop->requested() && failures_.pass(Shard::here().now(), dropped)) {
-        log_.warn(is_search
+        log_.warn(kind != verify
                       ? "cannot check for rows that expired on the source and may still be on the target; retrying"
                       : "the continuous verify could not compare a table; it retries in its next round",
                   {kv("table", name.first + "." + name.second), kv("error", passed.error()), kv("dropped", dropped)});
     }
     auto findings = pass.findings();
     findings.may_expire_at = passed ? findings.may_expire_at : 0;
-    if (is_search) {
+    if (kind == listing) {
         schedule_search(tables_[name], findings, worker);
+    } else if (kind == recorded_rows) {
+        tables_[name].checked_at = Shard::here().clock().now();
+        tables_[name].met_rows_left |= findings.rows_left > 0;
     } else if (!worker.stop->requested()) {
         tables_[name].verified_at = worker.started_at;
     }
@@ -143,11 +189,11 @@ Task<void> RowWatch::run_pass(Lane lane, Checkpoint::TableName name) {
 void RowWatch::schedule_search(Table& table, const WatchPass::Findings& findings, const Worker& worker) const {
     const auto& clock = Shard::here().clock();
     const auto took = clock.now() - worker.started_at;
-    if (took > kSmallTableTime) table.lane = Lane::large_tables;
+    if (took > kSmallTableTime) table.lane = findings.has_unlisted_scope ? Lane::unlisted_tables : Lane::swept_tables;
     if (took < kSmallTableTime / 2) table.lane = Lane::small_tables;
     table.is_searched = false;
     table.searched_at = clock.now();
-    table.has_rows_left = findings.rows_left > 0;
+    table.has_rows_left = std::exchange(table.met_rows_left, false) || findings.rows_left > 0;
     table.pause = std::clamp(2 * std::max(table.pause, took), options_.pause, kLongestPause);
     if (table.has_rows_left || !findings.may_expire_at) return;
     const Seconds until_expiry(*findings.may_expire_at - clock.wall_micros() / 1'000'000);

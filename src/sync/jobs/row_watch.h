@@ -18,8 +18,9 @@ namespace penumbra::sync {
 /// Schedules the scans of migrations that have no job: the search for expired rows, and the continuous verify. A pass
 /// reads one table for all migrations. Lives on the scanner's shard.
 ///
-/// Tables that take seconds have a worker of their own, so small tables with locks do not wait for them. The pause
-/// between passes over a table doubles while no application uses the target and no row is about to expire.
+/// The recorded keys have a worker of their own, and so have the scans of small tables, so that neither waits for a
+/// long scan. The pause between scans of a table doubles while no application uses the target and no row is about to
+/// expire.
 class RowWatch {
   public:
     RowWatch(WatchedClusters clusters, RowWatchOptions options);
@@ -29,14 +30,25 @@ class RowWatch {
     Task<void> stop();
 
   private:
-    enum class Lane : std::uint8_t { small_tables, large_tables, verify };
+    enum class Lane : std::uint8_t {
+        recorded_rows,
+        small_tables,
+        unlisted_tables,  ///< large ones that have rows with a hidden TTL
+        swept_tables,     ///< large ones in which an application only removes cells
+        verify,
+    };
+    static constexpr std::array kLanes{Lane::recorded_rows, Lane::small_tables, Lane::unlisted_tables,
+                                       Lane::swept_tables, Lane::verify};
     struct Table {
-        Lane lane = Lane::small_tables;  ///< of the search for expired rows
+        Lane lane = Lane::small_tables;  ///< of its scan for key-only rows
+        bool may_expire = false;         ///< it may have copied rows that end only on the source
+        SteadyTime checked_at{};         ///< its recorded keys
         bool is_searched = false;
         SteadyTime searched_at{};
         Nanos pause{0};
         std::uint64_t requests = 0;  ///< RowWatchOptions::requests at the start of the last search
         bool has_rows_left = false;  ///< that cannot be deleted; they are retried less and less often
+        bool met_rows_left = false;  ///< a check of recorded keys did since the last scan
         std::optional<SteadyTime> verified_at;
     };
     struct Worker {
@@ -47,6 +59,8 @@ class RowWatch {
     /// Follows the scopes and the schema, and ends passes that should not go on.
     static Task<void> follow_changes(RowWatch* self);
     void update_scopes();
+    /// Marks the tables of a scope whose keys an earlier process or leader has recorded, or no release at all.
+    void inherit(routing::ScopeId id, const ReplayScope& scope, const cql::Schema& schema) const;
     static Task<void> work(RowWatch* self, Lane lane);
     bool is_watched(Lane lane) const;
     /// The table that is most overdue.
@@ -58,8 +72,10 @@ class RowWatch {
     const RowWatchOptions options_;
     WatchedScopes scopes_;
     std::size_t searched_scopes_ = 0;
+    std::int64_t recording_since_ = 0;  ///< see Observation::Kind::records_key_only_rows
+    std::int64_t updated_at_ = 0;       ///< `scopes_`, by the wall clock
     std::map<Checkpoint::TableName, Table> tables_;
-    std::array<Worker, 3> workers_;  ///< by Lane
+    std::array<Worker, kLanes.size()> workers_;  ///< by Lane
     Notifier changed_;
     Log log_{"sync"};
     LogLimit failures_{Seconds(60)};

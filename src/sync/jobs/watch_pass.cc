@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
 #include "base/log.h"
 #include "cql/types/value.h"
-#include "sync/io/neighbours.h"
 #include "sync/reconcile/compare.h"
+#include "sync/reconcile/row_markers.h"
 #include "sync/scan/scan.h"
 
 namespace penumbra::sync {
@@ -17,7 +18,7 @@ namespace {
 constexpr Seconds kWatchTolerance{5};
 
 bool is_key_alone(const RowItem* row) {
-    return row != nullptr && !row->key.is_static && row->image == RowImage{};
+    return row != nullptr && is_key_only(row->key, row->image);
 }
 
 }  // namespace
@@ -39,11 +40,34 @@ bool WatchPass::watches(routing::ScopeId id, const ReplayScope& scope) const {
     return kind_ == Kind::verify ? options_.is_copied(id) : scope.source_known_until.has_value();
 }
 
+const ReplayScope* WatchPass::watched(routing::ScopeId id, routing::Side primary) const {
+    const auto found = scopes_.find(id);
+    const bool is_watched = found != scopes_.end() && found->second.primary == primary && watches(id, found->second);
+    return is_watched ? &found->second : nullptr;
+}
+
+WorkOptions WatchPass::work_options() const {
+    WorkOptions options;
+    options.attempts = 2;
+    options.evidence = options_.evidence;
+    options.budgets.push_back(options_.budget);
+    return options;
+}
+
+WatchPass::KeysByScope WatchPass::by_scope(const Group& group, const TableShape& shape, std::vector<RowKey> keys) {
+    KeysByScope sorted;
+    for (auto& key : keys) {
+        const auto id = group.only ? *group.only : group.by_tenant.at(shape.tenant_of(key.partition));
+        sorted[id].push_back(std::move(key));
+    }
+    return sorted;
+}
+
 std::vector<WatchPass::Group> WatchPass::groups_of(const cql::Table& table) const {
     std::vector<Group> groups;
     std::array<Group, 2> shared;  // by primary
     for (const auto& [id, one] : scopes_) {
-        if (!watches(id, one) || !one.scope.moves(table, one.tenant_column)) continue;
+        if (!checks_.contains(id)) continue;
         const auto* column = one.tenant_column.column_of(table);
         if (one.scope.all_tenants() || !one.scope.cleaned.empty() || column->kind != cql::ColumnKind::partition_key) {
             groups.push_back({one.primary, one.scope, one.tenant_column, id, {}});
@@ -71,15 +95,59 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
     const auto* source = source_schema ? source_schema->table(name.first, name.second) : nullptr;
     const auto* target = target_schema ? target_schema->table(name.first, name.second) : nullptr;
     if (source == nullptr || target == nullptr) co_return ok();  // the gates report it
-    const bool has_markers = !target->is_counter && target->compact == cql::Compact::no;
-    if (kind_ == Kind::expired_rows && !has_markers) co_return ok();
-    const auto groups = groups_of(*target);
+    auto& record = *options_.evidence.key_only_rows;
+    const bool loses_cells =
+        options_.evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
+    for (const auto& [id, scope] : scopes_) {
+        if (!watches(id, scope) || !scope.scope.moves(*target, scope.tenant_column)) continue;
+        if (kind_ == Kind::recorded_rows && !record.has_keys(id, name)) continue;
+        if (kind_ == Kind::listing) {
+            const bool is_unlisted = record.is_unlisted(id, name);
+            if (!is_unlisted && !loses_cells) continue;
+            findings_.has_unlisted_scope |= is_unlisted;
+            record.begin_listing(id, name);
+        }
+        checks_[id].began_at = Shard::here().clock().wall_micros();
+    }
     Status all = ok();
-    for (const auto& group : groups) {
-        auto scanned = co_await scan(&group, source, target, stop);
-        if (all) all = std::move(scanned);
+    if (kind_ == Kind::recorded_rows) {
+        all = co_await check_recorded(source, target, stop);
+    } else {
+        const auto groups = groups_of(*target);
+        for (const auto& group : groups) {
+            auto scanned = co_await scan(&group, source, target, stop);
+            if (all) all = std::move(scanned);
+        }
+    }
+    if (ended_ > 0) {
+        Log("sync").info("removed rows from the target that had expired on the source",
+                         {kv("table", target->cql_name()), kv("rows", ended_)});
+    }
+    if (kind_ == Kind::verify || stop->requested()) co_return all;
+    const auto method = kind_ == Kind::listing ? KeyOnlyRows::Method::scan : KeyOnlyRows::Method::keys;
+    for (auto& [id, result] : checks_) {
+        if (!all && method == KeyOnlyRows::Method::scan) result.obstacle = all.error().what;
+        record.note(id, name, method, std::move(result));
     }
     co_return all;
+}
+
+Task<Status> WatchPass::check_recorded(const cql::Table* source, const cql::Table* target, StopSignal* stop) {
+    std::vector<Task<Status>> tasks;
+    for (auto& [id, result] : checks_) {
+        const auto& scope = scopes_.at(id);
+        const bool is_forward = scope.primary == routing::Side::source;
+        const auto shape = TableShape::make(is_forward ? *source : *target, is_forward ? *target : *source, scope.scope,
+                                            scope.tenant_column);
+        if (!shape) {
+            result.obstacle = shape.error().what;
+            continue;
+        }
+        auto keys = options_.evidence.key_only_rows->keys(id, *shape.value());
+        add_checks(shape.value(), id, scope.primary, std::move(keys), stop, tasks);
+    }
+    auto checked = co_await all_succeed(std::move(tasks));
+    co_return checked;
 }
 
 Task<Status> WatchPass::scan(const Group* group, const cql::Table* source, const cql::Table* target, StopSignal* stop) {
@@ -90,12 +158,8 @@ Task<Status> WatchPass::scan(const Group* group, const cql::Table* source, const
     auto made = TableShape::make(is_forward ? *source : *target, is_forward ? *target : *source, group->scope,
                                  group->tenant_column);
     CO_TRY(auto shape, std::move(made));
-    WorkOptions work_options;
-    work_options.attempts = 2;
-    work_options.evidence = options_.evidence;
-    work_options.budgets.push_back(options_.budget);
     const ReplayScope all{group->scope, group->tenant_column, 0, group->primary};
-    Work work(clusters_.pair_of(routing::kDefaultScope, all), std::move(work_options), *stop);
+    Work work(clusters_.pair_of(routing::kDefaultScope, all), work_options(), *stop);
     const bool is_verify = kind_ == Kind::verify;
     const auto handler = [this, group, is_verify](SplitRun* run) {
         return is_verify ? compare(run, group) : search(run, group);
@@ -120,12 +184,12 @@ void WatchPass::note_expiry(const RowImage& row, std::int64_t now) {
 }
 
 Task<Status> WatchPass::search(SplitRun* run, const Group* group) {
-    constexpr std::size_t kRowsAtOnce = 64;
     auto& work = run->work;
+    const auto& shape = run->split.shape;
     auto reader = run->read_primary();
     for (bool has_more = true; has_more;) {
         std::vector<RowKey> keys;
-        while (keys.size() < kRowsAtOnce) {
+        while (keys.size() < kKeysPerBatch * kBatchesAtOnce) {
             if (!reader.has_row()) {
                 AWAIT_VALUE(has_more, reader.fill());
                 if (!has_more) break;
@@ -134,14 +198,85 @@ Task<Status> WatchPass::search(SplitRun* run, const Group* group) {
             note_expiry(row.image, work.wall_seconds());
             if (is_key_alone(&row)) keys.push_back(std::move(row.key));
         }
-        AWAIT_VALUE(const auto on_source, read_neighbours(run->split.shape, &work.to, work.to_times, keys));
-        std::vector<RowKey> suspects;
-        for (std::size_t i = 0; i < keys.size(); ++i) {
-            if (!on_source[i]) suspects.push_back(std::move(keys[i]));
+        std::vector<Task<Status>> tasks;
+        for (auto& [id, own] : by_scope(*group, *shape, std::move(keys))) {
+            auto left_out = record_key_only(options_.evidence, id, *shape, std::move(own));
+            add_checks(shape, id, group->primary, std::move(left_out), &work.stop, tasks);
         }
-        AWAIT_OK(examine(run, group, std::move(suspects)));
+        AWAIT_OK(all_succeed(std::move(tasks)));
     }
     run->close(reader, work.pair.primary);
+    co_return ok();
+}
+
+void WatchPass::add_checks(const ShapePtr& shape, routing::ScopeId id, routing::Side primary, std::vector<RowKey> keys,
+                           StopSignal* stop, std::vector<Task<Status>>& tasks) {
+    for (std::size_t begin = 0; begin < keys.size(); begin += kKeysPerBatch) {
+        const auto some = std::span(keys).subspan(begin, std::min(kKeysPerBatch, keys.size() - begin));
+        std::vector<RowKey> batch(std::make_move_iterator(some.begin()), std::make_move_iterator(some.end()));
+        tasks.push_back(check_in_turn(shape, id, primary, std::move(batch), stop));
+    }
+}
+
+Task<Status> WatchPass::check_in_turn(ShapePtr shape, routing::ScopeId id, routing::Side primary,
+                                      std::vector<RowKey> keys, StopSignal* stop) {
+    co_await batches_.take(1);
+    Status checked = ok();
+    if (const auto* scope = watched(id, primary); scope != nullptr && !stop->requested()) {
+        auto options = work_options();
+        options.budgets.push_back(options_.scanner->budget());
+        options.writes_in_flight = kKeysPerBatch;
+        options.source_known_until = scope->source_known_until;
+        options_.ask_journal(id, routing::other(primary), options);
+        Work work(clusters_.pair_of(id, *scope), std::move(options), *stop);
+        checked = co_await check(std::move(shape), &work, std::move(keys));
+        if (!checked) checks_[id].obstacle = checked.error().what;
+    }
+    batches_.give(1);
+    co_return checked;
+}
+
+Task<Status> WatchPass::check(ShapePtr shape, Work* work, std::vector<RowKey> keys) {
+    const bool is_forward = work->pair.primary == routing::Side::source;
+    auto* const source = is_forward ? &work->from : &work->to;
+    auto* const target = is_forward ? &work->to : &work->from;
+    const auto source_times = is_forward ? work->from_times : work->to_times;
+    const auto target_times = is_forward ? work->to_times : work->from_times;
+    const auto id = work->pair.scope_id;
+    std::ranges::sort(keys, [&](const RowKey& a, const RowKey& b) { return std::is_lt(shape->compare(a, b)); });
+
+    co_await source->reserve(keys.size());
+    auto reading = read_neighbours(shape, source, source_times, keys, std::nullopt, &density_);
+    auto read = co_await std::move(reading);
+    source->release(keys.size());
+    CO_TRY(const auto on_source, std::move(read));
+    std::vector<RowKey> absent;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        if (!on_source[i]) absent.push_back(std::move(keys[i]));
+    }
+    if (absent.empty()) co_return ok();
+
+    // The idle budget limits the search. A row ends only once.
+    std::erase(work->options.budgets, options_.budget);
+    AWAIT_VALUE(const auto on_target, read_neighbours(shape, target, target_times, absent, std::nullopt, &density_));
+    std::vector<RowKey> expired, gone;
+    for (std::size_t i = 0; i < absent.size(); ++i) {
+        if (on_target[i] && !is_key_only(absent[i], *on_target[i])) continue;
+        (on_target[i] ? expired : gone).push_back(std::move(absent[i]));
+    }
+    auto& record = *options_.evidence.key_only_rows;
+    record.remove(id, *shape, gone);
+    const auto count = expired.size();
+    RowMarkers markers(*work);
+    const auto ends = co_await markers.end(shape, std::move(expired));
+    checks_[id].rows += ends ? ends.value().waiting.size() : count;
+    if (!ends) co_return fail(ends.error());
+    if (!ends.value().waiting.empty()) checks_[id].obstacle = ends.value().obstacle;
+    record.remove(id, *shape, ends.value().ended);
+    record.remove(id, *shape, ends.value().newer);
+    findings_.rows_left += ends.value().newer.size();
+    ended_ += ends.value().ended.size();
+    if (!ends.value().ended.empty()) options_.ended(id, shape->cql_name());
     co_return ok();
 }
 
@@ -160,12 +295,8 @@ Task<Status> WatchPass::compare(SplitRun* run, const Group* group) {
 }
 
 Task<Status> WatchPass::examine(SplitRun* run, const Group* group, std::vector<RowKey> suspects) {
-    std::map<routing::ScopeId, std::vector<RowKey>> by_scope;
-    for (auto& key : suspects) {
-        const auto id = group->only ? *group->only : group->by_tenant.at(run->split.shape->tenant_of(key.partition));
-        by_scope[id].push_back(std::move(key));
-    }
-    for (auto& of_scope : by_scope) {
+    auto sorted = by_scope(*group, *run->split.shape, std::move(suspects));
+    for (auto& of_scope : sorted) {
         AWAIT_OK(examine_scope(run, of_scope.first, std::move(of_scope.second)));
     }
     co_return ok();
@@ -173,37 +304,22 @@ Task<Status> WatchPass::examine(SplitRun* run, const Group* group, std::vector<R
 
 Task<Status> WatchPass::examine_scope(SplitRun* run, routing::ScopeId id, std::vector<RowKey> suspects) {
     const auto primary = run->work.pair.primary;
-    const auto is_watched = [&] {
-        const auto found = scopes_.find(id);
-        return found != scopes_.end() && found->second.primary == primary && watches(id, found->second);
-    };
-    if (!is_watched()) co_return ok();
-    const bool is_verify = kind_ == Kind::verify;
+    const auto* scope = watched(id, primary);
+    if (scope == nullptr) co_return ok();
     WaitNote note;
     auto options = run->work.options;
     options_.ask_journal(id, routing::other(primary), options);
-    if (is_verify) {
-        options.note = &note;  // like a verify job, it gives rows that are about to expire the time to do so
-        options.switched_at = scopes_.at(id).switched_at;
-    } else {
-        options.source_known_until = scopes_.at(id).source_known_until;
-    }
-    Work work(clusters_.pair_of(id, scopes_.at(id)), std::move(options), run->work.stop);
+    options.note = &note;  // like a verify job, it gives rows that are about to expire the time to do so
+    options.switched_at = scope->switched_at;
+    Work work(clusters_.pair_of(id, *scope), std::move(options), run->work.stop);
     const auto began = work.wall_micros();
-    Reconciler reconciler(work, kWatchTolerance, is_verify ? Fix::report : Fix::markers);
+    Reconciler reconciler(work, kWatchTolerance, Fix::report);
     auto examined = co_await reconciler.examine(run->split.shape, std::move(suspects));
 
-    const auto& table = run->split.shape->cql_name();
-    findings_.rows_left += work.report.markers_left;
-    if (work.report.markers_ended > 0) {
-        options_.ended(id, table);
-        Log("sync").info("removed rows from the target that had expired on the source",
-                         {kv("table", table), kv("rows", work.report.markers_ended)});
-    }
     // A pending write that is older than the comparison may explain the differences.
     const auto oldest_pending = work.options.oldest_owed();
-    if (work.report.differences > 0 && is_watched() && (oldest_pending == 0 || oldest_pending > began))
-        options_.differs(id, table, work.report.differences);
+    if (work.report.differences > 0 && watched(id, primary) && (oldest_pending == 0 || oldest_pending > began))
+        options_.differs(id, run->split.shape->cql_name(), work.report.differences);
     co_return examined;
 }
 

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "runtime/permits.h"
+#include "sync/io/neighbours.h"
 #include "sync/replay/replay_scope.h"
 #include "sync/scan/scan_options.h"
 
@@ -45,16 +47,17 @@ struct RowWatchOptions {
     Nanos pause = Seconds(1);                                             ///< between two searches of a table, at least
 };
 
-/// One pass over a table for all watched scopes. It scans the union of their tenants, and examines each suspect row
-/// under the scope of its tenant.
+/// One pass over a table for all watched scopes.
 ///
-/// The search for expired rows (see RowMarkers) scans only the target. It asks the source only about rows that are
-/// their key alone. The continuous verify scans both clusters and writes nothing.
+/// The search for expired rows (see RowMarkers) has two kinds of passes. One asks the source about the recorded keys.
+/// The other scans the target for key-only rows and records them. It runs only where keys may be missing. The
+/// continuous verify scans both clusters and writes nothing. A scan reads the union of the scopes' tenants.
 class WatchPass {
   public:
-    enum class Kind : std::uint8_t { expired_rows, verify };
+    enum class Kind : std::uint8_t { recorded_rows, listing, verify };
     struct Findings {
-        std::uint64_t rows_left = 0;                ///< see Report::markers_left
+        std::uint64_t rows_left = 0;  ///< see RowMarkers::Ends::newer
+        bool has_unlisted_scope = false;
         std::optional<std::int64_t> may_expire_at;  ///< seconds; the earliest time at which a row may end by itself
     };
 
@@ -75,10 +78,27 @@ class WatchPass {
         std::map<Bytes, routing::ScopeId> by_tenant;
     };
 
+    using KeysByScope = std::map<routing::ScopeId, std::vector<RowKey>>;
+    /// With a round trip of 80 ms, these end about 2,000 rows a second.
+    static constexpr std::size_t kKeysPerBatch = 256, kBatchesAtOnce = 8;
+
     bool watches(routing::ScopeId id, const ReplayScope& scope) const;
+    /// Null if the scope has left the phase in which the pass began.
+    const ReplayScope* watched(routing::ScopeId id, routing::Side primary) const;
     std::vector<Group> groups_of(const cql::Table& table) const;
+    static KeysByScope by_scope(const Group& group, const TableShape& shape, std::vector<RowKey> keys);
+    WorkOptions work_options() const;
+
+    Task<Status> check_recorded(const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> scan(const Group* group, const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> search(SplitRun* run, const Group* group);
+    /// Adds a task for each batch of the keys.
+    void add_checks(const ShapePtr& shape, routing::ScopeId id, routing::Side primary, std::vector<RowKey> keys,
+                    StopSignal* stop, std::vector<Task<Status>>& tasks);
+    Task<Status> check_in_turn(ShapePtr shape, routing::ScopeId id, routing::Side primary, std::vector<RowKey> keys,
+                               StopSignal* stop);
+    /// Ends those of the rows that the source lacks.
+    Task<Status> check(ShapePtr shape, Work* work, std::vector<RowKey> keys);
     Task<Status> compare(SplitRun* run, const Group* group);
     Task<Status> examine(SplitRun* run, const Group* group, std::vector<RowKey> suspects);
     Task<Status> examine_scope(SplitRun* run, routing::ScopeId id, std::vector<RowKey> suspects);
@@ -89,6 +109,10 @@ class WatchPass {
     const WatchedScopes& scopes_;
     const Kind kind_;
     Findings findings_;
+    std::map<routing::ScopeId, KeyOnlyRows::Check> checks_;  ///< has the scopes of the pass, also of a verify
+    Permits batches_{kBatchesAtOnce};
+    Density density_ = Density::dense;
+    std::uint64_t ended_ = 0;
 };
 
 }  // namespace penumbra::sync

@@ -50,6 +50,23 @@ LeasedSplit split_of(std::uint64_t job, const Lessor::Request& request) {
             request.page_rows};
 }
 
+/// A member reports no keys, so a scan has to list its key-only rows. A member of an earlier release does not report
+/// whether it saw any.
+void take_observations(const Work& work, const cql::Table& table, const std::vector<LeaseReport::Observed>& observed) {
+    using Kind = Observation::Kind;
+    const auto& evidence = work.options.evidence;
+    bool records = false, has_key_only_rows = false;
+    for (const auto& one : observed) {
+        records |= one.kind == Kind::records_key_only_rows;
+        has_key_only_rows |= one.kind == Kind::key_only_rows;
+        if (one.kind != Kind::records_key_only_rows && one.kind != Kind::key_only_rows)
+            evidence.observations->add({one.kind, table.keyspace, table.name, {}, work.pair.scope_id}, one.at);
+    }
+    if ((records && !has_key_only_rows) || table.is_counter) return;
+    evidence.observations->add({Kind::key_only_rows, table.keyspace, table.name}, work.wall_micros());
+    evidence.key_only_rows->set_unlisted(work.pair.scope_id, {table.keyspace, table.name}, work.wall_micros());
+}
+
 }  // namespace
 
 class LeaseTable::JobLessor final : public Lessor {
@@ -223,10 +240,7 @@ void LeaseTable::take_progress(Lease& lease, const LeaseReport::Lease& told) {
     charge(*request.budget);
     for (const auto& budget : request.work->options.budgets) charge(*budget);
     const auto& table = request.split->shape->table();
-    for (const auto& one : told.observed) {
-        request.work->options.evidence.observations->add(
-            {one.kind, table.keyspace, table.name, {}, request.work->pair.scope_id}, one.at);
-    }
+    take_observations(*request.work, table, told.observed);
     request.progress->count(told.rows - std::exchange(lease.rows, told.rows));
     if (told.last) request.progress->set(*told.last);
 }

@@ -1,5 +1,7 @@
 #include "sync/pending/key_only_ends.h"
 
+#include <algorithm>
+
 namespace penumbra::sync {
 
 namespace {
@@ -9,18 +11,51 @@ constexpr std::int64_t kKept = 60;
 
 }  // namespace
 
-void KeyOnlyEnds::add(const OwedResync& row, Sure sure, std::int64_t now_seconds) {
+bool KeyOnlyEnds::add(const OwedResync& row, Sure sure, std::int64_t now_seconds) {
     const std::scoped_lock lock(mutex_);
     Place place{row.keyspace, row.table, row.partition_key, row.clustering};
     const auto known = ends_.find(place);
     if (known != ends_.end()) {
         if (sure == Sure::yes || known->second + kKept < now_seconds) known->second = row.expires;
-        return;
+        return true;
     }
     if (ends_.size() >= most_ && now_seconds != dropped_at_) drop_ended(now_seconds);
-    if (ends_.size() >= most_) return;
+    if (ends_.size() >= most_) {
+        if (row.expires != 0) count_exceeded(Capacity::row_marker_expiries);
+        return row.expires == 0;
+    }
     ends_.emplace(std::move(place), row.expires);
     size_ = ends_.size();
+    return true;
+}
+
+void KeyOnlyEnds::lose(routing::ScopeId scope, std::int64_t expires) {
+    const std::scoped_lock lock(mutex_);
+    auto& losses = losses_[scope];
+    ++losses.count;
+    losses.last_expiry = std::max(losses.last_expiry, expires);
+}
+
+std::uint64_t KeyOnlyEnds::lost(routing::ScopeId scope) const {
+    const std::scoped_lock lock(mutex_);
+    const auto found = losses_.find(scope);
+    return found == losses_.end() ? 0 : found->second.count;
+}
+
+std::vector<routing::ScopeId> KeyOnlyEnds::take_expired_losses(std::int64_t now_seconds) {
+    constexpr std::int64_t kClockTolerance = 5;
+    const std::scoped_lock lock(mutex_);
+    std::vector<routing::ScopeId> expired;
+    for (const auto& [scope, losses] : losses_) {
+        if (losses.last_expiry + kClockTolerance < now_seconds) expired.push_back(scope);
+    }
+    for (const auto scope : expired) losses_.erase(scope);
+    return expired;
+}
+
+void KeyOnlyEnds::forget_losses(routing::ScopeId scope) {
+    const std::scoped_lock lock(mutex_);
+    losses_.erase(scope);
 }
 
 void KeyOnlyEnds::drop_ended(std::int64_t now_seconds) {

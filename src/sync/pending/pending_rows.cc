@@ -41,6 +41,23 @@ bool PendingRows::awaits_resync(routing::Side shadow, routing::ScopeId scope, co
     });
 }
 
+bool PendingRows::has_pending(routing::Side shadow, routing::ScopeId scope, const Rows& row, std::int64_t appended_by) {
+    const auto stream = write_stream(shadow);
+    if (journal_.owed_of(stream, scope.value()).entries == 0) return false;
+    // In this order, an entry that is loaded meanwhile is seen.
+    const auto spilled = journal_.spilled(stream, scope.value());
+    for (const auto& front : {spilled.untagged, spilled.tagged}) {
+        if (front && front->appended_at <= appended_by) return true;
+    }
+    const ItemIndex::Filter is_awaited = [&](const Item& item) {
+        return item.entry.appended_at <= appended_by && (item.rows.empty() || names_row(item, row)) && is_pending(item);
+    };
+    const auto lock = refresh(stream);
+    const auto& index = streams_[stream].index;
+    return index.find(ItemIndex::Group::statements, scope, row, is_awaited) != nullptr ||
+           index.find(ItemIndex::Group::resyncs, scope, row, is_awaited) != nullptr;
+}
+
 std::optional<std::int64_t> PendingRows::late_list_write(routing::Side shadow, routing::ScopeId scope,
                                                          const Rows& row) {
     const auto stream = follow_up_stream(shadow);

@@ -17,6 +17,9 @@ class PendingRows {
 
     /// Whether the replay will still compare these rows, or send a write of theirs to both clusters.
     bool awaits_resync(routing::Side shadow, routing::ScopeId scope, const Rows& rows);
+    /// Whether a write or resync of the row is pending that was appended by that time. A spilled entry counts for every
+    /// row.
+    bool has_pending(routing::Side shadow, routing::ScopeId scope, const Rows& row, std::int64_t appended_by);
     /// The newest FollowUpTerms::list_timestamp of the row.
     std::optional<std::int64_t> late_list_write(routing::Side shadow, routing::ScopeId scope, const Rows& row);
 

@@ -11,6 +11,7 @@
 #include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/future_cells.h"
 #include "sync/reconcile/list_repair.h"
+#include "sync/reconcile/row_markers.h"
 
 namespace penumbra::sync {
 
@@ -109,6 +110,9 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
             if (difference.is_whole() || shape->table().is_counter) continue;  // only under a hold
             switch (difference.kind) {
                 case DifferenceKind::missing:
+                    if (work_.pair.primary == routing::Side::source && own_times.key_only_expires == 0 &&
+                        is_key_only(key, *suspect.primary))
+                        record_key_only(work_.options.evidence, work_.pair.scope_id, *shape, {key});
                     for (auto& one :
                          plan_writes(*shape, key, all_cells(*suspect.primary), Marker::by_insert, own_times).writes)
                         add(std::move(one));

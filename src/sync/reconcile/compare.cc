@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sync/reconcile/future_cells.h"
+#include "sync/reconcile/row_markers.h"
 
 namespace penumbra::sync {
 
@@ -52,6 +53,7 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
         is_at_end = primary_is_done && shadow_is_done;
         now = work.wall_seconds();
         std::uint64_t rows = 0;
+        std::vector<RowKey> key_only;
         while (!is_at_end && (primary_is_done || primary.has_row()) && (shadow_is_done || shadow.has_row()) &&
                suspects.size() < kSuspectsAtOnce) {
             const auto order = shadow_is_done    ? std::weak_ordering::less
@@ -66,11 +68,13 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
                 rows += p->key.is_static ? 0 : 1;
                 work.report.cells += p->image.cells.size() + p->image.wholes.size();
                 note_future_cells(work, shape, p->image, now);
+                if (work.is_job() && is_key_only(p->key, p->image)) key_only.push_back(p->key);
                 last = primary.take().key;
             }
             if (s != nullptr) last = shadow.take().key;
         }
         run->count(rows);
+        record_key_only(work.options.evidence, work.pair.scope_id, shape, std::move(key_only));
         const bool is_due =
             is_at_end || suspects.size() >= kSuspectsAtOnce || now - examined_at >= kSuspectsWaitSeconds;
         if (is_due && !suspects.empty()) {

@@ -17,7 +17,6 @@ Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects)
 }
 
 Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects suspects) {
-    read_at_ = work_.wall_micros();
     AWAIT_OK(read_in_order(shape, suspects));
     auto stable = std::make_shared<std::vector<Suspect>>();
     for (auto& suspect : std::exchange(*suspects, {})) {
@@ -64,20 +63,23 @@ Task<Result<Suspects>> MismatchConfirmer::confirm(ShapePtr shape, Suspects stabl
             moving->push_back(std::move(suspect));
         }
     }
-    AWAIT_OK(end_markers(shape, differing));
+    AWAIT_OK(end_markers(shape, differing, moving));
     defer_expiring(differing, moving);
     co_return differing;
 }
 
-Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects suspects) {
-    std::vector<Task<Status>> tasks;
-    for (auto& suspect : *suspects) {
-        if (markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow))
-            tasks.push_back(markers_.end(shape, &suspect.key, &suspect.primary, &suspect.shadow, read_at_));
+Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, Suspects moving) {
+    std::vector<RowKey> keys;
+    for (const auto& suspect : *differing) {
+        if (markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow)) keys.push_back(suspect.key);
     }
-    if (tasks.empty()) co_return ok();
-    AWAIT_OK(all_succeed(std::move(tasks)));
-    std::erase_if(*suspects, [&](const Suspect& suspect) { return rows_.differences_of(*shape, suspect).empty(); });
+    if (keys.empty()) co_return ok();
+    AWAIT_VALUE(const auto ends, markers_.end(shape, std::move(keys)));
+    std::erase_if(*differing, [&](Suspect& suspect) {
+        if (std::ranges::count(ends.changed, suspect.key) == 0) return std::ranges::count(ends.ended, suspect.key) > 0;
+        moving->push_back(std::move(suspect));
+        return true;
+    });
     co_return ok();
 }
 

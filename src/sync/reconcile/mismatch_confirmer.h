@@ -32,20 +32,17 @@ class MismatchConfirmer {
     /// Gives the rows that confirm() found about to expire the time to do so, and forgets those that did.
     Task<Status> await_expiries(ShapePtr shape, Suspects moving);
 
-    const RowMarkers& markers() const { return markers_; }
-
   private:
     /// For a verify, rows that differ because a resync is late count as moving. A slow shadow can be further behind
     /// than settle() waits.
     Task<Status> defer_pending(ShapePtr shape, Suspects still, Suspects moving);
     /// For a job, rows that may be about to expire count as moving, once.
     void defer_expiring(const Suspects& differing, const Suspects& moving);
-    Task<Status> end_markers(ShapePtr shape, Suspects suspects);
+    Task<Status> end_markers(ShapePtr shape, Suspects differing, Suspects moving);
 
     RowComparer& rows_;
     Work& work_;
     RowMarkers markers_;
-    std::int64_t read_at_ = 0;  ///< wall clock in microseconds at the start of the last find_stable()
 };
 
 }  // namespace penumbra::sync

@@ -21,12 +21,6 @@ constexpr std::size_t kNeighboursPerHold = 64;
 
 bool Reconciler::is_suspect(const TableShape& shape, const RowItem* primary, const RowItem* shadow,
                             std::int64_t now) const {
-    if (rows_.fix == Fix::markers) {
-        if (primary != nullptr && shadow != nullptr) return false;  // almost every row
-        const auto image = [](const RowItem* row) { return row ? std::optional(row->image) : std::nullopt; };
-        return confirmer_.markers().may_have_ended(shape, primary ? primary->key : shadow->key, image(primary),
-                                                   image(shadow));
-    }
     // Counters have to be read at one moment: see MismatchConfirmer.
     if (shape.table().is_counter) return true;
     return !rows_.compare(shape, primary ? &primary->image : nullptr, shadow ? &shadow->image : nullptr, now).empty();
@@ -47,7 +41,6 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
         AWAIT_OK(confirmer_.await_expiries(shape, pending));
     }
 
-    if (rows_.fix == Fix::markers) co_return ok();  // what moves is looked at next time
     if (rows_.fix == Fix::repair && !confirmed->empty()) {
         // What a gentle repair made equal is done; the rest needs a hold, together with what never stood still.
         AWAIT_OK(confirmer_.read_in_order(shape, confirmed));
@@ -71,7 +64,6 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
 Task<Status> Reconciler::confirm_and_repair(ShapePtr shape, Suspects stable, Suspects confirmed, Suspects moving) {
     const auto guard = rows_.lock_rows(*shape, stable);
     AWAIT_VALUE(const auto differing, confirmer_.confirm(shape, stable, moving));
-    if (rows_.fix == Fix::markers) co_return ok();
     for (auto& suspect : *differing) rows_.report(*shape, suspect, rows_.differences_of(*shape, suspect));
     rows_.keep_newer(*shape, *differing);
     if (rows_.fix == Fix::repair) {

@@ -15,11 +15,7 @@
 
 namespace penumbra::sync {
 
-enum class Fix : std::uint8_t {
-    report,
-    repair,
-    markers,  ///< nothing but RowMarkers, and nothing is reported
-};
+enum class Fix : std::uint8_t { report, repair };
 
 /// A row that may differ, as it was last read from each cluster.
 struct Suspect {

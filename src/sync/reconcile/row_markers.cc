@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 
+#include "base/inject.h"
 #include "sync/evidence/shadow_values.h"
 #include "sync/io/row_stream.h"
 #include "sync/io/truncation.h"
+#include "sync/reconcile/row_comparer.h"
 #include "sync/rows/row_writes.h"
 
 namespace penumbra::sync {
@@ -21,7 +24,29 @@ bool is_bare(const std::optional<RowImage>& row) {
     return row && row->cells.empty() && row->wholes.empty();
 }
 
+/// Moves the keys whose index matches.
+void move_keys(std::vector<RowKey>& from, std::vector<RowKey>& to, const auto& matches) {
+    auto all = std::exchange(from, {});
+    for (std::size_t i = 0; i < all.size(); ++i) (matches(i, all[i]) ? to : from).push_back(std::move(all[i]));
+}
+
+void postpone_all(std::vector<RowKey>& keys, RowMarkers::Ends& ends, std::string obstacle) {
+    std::ranges::move(keys, std::back_inserter(ends.waiting));
+    keys.clear();
+    ends.obstacle = std::move(obstacle);
+}
+
 }  // namespace
+
+std::vector<RowKey> record_key_only(const Evidence& evidence, routing::ScopeId scope, const TableShape& shape,
+                                    std::vector<RowKey> keys) {
+    const auto& table = shape.table();
+    if (keys.empty() || table.is_counter || table.compact != cql::Compact::no) return {};
+    const auto now = Shard::here().clock().wall_micros();
+    if (!INJECT("sync.forget_key_only_tables"))
+        evidence.observations->add({Observation::Kind::key_only_rows, table.keyspace, table.name}, now);
+    return evidence.key_only_rows->add(scope, shape, std::move(keys), now);
+}
 
 bool RowMarkers::may_have_ended(const TableShape& shape, const RowKey& key, const std::optional<RowImage>& primary,
                                 const std::optional<RowImage>& shadow) const {
@@ -92,57 +117,118 @@ Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellI
     co_return written;
 }
 
-Task<Status> RowMarkers::end(ShapePtr shape, const RowKey* key, std::optional<RowImage>* primary,
-                             std::optional<RowImage>* shadow, std::int64_t read_at) {
-    const bool source_answers = work_.pair.primary == routing::Side::source;
-    if (!source_answers) {
-        // What the source has not got yet is no reason to delete anything where clients read.
-        if (work_.options.oldest_owed && work_.options.oldest_owed() != 0) co_return ok();
-        AWAIT_VALUE(const bool remembers, source_remembers(shape));
-        if (!remembers) co_return ok();
-    }
-    auto purpose = WritePurpose::repair(work_.pair.scope_id, routing::Side::target);
+Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKey> keys) {
     auto until = std::min(*work_.options.source_known_until, work_.wall_micros() - kStillMoving);
-    if (!source_answers) {
-        const auto proven = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, read_at);
-        if (!proven) {
-            ++work_.report.markers_left;
-            co_return ok();
-        }
-        purpose = *proven;
-        // No marker of a copy is later, and every marker of a shadowed client write is.
-        until = std::min(until, work_.pair.unknown_timestamp);
-    }
-    RowWriter target(source_answers ? work_.pair.to : work_.pair.from, purpose, work_.options, work_.stop,
-                     work_.report);
-    if (!source_answers) target.ask(work_.options.all_replicas);
-    if (!target.may_write(*shape, *key)) {
-        ++work_.report.markers_left;
-        co_return ok();
-    }
-    AWAIT_OK(save_for_undo(shape, key));
-    const auto times = source_answers ? work_.to_times : work_.from_times;
-    auto& image = source_answers ? *shadow : *primary;
+    // No marker of a copy is later, and every marker of a shadowed client write is.
+    if (!is_source_primary()) until = std::min(until, work_.pair.unknown_timestamp);
+    Ends ends;
+    bool is_saved = false;
+    // A row that survives a deletion may have been inserted again, so each timestamp needs new evidence.
     for (const auto at : marker_times(until)) {
-        KeyedWrite write{shape, *key, plan_row_delete(*shape, *key, at)};
-        AWAIT_OK(target.write(std::move(write)));
-        AWAIT_VALUE(image, read_row(shape, &target, times, *key));
-        if (image) continue;
-        ++work_.report.markers_ended;
-        co_return ok();
+        if (keys.empty()) break;
+        AWAIT_OK(await_writes(shape, &keys, &ends));
+        const auto read_at = work_.wall_micros();
+        AWAIT_OK(confirm_absence(shape, &keys, &ends));
+        if (keys.empty()) break;
+        AWAIT_VALUE(const auto purpose, authorize(shape, read_at, &keys, &ends));
+        if (!purpose) break;
+        if (!std::exchange(is_saved, true)) {
+            AWAIT_OK(save_for_undo(shape, &keys));
+        }
+        AWAIT_OK(delete_at(shape, *purpose, at, &keys, &ends));
     }
-    ++work_.report.markers_left;
+    ends.newer = std::move(keys);
+    work_.report.markers_ended += ends.ended.size();
+    work_.report.markers_left += ends.newer.size() + ends.waiting.size();
+    co_return ends;
+}
+
+/// Afterwards, each write that the target has shown of the remaining keys is on the source too.
+Task<Status> RowMarkers::await_writes(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends) {
+    constexpr Nanos kPatience = Seconds(1);
+    AWAIT_OK(work_.settle_requests());
+    const auto& options = work_.options;
+    if (!options.has_pending || INJECT("sync.expire_before_pending_write")) co_return ok();
+    const auto appended_by = work_.wall_micros();
+    const auto is_pending = [&](const RowKey& key) { return options.has_pending(resync_of(*shape, key), appended_by); };
+    const auto by = Deadline::in(Shard::here().clock(), kPatience);
+    auto awaited = keys->begin();
+    while (options.replayed != nullptr && !work_.stop.requested() && !by.passed(Shard::here().clock().now())) {
+        const auto seen = options.replayed->version();
+        awaited = std::find_if(awaited, keys->end(), is_pending);
+        if (awaited == keys->end()) co_return ok();
+        co_await options.replayed->wait(seen, by, &work_.stop);
+    }
+    std::vector<RowKey> pending;
+    move_keys(*keys, pending, [&](std::size_t, const RowKey& key) { return is_pending(key); });
+    if (!pending.empty()) postpone_all(pending, *ends, "their writes are pending");
     co_return ok();
 }
 
-Task<Status> RowMarkers::save_for_undo(ShapePtr shape, const RowKey* key) {
+Task<Status> RowMarkers::confirm_absence(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends) {
+    auto* const source = is_source_primary() ? &work_.from : &work_.to;
+    const auto times = is_source_primary() ? work_.from_times : work_.to_times;
+    AWAIT_VALUE(const auto rows, read_neighbours(shape, source, times, *keys, std::nullopt, &density_));
+    move_keys(*keys, ends->changed, [&](std::size_t i, const RowKey&) { return rows[i].has_value(); });
+    co_return ok();
+}
+
+Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, std::int64_t read_at,
+                                                                std::vector<RowKey>* keys, Ends* ends) {
+    std::optional purpose = WritePurpose::repair(work_.pair.scope_id, routing::Side::target);
+    if (!is_source_primary()) {
+        AWAIT_VALUE(const bool remembers, source_remembers(shape));
+        if (!remembers) {
+            postpone_all(*keys, *ends, "the table was truncated only on the source");
+            co_return std::nullopt;
+        }
+        purpose = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, read_at);
+        if (!purpose) {
+            postpone_all(*keys, *ends, "the source is not proven to have every write");
+            co_return std::nullopt;
+        }
+    }
+    const RowWriter target(is_source_primary() ? work_.pair.to : work_.pair.from, *purpose, work_.options, work_.stop,
+                           work_.report);
+    move_keys(*keys, ends->waiting, [&](std::size_t, const RowKey& key) {
+        const auto allowed = target.may_write(*shape, key);
+        if (!allowed) ends->obstacle = allowed.error().what;
+        return !allowed;
+    });
+    if (keys->empty()) purpose.reset();
+    co_return purpose;
+}
+
+Task<Status> RowMarkers::delete_at(ShapePtr shape, WritePurpose purpose, std::int64_t timestamp,
+                                   std::vector<RowKey>* keys, Ends* ends) {
+    RowWriter target(is_source_primary() ? work_.pair.to : work_.pair.from, purpose, work_.options, work_.stop,
+                     work_.report);
+    if (!is_source_primary()) target.ask(work_.options.all_replicas);
+    auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    for (const auto& key : *keys) writes->push_back({shape, key, plan_row_delete(*shape, key, timestamp)});
+    const auto refused_before = work_.report.refused;
+    AWAIT_OK(target.write_all(std::move(writes), RowWriter::Together::yes));
+    const auto times = is_source_primary() ? work_.to_times : work_.from_times;
+    AWAIT_VALUE(const auto rows, read_neighbours(shape, &target, times, *keys, std::nullopt, &density_));
+    auto deleted = std::exchange(*keys, {});
+    for (std::size_t i = 0; i < deleted.size(); ++i)
+        (!rows[i] ? ends->ended : is_bare(rows[i]) ? *keys : ends->changed).push_back(std::move(deleted[i]));
+    if (work_.report.refused > refused_before) postpone_all(*keys, *ends, "the target rejects their deletion");
+    co_return ok();
+}
+
+Task<Status> RowMarkers::save_for_undo(ShapePtr shape, const std::vector<RowKey>* keys) {
     auto* undo = work_.options.evidence.undo;
     if (!undo) co_return ok();
     const std::vector<CellDifference> whole_row(1, {DifferenceKind::extra});
-    auto made = undo_entries(*shape, *key, {}, whole_row, routing::Side::target);
-    CO_TRY(auto entries, std::move(made));
+    std::vector<UndoEntry> entries;
+    for (const auto& key : *keys) {
+        auto made = undo_entries(*shape, key, {}, whole_row, routing::Side::target);
+        CO_TRY(auto of_row, std::move(made));
+        std::ranges::move(of_row, std::back_inserter(entries));
+    }
     auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), UndoLog::Need::expiry);
-    if (saved) ++work_.report.saved_for_undo;
+    if (saved) work_.report.saved_for_undo += keys->size();
     co_return saved;
 }
 

@@ -24,6 +24,7 @@ struct ReplayScope {
     bool has_unexplained_values = false;  ///< the shadow may have values that no pending write accounts for
     std::int64_t crashed_at = 0;          ///< if not 0, a write from before may be on one cluster without an entry
     bool is_in_doubt = false;             ///< an event since the last verify may have left differences
+    std::int64_t shadow_since = 0;
 };
 
 /// The result of a failover's promotion of one scope.

@@ -264,6 +264,7 @@ Write plan_row_delete(const TableShape& shape, const RowKey& key, std::int64_t t
     write.text = fmt::format("DELETE FROM {}{}", shape.cql_name(), shape.where(false));
     append_key(shape, key, write.values);
     write.timestamp = timestamp;
+    write.deletes_row = true;
     return write;
 }
 

@@ -23,6 +23,7 @@ struct Write {
     /// this write as too old, with the same result as if a tombstone had hidden it.
     bool is_checked = false;
     std::int64_t expires = 0;  ///< wall clock, seconds; 0 keeps the TTL as it is
+    bool deletes_row = false;
 };
 
 /// The TTL of a write that is sent later than it was planned; nothing if its own still holds. It is at least 1, since 0

@@ -90,9 +90,7 @@ void BackgroundChecker::update_explanations() {
 /// Nothing writes the cold table, so only a command or the loss of a whole disk is a reason to read it again.
 void BackgroundChecker::check_scans() {
     const auto& migrations = world_.view.migrations;
-    // In `target_primary` the search for expired rows reads every table all the time.
-    const bool scans_always = world_.features.has(Feature::continuous_verify) ||
-                              std::ranges::count(migrations, routing::Phase::target_primary, &MigrationView::phase) > 0;
+    const bool scans_always = world_.features.has(Feature::continuous_verify);
     const auto is_working = [](const MigrationView& migration) {
         return migration.has_job || (migration.is_shadowed() && migration.sync != "in_step");
     };

@@ -33,6 +33,7 @@ std::string draw_capacities(Dice dice) {
     draw("coverage_records", values.coverage_records, 0, 2);
     draw("narrow_pools", values.narrow_pools, 0, 2);
     draw("background_statements", values.background_statements, 1, 8);
+    draw("key_only_rows", values.key_only_rows, 1, 4);
     set_capacities(values);
     return drawn;
 }

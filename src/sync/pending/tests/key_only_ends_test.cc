@@ -63,12 +63,24 @@ TEST_F(KeyOnlyEndsTest, RowsThatWereWrittenOtherwiseHaveNone) {
 
 TEST_F(KeyOnlyEndsTest, RowsThatEndedMakeRoom) {
     for (const Byte clustering : {1, 2, 3}) ends_.add(row(1, clustering, 100 * clustering), yes, 10);
-    ends_.add(row(1, 4, 500), yes, 20);
+    EXPECT_TRUE(ends_.add(row(1, 4, 0), yes, 20)) << "it has no TTL to lose";
+    EXPECT_FALSE(ends_.add(row(1, 4, 500), yes, 20));
     EXPECT_EQ(end_of(1, 4), 0) << "full";
     ends_.add(row(1, 4, 500), yes, 180);
     EXPECT_EQ(end_of(1, 4), 500);
     EXPECT_EQ(end_of(1, 1), 0);
     EXPECT_EQ(end_of(1, 2), 200);
+}
+
+TEST_F(KeyOnlyEndsTest, LostTtlsCountUntilTheLastHasExpired) {
+    const routing::ScopeId scope(1);
+    ends_.lose(scope, 500);
+    ends_.lose(scope, 100);
+    EXPECT_TRUE(ends_.take_expired_losses(500).empty());
+    EXPECT_EQ(ends_.lost(scope), 2U);
+    EXPECT_EQ(ends_.lost(routing::ScopeId(2)), 0U);
+    EXPECT_EQ(ends_.take_expired_losses(510), std::vector{scope});
+    EXPECT_EQ(ends_.lost(scope), 0U);
 }
 
 }  // namespace

@@ -178,7 +178,7 @@ TEST_F(RowMarkersTest, OverAnOlderTombstoneItIsWrittenNoHigherThanItHasToBe) {
 
 TEST_F(RowMarkersTest, WhatEndedOnTheSourceEndsOnTheTargetWhicheverAnswers) {
     for (const auto primary : {routing::Side::source, routing::Side::target}) {
-        for (const auto fix : {Fix::report, Fix::markers}) {
+        for (const auto fix : {Fix::report, Fix::repair}) {
             on_target = {1, 0};
             const auto report = examine(primary, fix);
             EXPECT_FALSE(on_target.is_there());
@@ -197,19 +197,36 @@ TEST_F(RowMarkersTest, WhatClientsWroteToTheTargetSinceTheSwitchStays) {
     EXPECT_EQ(report.differences, 1U) << "the source lacks it";
 }
 
-TEST_F(RowMarkersTest, NothingEndsWhileTheSourceIsOwedWritesOrWasEmptiedAlone) {
+TEST_F(RowMarkersTest, NothingEndsWhileItsWriteIsPendingOrTheSourceWasEmptiedAlone) {
     on_target.marker = 1;
-    options.oldest_owed = [] { return std::int64_t{5}; };
-    options.request_timeout = Millis(10);
-    examine(routing::Side::target, Fix::markers);
+    options.has_pending = [this](const OwedResync& row, std::int64_t) { return row.partition_key == key.partition; };
+    examine(routing::Side::target, Fix::report);
     EXPECT_TRUE(on_target.is_there());
-    options.oldest_owed = {};
+    options.has_pending = {};
     truncated[&source] = kSwitched + 5'000'000;
-    examine(routing::Side::target, Fix::markers);
+    examine(routing::Side::target, Fix::report);
     EXPECT_TRUE(on_target.is_there());
     truncated[&target] = kSwitched + 5'100'000;
-    examine(routing::Side::target, Fix::markers);
+    examine(routing::Side::target, Fix::report);
     EXPECT_FALSE(on_target.is_there()) << "a TRUNCATE of the clients empties both";
+}
+
+TEST_F(RowMarkersTest, PendingWritesOfOtherRowsDelayNoEnd) {
+    on_target.marker = 1;
+    options.oldest_owed = [] { return std::int64_t{5}; };
+    options.has_pending = [this](const OwedResync& row, std::int64_t) { return row.partition_key != key.partition; };
+    EXPECT_EQ(examine(routing::Side::target, Fix::report).markers_ended, 1U);
+}
+
+TEST_F(RowMarkersTest, ARowThatAClientInsertsAgainDuringItsEndStays) {
+    on_target.marker = 1;
+    target.answer = [this, played = target.answer](const auto& asked) {
+        // The client counts milliseconds, so a later deletion would remove its row.
+        if (asked.text.starts_with("DELETE")) on_source.marker = on_target.marker = kSwitched / 1000;
+        return played(asked);
+    };
+    EXPECT_EQ(examine(routing::Side::target, Fix::report).differences, 0U);
+    EXPECT_THAT(times(target, "DELETE"), ElementsAre(1));
 }
 
 TEST_F(RowMarkersTest, ARowThatIsAboutToEndOnOneClusterIsNoDifference) {
@@ -224,7 +241,7 @@ TEST_F(RowMarkersTest, ARowThatIsAboutToEndOnOneClusterIsNoDifference) {
 
 TEST_F(RowMarkersTest, OnThePrimaryOnlyAMarkerOfTheCopyEnds) {
     on_target.marker = kShadowed + 1;
-    EXPECT_EQ(examine(routing::Side::target, Fix::markers).markers_left, 1U);
+    EXPECT_EQ(examine(routing::Side::target, Fix::report).markers_left, 1U);
     EXPECT_TRUE(on_target.is_there());
 }
 
@@ -243,7 +260,7 @@ TEST_F(RowMarkersTest, NothingEndsOnThePrimaryWithoutProofOrAfterComplete) {
         input.schema = schema;
         input.migrations = {{routing::ScopeId(1), "all", phase, {}}};
         options.evidence.guard->set_router(routing::Router::build(input));
-        return examine(routing::Side::target, Fix::markers).markers_ended;
+        return examine(routing::Side::target, Fix::report).markers_ended;
     };
     EXPECT_EQ(search(routing::Phase::target_primary, {.confirm_proof = lacks_proof}), 0U);
     EXPECT_EQ(search(routing::Phase::target_only, {}), 0U);
@@ -259,7 +276,7 @@ TEST_F(RowMarkersTest, ARowIsSavedBeforeItEnds) {
     options.evidence.undo = log.get();
     for (const auto primary : routing::kSides) {
         on_target = {1, 0};
-        examine(primary, Fix::markers);
+        examine(primary, Fix::report);
     }
     const auto saved = loop.run<Result<std::vector<UndoEntry>>>([&] { return log->list(routing::ScopeId(1), 0, 9); });
     ASSERT_EQ(saved.value().size(), 2U);

@@ -1,0 +1,145 @@
+#include "sync/evidence/key_only_rows.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace penumbra::sync {
+
+bool KeyOnlyRows::KeyOrder::operator()(const RowKey& one, const RowKey& other) const {
+    return std::tie(one.token, one.partition, one.clustering) <
+           std::tie(other.token, other.partition, other.clustering);
+}
+
+void KeyOnlyRows::Rows::set_unlisted(std::int64_t now) {
+    if (std::exchange(listing, Listing::needed) == Listing::done) check(Method::scan) = {now};
+}
+
+const KeyOnlyRows::Rows* KeyOnlyRows::find(routing::ScopeId scope, const TableName& table) const {
+    const auto tables = scopes_.find(scope);
+    if (tables == scopes_.end()) return nullptr;
+    const auto rows = tables->second.find(table);
+    return rows == tables->second.end() ? nullptr : &rows->second;
+}
+
+KeyOnlyRows::Rows& KeyOnlyRows::rows_of(routing::ScopeId scope, const TableShape& shape) {
+    auto& rows = scopes_[scope][{shape.table().keyspace, shape.table().name}];
+    auto columns = shape.partition_key();
+    columns.insert(columns.end(), shape.clustering().begin(), shape.clustering().end());
+    if (columns != rows.key_columns && !rows.keys.empty()) {
+        size_ -= std::exchange(rows.keys, {}).size();
+        rows.set_unlisted(rows.check(Method::keys).began_at);
+    }
+    rows.key_columns = std::move(columns);
+    return rows;
+}
+
+std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& shape, std::vector<RowKey> keys,
+                                     std::int64_t now) {
+    const std::lock_guard lock(mutex_);
+    auto& rows = rows_of(scope, shape);
+    if (rows.keys.empty()) rows.check(Method::keys) = {now};
+    std::vector<RowKey> left_out;
+    for (auto& key : keys) {
+        if (size_ < max_keys_) {
+            size_ += rows.keys.insert(std::move(key)).second ? 1 : 0;
+        } else if (!rows.keys.contains(key)) {
+            count_exceeded(Capacity::key_only_rows);
+            left_out.push_back(std::move(key));
+        }
+    }
+    if (!left_out.empty()) rows.set_unlisted(now);
+    return left_out;
+}
+
+void KeyOnlyRows::remove(routing::ScopeId scope, const TableShape& shape, const std::vector<RowKey>& keys) {
+    const std::lock_guard lock(mutex_);
+    auto& rows = rows_of(scope, shape);
+    for (const auto& key : keys) size_ -= rows.keys.erase(key);
+}
+
+std::vector<RowKey> KeyOnlyRows::keys(routing::ScopeId scope, const TableShape& shape) {
+    const std::lock_guard lock(mutex_);
+    const auto& rows = rows_of(scope, shape);
+    return {rows.keys.begin(), rows.keys.end()};
+}
+
+bool KeyOnlyRows::has_keys(routing::ScopeId scope, const TableName& table) const {
+    const std::lock_guard lock(mutex_);
+    const auto* rows = find(scope, table);
+    return rows != nullptr && rows->needs(Method::keys);
+}
+
+void KeyOnlyRows::set_unlisted(routing::ScopeId scope, const TableName& table, std::int64_t now) {
+    const std::lock_guard lock(mutex_);
+    scopes_[scope][table].set_unlisted(now);
+}
+
+bool KeyOnlyRows::is_unlisted(routing::ScopeId scope, const TableName& table) const {
+    const std::lock_guard lock(mutex_);
+    const auto* rows = find(scope, table);
+    return rows != nullptr && rows->needs(Method::scan);
+}
+
+void KeyOnlyRows::begin_listing(routing::ScopeId scope, const TableName& table) {
+    const std::lock_guard lock(mutex_);
+    const auto* rows = find(scope, table);
+    if (rows != nullptr && rows->needs(Method::scan)) scopes_[scope][table].listing = Listing::running;
+}
+
+std::map<KeyOnlyRows::TableName, bool> KeyOnlyRows::tables() const {
+    const std::lock_guard lock(mutex_);
+    std::map<TableName, bool> names;
+    for (const auto& [scope, tables] : scopes_) {
+        for (const auto& [name, rows] : tables) {
+            if (rows.needs(Method::keys) || rows.needs(Method::scan)) names[name] |= rows.needs(Method::scan);
+        }
+    }
+    return names;
+}
+
+void KeyOnlyRows::forget_if(const std::function<bool(routing::ScopeId, const TableName&)>& matches) {
+    const std::lock_guard lock(mutex_);
+    for (auto& of_scope : scopes_) {
+        std::erase_if(of_scope.second, [&](const auto& table) {
+            if (!matches(of_scope.first, table.first)) return false;
+            size_ -= table.second.keys.size();
+            return true;
+        });
+    }
+    std::erase_if(scopes_, [](const auto& of_scope) { return of_scope.second.empty(); });
+}
+
+void KeyOnlyRows::note(routing::ScopeId scope, const TableName& table, Method method, Check check) {
+    const std::lock_guard lock(mutex_);
+    if (find(scope, table) == nullptr) return;
+    auto& rows = scopes_[scope][table];
+    if (!check.obstacle.empty()) {
+        check.began_at = rows.check(method).began_at;
+    } else if (method == Method::scan && rows.listing == Listing::running) {
+        rows.listing = Listing::done;
+    }
+    rows.check(method) = std::move(check);
+}
+
+std::optional<KeyOnlyRows::Overdue> KeyOnlyRows::overdue(routing::ScopeId scope, std::int64_t since,
+                                                         std::int64_t now) const {
+    constexpr std::int64_t kPromisedMicros = 60'000'000;
+    // Most obstacles pass by themselves, such as a pending write or a change of phase.
+    constexpr std::int64_t kPassingMicros = 10'000'000;
+    const std::lock_guard lock(mutex_);
+    const auto tables = scopes_.find(scope);
+    if (tables == scopes_.end()) return std::nullopt;
+    std::optional<Overdue> slow;
+    for (const auto& [name, rows] : tables->second) {
+        for (const auto method : {Method::keys, Method::scan}) {
+            if (!rows.needs(method)) continue;
+            auto check = rows.checks[static_cast<std::size_t>(method)];
+            check.began_at = std::max(check.began_at, since);
+            if (!check.obstacle.empty() && now - check.began_at > kPassingMicros) return Overdue{name, check};
+            if (!slow && now - check.began_at > kPromisedMicros) slow = Overdue{name, check};
+        }
+    }
+    return slow;
+}
+
+}  // namespace penumbra::sync

@@ -1,0 +1,89 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/capacities.h"
+#include "sync/rows/table_shape.h"
+
+namespace penumbra::sync {
+
+/// The keys of the rows that may have a hidden TTL (see RowMarkers), and when RowWatch last checked them. In memory
+/// only: after a restart, Observation::Kind::key_only_rows names the tables to list again. Any thread.
+///
+/// A scope's table is *unlisted* while it may have such rows that are not recorded here. A scan lists it. Times are
+/// microseconds of the wall clock.
+class KeyOnlyRows {
+  public:
+    using TableName = std::pair<std::string, std::string>;  ///< keyspace and table
+
+    explicit KeyOnlyRows(std::size_t max_keys = capacities().key_only_rows) : max_keys_(max_keys) {}
+
+    /// Returns the keys that do not fit. The table is then unlisted.
+    std::vector<RowKey> add(routing::ScopeId scope, const TableShape& shape, std::vector<RowKey> keys,
+                            std::int64_t now);
+    void remove(routing::ScopeId scope, const TableShape& shape, const std::vector<RowKey>& keys);
+    /// In token order. If the table has got other key columns, it has no keys and is unlisted.
+    std::vector<RowKey> keys(routing::ScopeId scope, const TableShape& shape);
+    bool has_keys(routing::ScopeId scope, const TableName& table) const;
+
+    void set_unlisted(routing::ScopeId scope, const TableName& table, std::int64_t now);
+    bool is_unlisted(routing::ScopeId scope, const TableName& table) const;
+    /// Call it before a scan that adds all rows. Its Check lists the table, unless keys were left out meanwhile.
+    void begin_listing(routing::ScopeId scope, const TableName& table);
+
+    /// The tables that have keys or are unlisted, each with whether it is unlisted for some scope.
+    std::map<TableName, bool> tables() const;
+    void forget_if(const std::function<bool(routing::ScopeId, const TableName&)>& matches);
+
+    enum class Method : std::uint8_t { keys, scan };
+    struct Check {
+        std::int64_t began_at = 0;
+        std::string obstacle = {};  ///< why the check failed, or why expired rows stay; empty if none do
+        std::uint64_t rows = 0;     ///< that are known to have expired, and stay
+    };
+    void note(routing::ScopeId scope, const TableName& table, Method method, Check check);
+
+    struct Overdue {
+        TableName table;
+        Check check;  ///< `began_at` is that of the last check without an obstacle
+    };
+    /// A table in which an expired row may have stayed for a minute, or for a few seconds with a known obstacle. Time
+    /// before `since` does not count.
+    std::optional<Overdue> overdue(routing::ScopeId scope, std::int64_t since, std::int64_t now) const;
+
+  private:
+    enum class Listing : std::uint8_t { done, needed, running };
+    struct KeyOrder {
+        bool operator()(const RowKey& one, const RowKey& other) const;
+    };
+    struct Rows {
+        std::set<RowKey, KeyOrder> keys;
+        std::vector<cql::ColumnDef> key_columns;  ///< by which `keys` are encoded
+        Listing listing = Listing::done;
+        std::array<Check, 2> checks;  ///< by Method
+
+        bool needs(Method method) const { return method == Method::keys ? !keys.empty() : listing != Listing::done; }
+        Check& check(Method method) { return checks[static_cast<std::size_t>(method)]; }
+        void set_unlisted(std::int64_t now);
+    };
+
+    const Rows* find(routing::ScopeId scope, const TableName& table) const;
+    /// Drops the keys of a table that had other key columns.
+    Rows& rows_of(routing::ScopeId scope, const TableShape& shape);
+
+    const std::size_t max_keys_;
+    mutable std::mutex mutex_;  // guards the rest
+    std::map<routing::ScopeId, std::map<TableName, Rows>> scopes_;
+    std::size_t size_ = 0;  ///< the keys of all scopes
+};
+
+}  // namespace penumbra::sync

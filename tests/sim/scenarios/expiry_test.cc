@@ -1,0 +1,119 @@
+// Copied locks are key-only rows whose TTL no read shows. Penumbra has to end them on the target.
+
+#include <thread>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "cli/text/json_view.h"
+#include "sim/os/simulation.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+constexpr Seconds kLockTtl{40};
+
+/// Creates shop.locks on both clusters. Every row but the first `locks` has a value and no TTL.
+void move_locks(Scenario& scenario, int locks, int other_rows) {
+    auto& world = scenario.world();
+    for (const auto side : routing::kSides) {
+        world.site(side).execute(
+            "CREATE TABLE shop.locks (tenant_id text, name int, owner int, PRIMARY KEY ((tenant_id, name)))");
+    }
+    for (int name = 0; name < locks + other_rows; ++name) {
+        world.site(Side::source)
+            .execute(name < locks
+                         ? fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL {}",
+                                       name, kLockTtl.count())
+                         : fmt::format("UPDATE shop.locks SET owner = 1 WHERE tenant_id = 'acme' AND name = {}", name));
+    }
+    const auto expiry = elapsed() + kLockTtl;
+    std::this_thread::sleep_for(Seconds(4));
+    scenario.begin("acme", Phase::target_primary);
+    ASSERT_LT(elapsed(), expiry - Seconds(5));
+}
+
+std::size_t rows_on_target(Scenario& scenario) {
+    return scenario.world().site(Side::target).cluster().read("SELECT name FROM shop.locks").value().rows.size();
+}
+
+void await_rows(Scenario& scenario, std::size_t rows, Nanos within) {
+    Scenario::await("the expiry", within, [&] {
+        std::this_thread::sleep_for(Seconds(1));
+        return rows_on_target(scenario) == rows;
+    });
+}
+
+TEST(Expiry, LocksEndWhileOtherWritesAreAlwaysPending) {
+    Scenario::play({}, [](Scenario& scenario) {
+        const auto expiry = elapsed() + kLockTtl;
+        move_locks(scenario, 600, 0);
+        scenario.world().set_distance(Side::source, Millis(80));
+        const auto carts = scenario.partition("acme", Columns::collections).table().full_name();
+        std::this_thread::sleep_for(expiry - Seconds(2) - elapsed());
+        const std::jthread appender([&](const std::stop_token& stop) {
+            Client client(scenario.deployment().contact_points());
+            for (int bucket = 100; !stop.stop_requested(); ++bucket) {
+                const auto row = fmt::format("tenant_id = 'acme' AND bucket = {} AND id = 0", bucket);
+                EXPECT_TRUE(client.execute({fmt::format("UPDATE {} SET events = events + [1] WHERE {}", carts, row)}));
+                std::this_thread::sleep_for(Millis(20));
+            }
+        });
+        await_rows(scenario, 0, Seconds(8));
+        EXPECT_GT(scenario.migration("acme").pending, 0);
+    });
+}
+
+TEST(Expiry, TheSearchReadsOnlyRowsThatCanExpire) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr int kOtherRows = 500;
+        move_locks(scenario, 2, kOtherRows);
+        await_rows(scenario, kOtherRows, kLockTtl);
+        EXPECT_LT(scenario.metric(R"(penumbra_background_idle_rows_read_total{cluster="target"})").value(), kOtherRows);
+    });
+}
+
+TEST(Expiry, LocksEndAfterARestart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 5, 5);
+        std::this_thread::sleep_for(Seconds(2));
+        // No write is in flight, so no verify follows that would record the keys again.
+        scenario.deployment().kill(scenario.deployment().proxies().front());
+        scenario.deployment().start_all();
+        await_rows(scenario, 5, kLockTtl);
+    });
+}
+
+TEST(Expiry, ACopiedRowWithoutAMarkerEndsWithItsLastCell) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 3);
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"UPDATE shop.locks SET owner = null WHERE tenant_id = 'acme' AND name = 1"}));
+        await_rows(scenario, 2, Seconds(20));
+    });
+}
+
+TEST(Expiry, StatusSaysWhyExpiredLocksStay) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 3, 0);
+        const auto overdue = [&] {
+            return cli::text_or_empty(scenario.get("/v1/migrations/acme"), "health/overdue_expiry");
+        };
+        EXPECT_EQ(overdue(), "");
+        world.site(Side::target).cluster().refuse_statements_with("DELETE FROM shop.locks");
+        Scenario::await("the report", kLockTtl + Seconds(15), [&] { return !overdue().empty(); });
+        EXPECT_THAT(world.command({"status"}).output, testing::HasSubstr("3 copied rows of shop.locks is overdue"));
+        EXPECT_EQ(scenario.metric(R"(penumbra_migration_expiry_overdue{migration="acme"})"), 1);
+        world.site(Side::target).cluster().heal();
+        await_rows(scenario, 0, Seconds(5));
+        Scenario::await("the end of the report", Seconds(5), [&] { return overdue().empty(); });
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
