@@ -16,10 +16,6 @@ namespace {
 
 constexpr Seconds kHeartbeat{25};
 
-bool has_code(const Error& error, cql::ErrorCode code) {
-    return error.code == Errc::server && error.detail == static_cast<std::int32_t>(code);
-}
-
 Result<ResultSet> result_of(const cql::FrameView& frame) {
     TRY(const auto rows, cql::Rows::from(frame));
     ResultSet result;
