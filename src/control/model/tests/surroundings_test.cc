@@ -1,0 +1,36 @@
+#include "control/model/surroundings.h"
+
+#include <gtest/gtest.h>
+
+#include "cql/types/scalars.h"
+#include "sync/tests/accepted.h"
+#include "sync/tests/replaying.h"
+
+namespace penumbra::control {
+namespace {
+
+using JournalOwedTest = sync::testing::Replaying;
+
+TEST_F(JournalOwedTest, ARepairTakesASpilledStatementForAnUnconfirmedWrite) {
+    window = 1;
+    reopen();
+    const JournalOwed owed(*journal, *orders, *follow_ups);
+    sync::WorkOptions work;
+    ask_journal(owed, routing::ScopeId(kScope), routing::Side::target, work);
+    const auto row = [](int key) { return sync::Rows{"app", "rows", cql::encode_int(key)}; };
+    const auto append_unconfirmed = [&](int key) {
+        Bytes payload;
+        sync::encode_owed_statement(sync::testing::kAccepted, "app", {}, {row(key)}, cql::encode_int(0), payload,
+                                    sync::AddsToLists::no, sync::ForBoth::yes);
+        append(payload);
+        await_appends();
+    };
+    append_unconfirmed(1);
+    EXPECT_FALSE(loop.on([&] { return work.is_undecided(row(2)); }));
+    append_unconfirmed(2);
+    ASSERT_TRUE(journal->spilled(1, kScope).untagged);
+    EXPECT_TRUE(loop.on([&] { return work.is_undecided(row(2)); }));
+}
+
+}  // namespace
+}  // namespace penumbra::control
