@@ -199,7 +199,9 @@ Task<void> ClusterLifecycle::poll() {
         if (!migration || running >= kJobsAtOnce || (with.others && !with.others->may_resync(id))) continue;
         const auto health = coordinator_.health().of(*migration);
         const bool is_copy = health.next_job == NextJob::copy;
-        if (!health.starts_next_job || (!is_copy && health.pending > coordinator_.options().owed_allowed)) continue;
+        const auto pending = with.owed.of(routing::other(routing::primary_of(migration->phase)), id);
+        if (!health.starts_next_job || (!is_copy && health.pending > pending_limit(pending, coordinator_.options())))
+            continue;
         ++running;
         const PaceChange pace;
         const std::string by = "penumbra";

@@ -180,9 +180,10 @@ std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId s
     auto found = replay_scopes_.find(scope);
     if (!found || !found->is_shadowed || !surroundings_.whole_shadows->contains(scope)) return std::nullopt;
     if (surroundings_.others && !surroundings_.others->may_resync(scope)) return std::nullopt;
-    // A sampled write must not be blamed for what a crash, a rejected write or a late write has left.
+    // A sampled write must not be blamed for what a crash, a rejected write or a late write of unknown rows has left.
     const auto& owed = surroundings_.owed;
-    if (found->is_in_doubt || owed.of(routing::other(found->primary), scope).set_aside > 0 || owed.uncertain_for(scope))
+    if (found->is_in_doubt || owed.of(routing::other(found->primary), scope).set_aside > 0 ||
+        owed.delays_switch_for(scope))
         return std::nullopt;
     return found;
 }

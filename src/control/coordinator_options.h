@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <set>
@@ -9,6 +10,7 @@
 
 #include "base/clock.h"
 #include "control/model/data_gates.h"
+#include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 
@@ -20,7 +22,9 @@ struct CoordinatorOptions {
     routing::TenantColumns tenant_column = "system_domain_id";
     Nanos hold_timeout = Seconds(2);    ///< requests of a scope wait at most so long for a change of its phase
     std::uint64_t owed_allowed = 1000;  ///< so many owed writes may be left to be paid inside the fence
-    Nanos drain_patience = Seconds(2);  ///< before the fence: what can be paid now need not be waited for inside it
+    /// How long a change of phase waits for slow and pending writes while it holds no client. It is longer than a
+    /// request, and than the resync of a counter.
+    Nanos drain_patience = Seconds(12);
     Nanos allowed_skew = Millis(500);
     Nanos probe_timeout = Seconds(2);
     Nanos settle_timeout =
@@ -47,5 +51,12 @@ struct CoordinatorOptions {
         if (at_step) at_step(name);
     }
 };
+
+/// The most pending writes with which a switch or a verify begins. Any number will do if the replay keeps up: it then
+/// works them off in about the age of the oldest one.
+inline std::uint64_t pending_limit(const journal::Owed& pending, const CoordinatorOptions& options) {
+    const Micros age(Shard::here().clock().wall_micros() - pending.oldest_appended_at);
+    return age < options.hold_timeout / 2 ? std::max(pending.entries, options.owed_allowed) : options.owed_allowed;
+}
 
 }  // namespace penumbra::control

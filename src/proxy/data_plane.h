@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "proxy/shard/write_patience.h"
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/tenant_traffic.h"
 #include "proxy/stats/traffic.h"
@@ -32,6 +33,18 @@ class DataPlane : public sync::LiveTraffic {
     virtual std::uint64_t journal_demand() const { return 0; }
     /// Timestamps that are given out run so far ahead of our clock from now on.
     virtual Task<void> lead_timestamps(Nanos lead) = 0;
+
+    using sync::LiveTraffic::hold;
+    using sync::LiveTraffic::release;
+    /// From success until release(), new requests of the scope wait. The writes in flight have ended, except for slow
+    /// ones: see WritePatience. Reads in flight go on. On failure nothing is held.
+    virtual Task<Status> hold(routing::ScopeId scope, Deadline by) = 0;
+    virtual Task<void> release(routing::ScopeId scope) = 0;
+    /// For a held scope whose primary is about to be `next`. On success each slow write has ended, or `next` has it.
+    /// Until release(), a request that delays the resync of its rows gives way too.
+    virtual Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) = 0;
+    /// The reads of these places that are in flight run again after the hold.
+    virtual Task<void> restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) = 0;
     /// Of a scope that the caller holds: repairs get their places under that hold. A switch waits until nothing is
     /// pending, and a pending list or counter requires such a place.
     virtual void share_hold(routing::ScopeId scope) = 0;
@@ -39,8 +52,8 @@ class DataPlane : public sync::LiveTraffic {
     virtual bool unshare_hold(routing::ScopeId scope) = 0;
     /// True once no repair has a place under the scope's shared hold, and false if one still has at the deadline.
     virtual Task<bool> await_places(routing::ScopeId /*scope*/, Deadline /*by*/) { co_return true; }
-    /// For a failover: new requests of the scopes wait until resume(). Those in flight stop waiting for `lost` after
-    /// `grace`. Returns when all have ended, or fails with the scopes still paused.
+    /// For a failover: new requests of the scopes wait until resume(), and reads in flight run again then. Writes stop
+    /// waiting for `lost` after `grace`. Returns when all have ended, or fails with the scopes still paused.
     virtual Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) = 0;
     virtual Task<void> resume(routing::ScopeId scope) = 0;
     /// Scopes without errors are left out.

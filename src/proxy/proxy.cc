@@ -44,15 +44,6 @@ Task<Status> wait_on_shard(ProxyShard* proxy, std::function<Task<Status>(ProxySh
     auto waited = co_await std::move(waiting);
     co_return waited;
 }
-
-Task<Status> settle_gates(ProxyShard* proxy, std::vector<routing::ScopeId> scopes, Deadline by) {
-    for (const auto scope : scopes) {
-        auto& gate = proxy->services().gate(scope);
-        if (gate.in_flight() == 0) continue;
-        AWAIT_OK(gate.settle(by));
-    }
-    co_return ok();
-}
 }  // namespace
 
 Task<void> Proxy::visit_shards(ShardVisit visit) {
@@ -198,17 +189,25 @@ Task<HoldReport> Proxy::last_hold(routing::ScopeId scope) {
     co_return reports_[scope];
 }
 
-Task<Status> Proxy::settle(routing::ScopeId scope, Deadline by) {
-    return settle_all({scope}, by);
+Task<Status> Proxy::settle(routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
+    return await_shards([scope, place, by](ProxyShard* proxy) { return proxy->drains().settle(scope, place, by); });
+}
+
+Task<Status> Proxy::hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {
+    return await_shards([=](ProxyShard* proxy) { return proxy->drains().hand_over(scope, next, slow, by); });
+}
+
+Task<void> Proxy::restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) {
+    return visit_shards([scope, places](ProxyShard& proxy) { proxy.drains().restart_reads(scope, places); });
 }
 
 Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by) {
-    return await_shards([scopes, by](ProxyShard* proxy) { return settle_gates(proxy, scopes, by); });
+    return await_shards([scopes, by](ProxyShard* proxy) { return proxy->drains().settle_all(scopes, by); });
 }
 
 Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
     return await_shards(
-        [scopes, lost, grace](ProxyShard* proxy) { return proxy->exchanges().pause(scopes, lost, grace); });
+        [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); });
 }
 
 Task<void> Proxy::resume(routing::ScopeId scope) {
@@ -315,8 +314,10 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
     const auto take = [&] { return (taken = take_place(scope, place)) != Taken::no; };
     const bool in_time = co_await holds_changed_.wait_until(by, take);
     if (!in_time) co_return fail(Errc::timeout, "timed out waiting for another operation to release the rows");
-    if (taken == Taken::shared) co_return ok();
-    ShardWait hold_place = [scope, place, by](ProxyShard* proxy) { return proxy->exchanges().hold(scope, place, by); };
+    // The hold of the scope stops new writes, but slow ones may still be in flight.
+    ShardWait hold_place = [scope, place, by, is_shared = taken == Taken::shared](ProxyShard* proxy) {
+        return is_shared ? proxy->drains().settle(scope, place, by) : proxy->drains().hold(scope, place, by);
+    };
     auto held = co_await await_shards(std::move(hold_place));
     if (!held) co_await release(scope, place);
     co_return held;
@@ -340,14 +341,18 @@ Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
     const auto take = [&] { return take_hold(scope); };
     const bool is_taken = co_await holds_changed_.wait_until(by, take);
     if (!is_taken) co_return fail(Errc::timeout, "timed out waiting for another operation to release the migration");
-    // No new place is held from here on; those that are end within milliseconds.
+    // No new place is held from here on. Clients go on meanwhile.
     const auto has_none = [&] { return !has_places(scope); };
     const bool is_alone = co_await holds_changed_.wait_until(by, has_none);
     if (!is_alone) {
         co_await release(scope);
         co_return fail(Errc::timeout, "timed out waiting for a repair to release the migration's rows");
     }
-    ShardWait hold_gate = [scope, by](ProxyShard* proxy) { return proxy->services().gate(scope).hold(by); };
+    {
+        const std::lock_guard lock(mutex_);
+        holds_.at(scope).since = Clock::system().now();
+    }
+    ShardWait hold_gate = [scope, by](ProxyShard* proxy) { return proxy->drains().hold(scope, by); };
     auto held = co_await await_shards(std::move(hold_gate));
     if (!held) co_await release(scope);
     co_return held;

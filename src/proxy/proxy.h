@@ -42,8 +42,10 @@ class Proxy final : public DataPlane {
     std::vector<RefusedText> refused_texts(routing::ScopeId scope) const override {
         return context_.refused_texts->of(scope);
     }
-    Task<Status> settle(routing::ScopeId scope, Deadline by) override;
+    Task<Status> settle(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
     Task<Status> hold(routing::ScopeId scope, Deadline by) override;
+    Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) override;
+    Task<void> restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) override;
     Task<void> release(routing::ScopeId scope) override;
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
     Task<void> release(routing::ScopeId scope, sync::PlacePtr place) override;
@@ -53,7 +55,7 @@ class Proxy final : public DataPlane {
     /// See WrittenScopes.
     void allow_writes(const std::vector<routing::ScopeId>& scopes);
     Task<std::set<routing::ScopeId>> sweep_writes();
-    /// settle() for many scopes, with one message to each shard.
+    /// Waits for all requests of the scopes that are in flight, reads too.
     Task<Status> settle_all(std::vector<routing::ScopeId> scopes, Deadline by);
     /// Closes every client's connection; drivers connect anew.
     Task<void> hang_up();

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "proxy/client/client_connection.h"
-#include "proxy/exchange/exchange_pool.h"
+#include "proxy/exchange/drains.h"
 #include "proxy/shard/shard_services.h"
 #include "proxy/topology/peer_watch.h"
 #include "runtime/listener.h"
@@ -37,7 +37,7 @@ class ProxyShard final : ClientConnection::Host {
     Traffic traffic();
 
     ShardServices& services() { return services_; }
-    ExchangePool& exchanges() { return exchanges_; }
+    Drains& drains() { return drains_; }
 
   private:
     void on_opened(ClientConnection& client) override;
@@ -56,6 +56,7 @@ class ProxyShard final : ClientConnection::Host {
     Listener listener_;
     std::set<ClientConnection*> clients_;
     ExchangePool exchanges_;
+    Drains drains_{services_, exchanges_};
     std::optional<SteadyTime> drop_old_plans_at_;
     TimerId sweep_timer_ = 0;
     std::uint64_t dropped_users_seen_ = 0;

@@ -6,6 +6,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_switch_passes_slow_reads": (250, "views slow_reads", "create_first:682582"),
+    "a_switch_passes_steady_timeouts": (865, "distance steady_timeouts", "create_first:842532"),
+    "a_switch_passes_steady_appends": (
+        3,
+        "key_only_tables collections small_capacities steady_appends",
+        "create_first:425055",
+    ),
     "a_refused_statement_is_kept_past_the_capacity": (
         427,
         "fleet key_only_tables collections small_capacities",

@@ -7,7 +7,6 @@
 
 #include "base/inject.h"
 #include "control/checks/scope_rows.h"
-#include "sync/pending/effect.h"
 
 namespace penumbra::control {
 
@@ -26,26 +25,40 @@ Status check_proof(const Migration& migration) {
                             migration.name, sync.doubt.empty() ? sync.differences : sync.doubt));
 }
 
-/// The pending writes that a change of phase waits for: all of them. The replay turns a later resync round, and the
-/// former primary then loses a conditional write that only it has.
-std::uint64_t awaited_entries(const journal::Owed& pending) {
-    if (!INJECT("control.switch_ignores_conditional_writes")) return pending.entries;
-    const auto resyncs = pending.tagged(sync::tag::kResync);
-    const auto unconditional = pending.tagged(sync::tag::kRange) + pending.tagged(sync::tag::kDelta);
-    return pending.entries - (resyncs - std::min(resyncs, unconditional));
-}
-
 }  // namespace
 
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
-    if (book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope))
-        co_return fail(Errc::conflict,
-                       "a failover of the migration is in progress; repeat the command when it has finished");
-    book_.set_changing(scope);
-    auto done = co_await carry_out(scope, move, force, report);
-    book_.set_changing(std::nullopt);
+    SwitchDrain drain(options_, surroundings_, scope, move, force);
+    const auto is_overtaken = [&] {
+        return book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope);
+    };
+    Status done = ok();
+    do {
+        // A failover does not wait for this part.
+        if (!is_overtaken()) done = co_await drain.catch_up();
+        if (is_overtaken())
+            co_return fail(Errc::conflict,
+                           "a failover of the migration is in progress; repeat the command when it has finished");
+        CO_TRY(std::move(done));
+        book_.set_changing(scope);
+        done = co_await carry_out(scope, move, force, &drain, report);
+        book_.set_changing(std::nullopt);
+    } while (drain.next_attempt());
     if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
+    if (done) done = co_await await_earlier_requests(scope, move);
     co_return done;
+}
+
+/// Slow requests outlive the hold. A copy or a cleanup must not begin beside them, and what they leave in the journal
+/// is not wanted once shadowing has ended.
+Task<Status> FencedChange::await_earlier_requests(ScopeId scope, Move move) {
+    if ((!move.begins_shadowing() && !move.ends_shadowing()) || INJECT("control.forget_earlier_requests"))
+        co_return ok();
+    const auto by = Deadline::in(Shard::here().clock(), options_.settle_timeout);
+    const auto settled = co_await surroundings_.data_plane.settle(scope, nullptr, by);
+    if (move.ends_shadowing()) surroundings_.owed.forget(scope);
+    if (!settled) co_return fail(settled.error().in("the change is in effect, but earlier requests are still running"));
+    co_return ok();
 }
 
 Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool force, ChangeReport* report) {
@@ -84,7 +97,7 @@ Task<Status> FencedChange::confirm(ScopeId scope) {
     co_return stored;
 }
 
-Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, ChangeReport* report) {
+Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, SwitchDrain* drain, ChangeReport* report) {
     const auto& clock = Shard::here().clock();
     if (move.ends_shadowing() || (force && move.changes_primary())) {
         // A job reads one side and writes the other; neither may change under it.
@@ -99,7 +112,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
         // What was under way when the migration was made runs under the default scope, which the fence below does not
         // wait for; without this wait such a write could come after the copy had read its row.
         const auto by = Deadline::in(clock, options_.settle_timeout);
-        auto settled = co_await surroundings_.data_plane.settle(routing::kDefaultScope, by);
+        auto settled = co_await surroundings_.data_plane.settle(routing::kDefaultScope, nullptr, by);
         if (!settled)
             co_return fail(std::move(settled).error().in("requests in flight did not finish in time; nothing changed"));
     }
@@ -114,15 +127,15 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Chang
         if (!schema_turn)
             co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");
     }
-    co_await drain_beforehand(scope, move);
-    const auto by = Deadline::in(clock, options_.hold_timeout);
-    auto held = co_await surroundings_.data_plane.hold(scope, by);
+    auto held = co_await hold_and_drain(scope, move, force, drain);
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);
-    if (!held) co_return fail(std::move(held).error().in("requests in flight did not finish in time; nothing changed"));
-    options_.step("held");
-    change.has_late_writes =
-        move.begins_shadowing() && awaits_unshadowed_write(*book_.find(scope), surroundings_.owed).has_value();
-    const auto done = co_await inside_fence(scope, move, force, change, by, report);
+    CO_TRY(std::move(held));
+    if (move.begins_shadowing()) {
+        // A write that is still in flight may yet time out.
+        const auto settled = co_await surroundings_.data_plane.settle(scope, nullptr, Deadline{clock.now()});
+        change.has_late_writes = !settled || awaits_unshadowed_write(*book_.find(scope), surroundings_.owed);
+    }
+    const auto done = co_await inside_fence(scope, move, change, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
     options_.step("released");
@@ -152,15 +165,24 @@ Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
     co_return is_empty;
 }
 
-Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, bool force, event::PhaseChanged change, Deadline by,
-                                        ChangeReport* report) {
-    if (move.must_drain()) {
-        auto drained = co_await wait_until_drained(scope, move, by);
-        if (drained && move.changes_primary() && !force) drained = check_proof(*book_.find(scope));
-        if (!drained && surroundings_.others) surroundings_.others->withdraw(scope);
-        CO_TRY(std::move(drained));
+/// On failure nothing is held.
+Task<Status> FencedChange::hold_and_drain(ScopeId scope, Move move, bool force, SwitchDrain* drain) {
+    const auto by = Deadline::in(Shard::here().clock(), options_.hold_timeout);
+    auto done = co_await surroundings_.data_plane.hold(scope, by);
+    if (!done) co_return fail(std::move(done).error().in("requests in flight did not finish in time; nothing changed"));
+    options_.step("held");
+    if (!move.must_drain()) co_return ok();
+    done = co_await drain->finish(by);
+    if (done && move.changes_primary() && !force) done = check_proof(*book_.find(scope));
+    if (done) {
         options_.step("drained");
+    } else {
+        co_await surroundings_.data_plane.release(scope);
     }
+    co_return done;
+}
+
+Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, event::PhaseChanged change, ChangeReport* report) {
     if (surroundings_.others) {
         AWAIT_OK(surroundings_.others->decide(scope));
         options_.step("decided");
@@ -184,37 +206,6 @@ Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, bool force, ev
 /// wait for a second write to etcd. Where shadowing begins or ends, more than the phase depends on what is stored.
 bool FencedChange::is_stored_later(Move move) const {
     return surroundings_.others && !move.begins_shadowing() && !move.ends_shadowing();
-}
-
-Task<void> FencedChange::drain_beforehand(ScopeId scope, Move move) {
-    if (!move.must_drain()) co_return;
-    const auto& owed = surroundings_.owed;
-    const auto is_drained = [&] { return awaited_entries(owed.of(*move.creditor(), scope)) == 0; };
-    co_await owed.changed().wait_until(Deadline::in(Shard::here().clock(), options_.drain_patience), is_drained);
-}
-
-Task<Status> FencedChange::wait_until_drained(ScopeId scope, Move move, Deadline by) {
-    const auto creditor = *move.creditor();
-    const auto& owed = surroundings_.owed;
-    auto& data_plane = surroundings_.data_plane;
-    const auto is_drained = [&] { return awaited_entries(owed.of(creditor, scope)) == 0; };
-    for (bool in_time = true; in_time;) {
-        // Lists and counters that are owed have to be made equal while no client writes, and that is now.
-        data_plane.share_hold(scope);
-        in_time = co_await owed.changed().wait_until(by, is_drained);
-        if (!data_plane.unshare_hold(scope)) {
-            const bool has_ended = co_await data_plane.await_places(scope, by);
-            if (!has_ended)
-                co_return fail(
-                    Errc::timeout,
-                    "the switch timed out while rows of the migration were being repaired; nothing changed, try again");
-        }
-        if (is_drained()) co_return ok();
-    }
-    co_return fail(Errc::timeout,
-                   fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. Try "
-                               "again when the write load is lower; `penumbra journal status` shows the replay",
-                               routing::to_string(creditor), owed.of(creditor, scope).entries));
 }
 
 Task<Status> FencedChange::move_on(ScopeId scope, Move move, std::optional<event::PhaseChanged> change) {

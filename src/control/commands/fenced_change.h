@@ -1,6 +1,7 @@
 #pragma once
 
 #include "control/commands/change_order.h"
+#include "control/commands/switch_drain.h"
 #include "control/failover/failover.h"
 #include "control/route_publisher.h"
 #include "control/store/cleanup_log.h"
@@ -9,7 +10,7 @@ namespace penumbra::control {
 
 /// Carries out a change of phase whose gates were decided. Lives on the control shard; one change at a time.
 ///
-///     hold the requests → wait until nothing is pending → store the phase and epoch → publish → release
+///     catch up → hold the requests → drain → store the phase and epoch → publish → release
 ///
 /// A process that is killed between two steps restarts in the stored phase, and serves no request before that phase is
 /// published.
@@ -35,15 +36,14 @@ class FencedChange {
 
   private:
     Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
-    Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
+    Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, SwitchDrain* drain, ChangeReport* report);
     Task<bool> is_target_untouched(routing::ScopeId scope);
-    Task<Status> inside_fence(routing::ScopeId scope, Move move, bool force, event::PhaseChanged change, Deadline by,
-                              ChangeReport* report);
+    Task<Status> hold_and_drain(routing::ScopeId scope, Move move, bool force, SwitchDrain* drain);
+    Task<Status> inside_fence(routing::ScopeId scope, Move move, event::PhaseChanged change, ChangeReport* report);
     /// Without `change`, memory has the new phase already.
     Task<Status> move_on(routing::ScopeId scope, Move move, std::optional<event::PhaseChanged> change);
     bool is_stored_later(Move move) const;
-    Task<void> drain_beforehand(routing::ScopeId scope, Move move);
-    Task<Status> wait_until_drained(routing::ScopeId scope, Move move, Deadline by);
+    Task<Status> await_earlier_requests(routing::ScopeId scope, Move move);
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;

@@ -232,6 +232,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
     }
     co_await surroundings_.data_plane.release(migration.id);
     CO_TRY(std::move(stored));
+    AWAIT_OK(await_slow_requests(migration.id));
     auto entry = done_entry("edit", std::move(by), migration.name);
     entry.from = migration.phase;
     entry.reason = edit.text();
@@ -346,6 +347,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     }
     co_await surroundings_.data_plane.release(migration.id);
     CO_TRY(const auto epoch, std::move(removed));
+    AWAIT_OK(await_slow_requests(migration.id));
     auto entry = done_entry("delete", std::move(by), migration.name);
     entry.reason = to_text(migration.scope);
     entry.from = migration.phase;
@@ -353,6 +355,14 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     co_await audit_.record(std::move(entry));
     log_.info("migration deleted", {kv("migration", migration.name), kv("epoch", epoch)});
     co_return migration;
+}
+
+/// They outlive a hold. The caller keeps its turn, so no other migration gets their rows meanwhile.
+Task<Status> ScopeService::await_slow_requests(routing::ScopeId scope) {
+    const auto by = Deadline::in(Shard::here().clock(), options_.settle_timeout);
+    const auto settled = co_await surroundings_.data_plane.settle(scope, nullptr, by);
+    if (!settled) co_return fail(settled.error().in("the change is in effect, but earlier requests are still running"));
+    co_return ok();
 }
 
 }  // namespace penumbra::control

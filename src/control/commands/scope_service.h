@@ -56,6 +56,7 @@ class ScopeService {
     Status check_removal(const Migration& migration) const;
 
   private:
+    Task<Status> await_slow_requests(routing::ScopeId scope);
     /// `id` is that of an edited migration. It may turn the scope into a rest.
     Status check_scope(const cql::SchemaPtr& schema, routing::Scope& scope, std::optional<routing::ScopeId> id,
                        const Migrations& others) const;

@@ -436,6 +436,7 @@ Status Jobs::check_no_dispute(const JobRecord& job) const {
 Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     auto prepared = co_await self->prepare(job, &order);
     if (prepared) prepared = self->check_no_dispute(job->record);
+    const auto shadow = routing::other(routing::primary_of(order.migration.phase));
     UniqueFunction<Task<Result<sync::Report>>()> work(
         [job, make = self->make_mover_, order = std::move(order)]() mutable {
             return drive(job, make, std::move(order));
@@ -446,12 +447,16 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     } else {
         report = fail(prepared.error());
     }
-    // A copy carries the cells of a write that the primary applied late, but not its tombstones.
-    if (report && job->record.kind == JobKind::copy && !INJECT("control.copy_half_a_write")) {
-        const auto pending = co_await self->owed_.resync_uncertain(job->record.scope);
-        if (!pending)
-            self->book_.note(job->record.scope,
-                             event::WritesLost{"a resync after the copy failed: " + pending.error().what});
+    // A copy carries the cells of a write that the primary applied late, but not its tombstones. A verify leaves out
+    // the rows that such a write may explain.
+    const bool leaves_rows = report && (job->record.kind == JobKind::copy || report.value().moving > 0);
+    if (leaves_rows && !INJECT("control.copy_half_a_write")) {
+        const auto pending = co_await self->owed_.resync_follow_ups(shadow, job->record.scope);
+        if (!pending) {
+            auto why =
+                fmt::format("a resync after the {} failed: {}", to_string(job->record.kind), pending.error().what);
+            self->book_.note(job->record.scope, event::WritesLost{std::move(why)});
+        }
     }
     if (report && report.value().unknown_fate > 0)
         self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.late_window();

@@ -25,22 +25,6 @@ journal::Owed JournalOwed::total() const {
 std::uint64_t JournalOwed::bytes() const {
     return journal_.bytes_on_disk();
 }
-Task<Status> JournalOwed::resync_uncertain(routing::ScopeId scope) {
-    std::vector<Task<Result<journal::EntryId>>> appends;
-    for (const auto side : routing::kSides) {
-        const auto open = follow_ups_.rows().follow_ups(side, scope);
-        if (open.has_spilled) co_return fail(Errc::overloaded, "too many writes have timed out");
-        for (const auto& item : open.known) {
-            if (!item.is_range())
-                appends.push_back(sync::append_resync(&journal_, stream_of(side), scope.value(), item.rows.front()));
-        }
-    }
-    auto appended = co_await when_all(std::move(appends));
-    for (auto& one : appended) {
-        CO_TRY(std::move(one));
-    }
-    co_return ok();
-}
 bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
     return follow_ups_.rows().awaits_resync(side, scope, partition);
 }
@@ -70,7 +54,7 @@ void JournalOwed::forget(routing::ScopeId scope) {
     // A cluster may still apply what it did not confirm, and shadowing may begin again before that.
     const auto pending = of(routing::Side::target, scope);
     const bool has_statements = pending.on_disk > pending.tagged(sync::tag::kResync) + pending.set_aside;
-    if (has_statements || pending.tagged(sync::tag::kAtRisk) > 0 || uncertain_for(scope))
+    if (has_statements || pending.tagged(sync::tag::kAtRisk) > 0 || follow_ups_.uncertain_for(scope))
         follow_ups_.expect_unshadowed();
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
@@ -112,6 +96,7 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
         return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
     };
     options.has_pending = std::bind_front(&OwedWrites::has_pending, &owed, shadow, scope);
+    options.has_follow_up = std::bind_front(&OwedWrites::has_follow_up, &owed, shadow, scope);
     options.replayed = &owed.changed();
 }
 

@@ -125,11 +125,13 @@ class OwedWrites {
     virtual std::uint64_t bytes() const = 0;
     /// Notified when entries have ended.
     virtual const Notifier& changed() const = 0;
-    /// How long rows of the scope may still change on the primary by a write that it did not confirm, at least;
-    /// nothing: none may. Until then no verify is the last word.
-    virtual std::optional<Nanos> uncertain_for(routing::ScopeId) const { return std::nullopt; }
-    /// Makes a resync pending now for each partition of such a write.
-    virtual Task<Status> resync_uncertain(routing::ScopeId) { co_return ok(); }
+    /// See sync::FollowUps for these two.
+    virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
+    virtual Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId) {
+        co_return std::vector<sync::PlacePtr>();
+    }
+    /// See sync::WorkOptions::has_follow_up. Any thread.
+    virtual bool has_follow_up(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// How long a cluster may take to apply a write that it did not confirm.
     virtual Nanos late_window() const { return Nanos(0); }
     /// See sync::FollowUps.
@@ -167,10 +169,15 @@ class JournalOwed final : public OwedWrites {
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
     const Notifier& changed() const override { return journal_.changed(); }
-    std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override {
-        return follow_ups_.uncertain_for(scope);
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
+        return follow_ups_.delays_switch_for(scope);
     }
-    Task<Status> resync_uncertain(routing::ScopeId scope) override;
+    Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side shadow, routing::ScopeId scope) override {
+        return follow_ups_.resync_now(shadow, scope);
+    }
+    bool has_follow_up(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row) const override {
+        return follow_ups_.rows().has_follow_up(side, scope, row);
+    }
     Nanos late_window() const override { return follow_ups_.window(); }
     std::optional<Nanos> unshadowed_for() const override { return follow_ups_.unshadowed_for(); }
     std::set<routing::ScopeId> take_lost_follow_ups() override { return follow_ups_.take_lost(); }

@@ -275,8 +275,7 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
                               fmt::format("the {} may lack writes since the failover: {}", creditor,
                                           facts.health.unknown_reason));
             const bool passed = facts.owed.entries <= facts.owed_allowed;
-            // Like what is owed, time opens it. Only where the clusters have to be equal.
-            if (passed && facts.uncertain_for && std::ranges::count(gates_of(move), MoveGate::verified) > 0) {
+            if (passed && facts.uncertain_for && move.changes_primary()) {
                 const auto left = std::max(std::chrono::ceil<Seconds>(*facts.uncertain_for), Seconds(1));
                 return result(
                     gate, false,

@@ -95,7 +95,7 @@ struct Facts {
     CopyRecord copy;
     std::string left_by_copy;  ///< of one that failed: see Jobs::left_by_copy()
     VerifyRecord verify;
-    std::optional<Nanos> uncertain_for;  ///< see OwedWrites::uncertain_for()
+    std::optional<Nanos> uncertain_for;  ///< see OwedWrites::delays_switch_for()
     journal::Owed owed;                  ///< to the move's creditor
     std::uint64_t owed_allowed = 0;
     std::optional<JobKind> running;

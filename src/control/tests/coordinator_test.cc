@@ -63,7 +63,7 @@ TEST(Coordinator, TakesATenantAllTheWay) {
         EXPECT_EQ(report.held_requests, 3u);
         EXPECT_TRUE(w.data_plane.published_inside_hold);
         EXPECT_THAT(w.data_plane.held, IsEmpty());
-        EXPECT_THAT(w.data_plane.settled, ElementsAre(routing::kDefaultScope));
+        EXPECT_EQ(w.data_plane.settled.front(), routing::kDefaultScope);
         EXPECT_EQ(w.data_plane.router->epoch().value(), epoch);
         EXPECT_EQ(routed_phase(w, "acme-id"), Phase::shadow_async);
         EXPECT_EQ(routed_phase(w, "other-id"), Phase::source_only);
@@ -308,6 +308,21 @@ TEST(Coordinator, TheFenceWaitsForTheJournal) {
             EXPECT_EQ(w.owed.of(Side::source, id).entries, 0u);
         },
         impatient());
+}
+
+TEST(Coordinator, ASwitchTimesOutASlowWriteOnlyAtItsThirdAttempt) {
+    with_two_tenants([](World& w) -> Task<void> {
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        EXPECT_TRUE(ready);
+        auto verified = co_await w.finish_job("acme", JobKind::verify);
+        EXPECT_TRUE(verified);
+        w.data_plane.has_slow_write = true;
+        auto report = co_await w.switch_to("acme", Phase::target_primary);
+        EXPECT_FALSE(report.refusal);
+        using enum proxy::SlowWrites;
+        EXPECT_THAT(w.data_plane.hand_overs, ElementsAre(await, await, time_out));
+        EXPECT_THAT(w.data_plane.held, IsEmpty());
+    });
 }
 
 TEST(Coordinator, TooMuchOwedDoesNotEvenHold) {

@@ -77,10 +77,16 @@ class FakeDataPlane final : public proxy::DataPlane {
         report.waited = Micros(1900);
         co_return report;
     }
-    Task<Status> settle(routing::ScopeId scope, Deadline) override {
+    Task<Status> settle(routing::ScopeId scope, sync::PlacePtr, Deadline) override {
         settled.push_back(scope);
         co_return ok();
     }
+    Task<Status> hand_over(routing::ScopeId, routing::Side, proxy::SlowWrites slow, Deadline) override {
+        hand_overs.push_back(slow);
+        if (has_slow_write && slow == proxy::SlowWrites::await) co_return fail(Errc::timeout, "a write is in flight");
+        co_return ok();
+    }
+    Task<void> restart_reads(routing::ScopeId, std::vector<sync::PlacePtr>) override { co_return; }
     Task<Status> hold(routing::ScopeId scope, Deadline) override {
         ++holds;
         if (stuck) co_return fail(Errc::timeout, "2 requests are still under way");
@@ -99,6 +105,8 @@ class FakeDataPlane final : public proxy::DataPlane {
     routing::RouterPtr router;
     std::set<routing::ScopeId> held, paused;
     std::vector<routing::ScopeId> settled;
+    std::vector<proxy::SlowWrites> hand_overs;
+    bool has_slow_write = false;
     int holds = 0;
     Nanos lead{0};
     std::set<routing::ScopeId> shared;
@@ -126,7 +134,7 @@ class FakeOwed final : public OwedWrites {
     }
     std::uint64_t bytes() const override { return 4096; }
     const Notifier& changed() const override { return changed_; }
-    std::optional<Nanos> uncertain_for(routing::ScopeId scope) const override {
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
         return scope == uncertain ? std::optional<Nanos>(Seconds(30)) : std::nullopt;
     }
     std::set<routing::ScopeId> take_lost_follow_ups() override { return std::exchange(lost_follow_ups, {}); }

@@ -64,8 +64,8 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
         client->reply_error(stream, cql::ErrorCode::overloaded, why);
         co_return;
     }
-    std::vector<std::pair<ScopeGate*, ScopeGate::Turn>> entered;
-    for (const auto scope : scopes) entered.emplace_back(&shard->gate(scope), shard->gate(scope).enter());
+    std::vector<std::pair<ScopeGate*, ScopeGate::Slot>> entered;
+    for (const auto scope : scopes) entered.emplace_back(&shard->gate(scope), shard->gate(scope).enter(nullptr));
 
     const auto phase = routing::meet(phases);
     const auto primary = routing::primary_of(phase);
@@ -73,7 +73,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
         const auto table = schema::object_of(statement, keyspace);
         auto refusal = co_await refusal_by(shard, client, routing::other(primary), &statement, table);
         if (refusal) {
-            for (const auto& [gate, turn] : entered) gate->leave(turn);
+            for (const auto& [gate, slot] : entered) gate->leave(slot);
             reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
             co_return;
         }
@@ -129,7 +129,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
         change.state = schema::OwedSchemaChange::State::owed;
         co_await owed_schema.update(std::move(change));
     }
-    for (const auto& [gate, turn] : entered) gate->leave(turn);
+    for (const auto& [gate, slot] : entered) gate->leave(slot);
     if (!owed && cluster::is_result(reply)) {
         client->reply_error(stream, cql::ErrorCode::truncate_error, owed.error().what);
     } else {

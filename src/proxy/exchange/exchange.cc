@@ -206,6 +206,7 @@ Task<void> Exchange::run_split(Exchange* self) {
                          .deadline = self->request_.deadline};
     const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
+    self->split_ = &request;
     auto running = run(&request);
     const auto response = co_await std::move(running);
     if (request.starts_over && !self->response_.is_answered()) {
@@ -300,7 +301,12 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
         return;
     }
     if (primary_.is_ok()) report_executed(shard_, request_);
-    if (request_.flags.is_mirrored) {
+    if (flags_.is_handed_over && !primary_.is_ok() && !INJECT("proxy.refuse_handed_over_write")) [[unlikely]] {
+        // A refusal would tell the client that nothing was applied.
+        primary_.adopt({primary_.side(), LegOutcome::unknown});
+        const Error unknown(Errc::timeout, "only one cluster confirmed the write during a switch");
+        write_.on_primary_end(nullptr, &unknown);
+    } else if (request_.flags.is_mirrored) {
         if (frame && write_.keeps_response()) pool_.charge(*this, frame->whole.size());
         write_.on_primary_end(frame, error);
     } else if (request_.is_prepare() && frame) {
@@ -407,22 +413,52 @@ void Exchange::on_new_leader() {
     if (forwarder_ && forwarder_->is_active()) forwarder_->on_new_leader();
 }
 
-void Exchange::abandon(routing::Side lost) {
+bool Exchange::abandon(routing::Side side) {
     auto& shadow = write_.shadow();
-    if (shadow.abort_copy()) return;
+    if (shadow.abort_copy()) return false;
     const Error why(Errc::timeout,
-                    fmt::format("the {} cluster did not respond before the failover", routing::to_string(lost)));
-    if (primary_.is_in_flight() && primary_.side() == lost) {
-        shard_.breaker(lost).trip(Shard::here().now());
+                    fmt::format("the {} cluster did not respond before the primary changed", routing::to_string(side)));
+    if (primary_.is_in_flight() && primary_.side() == side) {
         primary_.abandon();
         on_primary_end(nullptr, &why);
-    } else if (shadow.leg().is_in_flight() && shadow.leg().side() == lost) {
-        shadow.give_up(why);
+        return true;
+    }
+    if (shadow.leg().is_in_flight() && shadow.leg().side() == side) shadow.give_up(why);
+    return false;
+}
+
+bool Exchange::hand_over_to(routing::Side next, SlowWrites slow) {
+    const auto serial = request_.serial;
+    const auto& shadow = write_.shadow().leg();
+    if (!primary_.is_in_flight()) {
+        // The journal takes the write over, and its client gets the primary's response.
+        if (slow == SlowWrites::time_out || !write_.shadow().is_strict()) abandon(routing::other(primary_.side()));
+        return request_.serial != serial;
+    }
+    if (request_.traits.mirroring == Mirroring::exact && primary_.side() != next && !request_.subrequest) {
+        if (shadow.is_ok() || INJECT("proxy.hand_over_unconfirmed_write")) return flags_.is_handed_over = true;
+        if (shadow.is_in_flight()) return false;  // A replay would take no less time.
+    }
+    if (slow == SlowWrites::time_out) abandon(primary_.side());
+    return request_.serial != serial;
+}
+
+void Exchange::restart_read() {
+    gates_.leave();
+    shard_.progress().note();
+    if (!flags_.is_split) {
+        primary_.reset();
+        return start();
+    }
+    split_->starts_over = true;
+    for (auto* part : pool_.parts()) {
+        const auto& own = part->request_.subrequest;
+        if (own && own->deadline == &request_.deadline) part->abandon(part->primary_.side());
     }
 }
 
 bool Exchange::may_write_to(const sync::Place& place) const {
-    return request_.may_write_to(place, shard_.scratch());
+    return request_.may_write() && request_.may_touch(place, shard_.scratch());
 }
 
 // ---- the end
@@ -436,6 +472,10 @@ void Exchange::finish() {
     // A conditional write takes its turn before it is known to be mirrored.
     const bool has_write = request_.flags.is_mirrored || request_.traits.mirroring != Mirroring::exact;
     if (has_write) write_.end();
+    if (request_.is_write() && primary_.is_ok()) {
+        shard_.write_patience().record(request_.traits.mirroring == Mirroring::exact,
+                                       Shard::here().now() - request_.arrived_at(shard_.options().request_timeout));
+    }
     if (primary_.outcome() == LegOutcome::unknown && !request_.flags.is_mirrored && request_.is_write()) [[unlikely]] {
         // Rows that only the target serves are never shadowed again.
         if (primary_.side() == routing::Side::source) shard_.context().follow_ups->expect_unshadowed();
@@ -446,8 +486,6 @@ void Exchange::finish() {
     response_.reset();
     const auto client = std::move(request_.client);
     request_.reset();
-    if (account_.is_awaited) [[unlikely]]
-        pool_.on_awaited_end(*this);
     if (request_.subrequest) [[unlikely]]
         std::exchange(request_.subrequest, nullptr)->finished.set(Unit{});
     flags_ = {};

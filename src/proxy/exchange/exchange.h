@@ -15,6 +15,7 @@
 namespace penumbra::proxy {
 
 class ExchangePool;
+struct SplitRequest;
 
 /// Takes one client request through its stages. The parts do the work, and report back through their listeners.
 ///
@@ -35,7 +36,6 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
         std::size_t memory = 0;      ///< taken from the shard's budget for the request
         std::size_t idle_bytes = 0;  ///< of its buffers, when the last request ended
         std::uint32_t index = 0;     ///< among the pool's exchanges
-        bool is_awaited = false;     ///< ExchangePool::hold() waits for the request to end
     };
 
     Exchange(ShardServices& shard, ExchangePool& pool);
@@ -52,8 +52,21 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     void on_shadow_deadline() override;
     /// The fleet has another leader.
     void on_new_leader();
-    /// Stops waiting for the cluster that a failover has given up. Its late response is dropped.
-    void abandon(routing::Side lost);
+    /// Stops waiting for that cluster, and drops its late response. Returns true if the client gets a timeout for it.
+    bool abandon(routing::Side side);
+    /// For a write in flight while `next` becomes the primary. Returns true once the change need not wait for it: the
+    /// write has ended, or `next` has applied it.
+    bool hand_over_to(routing::Side next, SlowWrites slow);
+    /// Takes a read out of its gates, and runs it again once they are open.
+    void restart_read();
+
+    /// Only exchanges enter a gate as its waiters.
+    static Exchange& of(ScopeGate::Waiter& waiter) { return static_cast<Exchange&>(waiter); }
+    static const Exchange& of(const ScopeGate::Waiter& waiter) { return static_cast<const Exchange&>(waiter); }
+    bool is_split() const { return flags_.is_split; }
+    bool may_read_from(routing::Side side) const {
+        return request_.is_read() && (flags_.is_split || primary_.side() == side);
+    }
 
     bool is_free() const { return !flags_.is_active; }
     bool may_write_to(const sync::Place& place) const override;
@@ -72,6 +85,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
         bool waits_for_schema = false;
         bool has_refreshed_schema = false;
         bool asked_both = false;  ///< the other cluster was asked for a trace or a PREPARE
+        bool is_handed_over = false;  ///< the cluster of the shadow leg has it, and may be the primary by now
     };
 
     // The steps that return a bool return false if the request does not go on now. It may have ended.
@@ -113,6 +127,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     ClientRequest request_;
 
     MirroredWrite write_;
+    SplitRequest* split_ = nullptr;         ///< valid while Flags::is_split
     std::unique_ptr<Forwarder> forwarder_;  ///< created at its first use
 };
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <span>
 
-#include <fmt/format.h>
-
 #include "proxy/shard/request_cost.h"
 
 namespace penumbra::proxy {
@@ -108,55 +106,12 @@ void ExchangePool::trim() {
     free_.erase(free_.begin(), free_.begin() + static_cast<std::ptrdiff_t>(count));
 }
 
-/// Scans all exchanges. Holds are rare, and an index by partition would cost every request.
-Task<Status> ExchangePool::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
-    auto& gate = shard_.gate(scope);
-    gate.hold(place);
-    const auto awaited = std::make_shared<Awaited>();
+std::vector<Exchange*> ExchangePool::parts() const {
+    std::vector<Exchange*> parts;
     for (const auto& exchange : exchanges_) {
-        if (!exchange->gates().is_inside(gate) || !exchange->may_write_to(*place)) continue;
-        exchange->account().is_awaited = true;
-        awaited_.emplace_back(exchange.get(), awaited);
-        ++awaited->left;
+        if (exchange->request().subrequest) parts.push_back(exchange.get());
     }
-    if (awaited->left == 0) co_return ok();
-    const auto timer = Shard::here().call_at(by.at, [awaited] { awaited->ended.set(false); });
-    const bool ended = co_await awaited->ended;
-    Shard::here().cancel(timer);
-    if (ended) co_return ok();
-    std::erase_if(awaited_, [&](const auto& one) { return one.second == awaited; });
-    gate.release(place);
-    co_return fail(Errc::timeout,
-                   fmt::format("{} writes to the rows under repair did not finish in time", awaited->left));
-}
-
-void ExchangePool::on_awaited_end(Exchange& exchange) {
-    exchange.account().is_awaited = false;
-    std::erase_if(awaited_, [&](const auto& one) {
-        if (one.first != &exchange) return false;
-        if (--one.second->left == 0) one.second->ended.set(true);
-        return true;
-    });
-}
-
-Task<Status> ExchangePool::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
-    for (const auto scope : scopes) shard_.gate(scope).pause();
-    const auto is_paused = [](const std::unique_ptr<Exchange>& one) { return one->gates().is_inside_paused_gate(); };
-    const auto have_ended = [&] { return std::ranges::none_of(exchanges_, is_paused); };
-    // A request may turn to the lost cluster at any step, and a split one sends its parts one after another.
-    const auto abandon_all = [&] {
-        if (have_ended()) return true;
-        for (std::size_t i = 0; i < exchanges_.size(); ++i) {
-            if (is_paused(exchanges_[i]) || exchanges_[i]->request().subrequest) exchanges_[i]->abandon(lost);
-        }
-        return have_ended();
-    };
-    const auto& clock = Shard::here().clock();
-    const auto by = Deadline::in(clock, shard_.options().request_timeout + shard_.options().shadow_timeout);
-    bool ended = co_await shard_.progress().wait_until(by.or_sooner(Deadline::in(clock, grace)), have_ended);
-    if (!ended) ended = co_await shard_.progress().wait_until(by, abandon_all);
-    if (!ended) co_return fail(Errc::timeout, "requests in flight are still waiting for the journal's disk");
-    co_return ok();
+    return parts;
 }
 
 void ExchangePool::on_new_leader() {

@@ -29,10 +29,8 @@ class ExchangePool final : public SubrequestRunner {
     /// where no exchange is on the stack.
     void trim();
 
-    /// From success until ScopeGate::release(): no write to the place is in flight here, and new ones wait.
-    Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by);
-    /// See DataPlane.
-    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
+    /// The parts of split requests that are in flight. They are inside no gate.
+    std::vector<Exchange*> parts() const;
     void on_new_leader();
     /// Ends every wait for a cluster as if its deadline had come.
     void time_out_all();
@@ -45,7 +43,6 @@ class ExchangePool final : public SubrequestRunner {
         exchange.account().memory += bytes;
         bytes_in_flight_ += bytes;
     }
-    void on_awaited_end(Exchange& exchange);
     /// Starts the exchange again when the router has the current schema. One load serves all that wait.
     void start_after_refresh(Exchange& exchange);
     /// How many of a million reads are asked of both clusters.
@@ -53,12 +50,6 @@ class ExchangePool final : public SubrequestRunner {
     ShadowReads& shadow_reads() { return shadow_reads_; }
 
   private:
-    /// The writes that one hold() waits for.
-    struct Awaited {
-        std::size_t left = 0;
-        OneShot<bool> ended;
-    };
-
     void prefetch_next() const;
     static Task<void> refresh_and_start(ExchangePool* self);
 
@@ -69,7 +60,6 @@ class ExchangePool final : public SubrequestRunner {
     std::vector<std::unique_ptr<Exchange>> exchanges_;
     std::vector<Exchange*> free_;
     const std::atomic<std::uint32_t>& read_share_;
-    std::vector<std::pair<Exchange*, std::shared_ptr<Awaited>>> awaited_;
     /// These two have the serial of each request. The first waits for the next load, the second for the running one.
     std::vector<std::pair<Exchange*, std::uint64_t>> waiting_for_schema_, in_refresh_;
     bool is_refreshing_ = false;

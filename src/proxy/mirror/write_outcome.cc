@@ -54,9 +54,8 @@ bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, 
                 outcome.is_refused_for_good);
     }
     if (may_replay_to_both(request, primary)) return is_stored_as_ranges;
-    // A serial read decides a condition, and a counter is read from all replicas. That resync is final, unless the
-    // coordinator has yet to begin the write.
-    return !outcome.has_response || !(request.is_conditional() || request.is_counter());
+    // A serial read decides a condition. That resync is final, unless the coordinator has yet to begin the write.
+    return !outcome.has_response || !request.is_conditional();
 }
 
 std::optional<cql::Consistency> first_read_level(const ClientRequest& request, LegOutcome primary) {

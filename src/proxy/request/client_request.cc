@@ -148,12 +148,13 @@ bool ClientRequest::is_of_one_partition() const {
     return true;
 }
 
-bool ClientRequest::may_write_to(const sync::Place& place, Bytes& scratch) const {
-    // A serial read completes an open Paxos round, so it may write.
-    if (!is_write() && !cql::is_serial(parameters.consistency)) return false;
+bool ClientRequest::may_touch(const sync::Place& place, Bytes& scratch) const {
     for (const auto& piece : pieces) {
         if (piece.plan->parts.empty()) return true;  // its tables are unknown
+        const auto& schema = piece.plan->router->schema();
         for (const auto& part : piece.plan->parts) {
+            const auto* table = is_read() && schema ? schema->table(part.keyspace, part.table) : nullptr;
+            if (table != nullptr && table->is_view && place.is_of(part.keyspace, table->base)) return true;
             if (!place.is_of(part.keyspace, part.table)) continue;
             const auto partition = token_of(part, piece.values, scratch);
             if (!partition || place.has(*partition)) return true;

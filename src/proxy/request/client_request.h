@@ -85,8 +85,12 @@ struct ClientRequest {
     /// False if no statement has a known table.
     bool touches_rows() const;
     bool is_of_one_partition() const;
-    /// Whether it may write to one of these partitions, as far as the request tells.
-    bool may_write_to(const sync::Place& place, Bytes& scratch) const;
+    /// A serial read completes an open Paxos round, so it may write.
+    bool may_write() const { return !is_read() || cql::is_serial(parameters.consistency); }
+    /// Whether it may read or write one of these partitions, as far as the request tells.
+    bool may_touch(const sync::Place& place, Bytes& scratch) const;
+    /// Valid until a write goes to the journal, which may set a later deadline.
+    SteadyTime arrived_at(Nanos request_timeout) const { return deadline.at() - request_timeout; }
     bool has_cursor() const { return parameters.paging_state && !parameters.paging_state->bytes().empty(); }
     /// Whether it is a part of a logged batch that the replay completes on both clusters.
     bool is_committed() const { return subrequest && subrequest->committed; }

@@ -17,7 +17,7 @@ bool GatePassage::enter(ScopeGate::Waiter& waiter) {
             gate.wait(waiter, hold_.since + shard_.max_hold());
             return false;
         }
-        entered_.emplace_back(&gate, gate.enter());
+        entered_.emplace_back(&gate, gate.enter(&waiter));
         if (request_.is_write()) gate.open_writes().begin();
         if (gate.has_place_of(waiter)) [[unlikely]]
             request_.flags.meets_repair = true;
@@ -28,9 +28,9 @@ bool GatePassage::enter(ScopeGate::Waiter& waiter) {
 }
 
 void GatePassage::leave() {
-    for (const auto& [gate, turn] : entered_) {
+    for (const auto& [gate, slot] : entered_) {
         if (request_.is_write()) gate->open_writes().end();
-        gate->leave(turn);
+        gate->leave(slot);
     }
     entered_.clear();
 }
@@ -59,12 +59,8 @@ bool GatePassage::is_inside(const ScopeGate& gate) const {
     return std::ranges::any_of(entered_, [&gate](const auto& entered) { return entered.first == &gate; });
 }
 
-bool GatePassage::is_inside_paused_gate() const {
-    return std::ranges::any_of(entered_, [](const auto& entered) { return entered.first->is_paused(); });
-}
-
 void GatePassage::count_refusal() const {
-    for (const auto& [gate, turn] : entered_) gate->count_refusal();
+    for (const auto& [gate, slot] : entered_) gate->count_refusal();
 }
 
 void GatePassage::count_failure() const {

@@ -27,11 +27,10 @@ class GatePassage {
     void end_hold();
 
     bool is_inside(const ScopeGate& gate) const;
-    bool is_inside_paused_gate() const;
 
     /// These two count in the gates that the request is inside.
     void count_answer(Nanos took) const {
-        for (const auto& [gate, turn] : entered_) gate->count_answer(took);
+        for (const auto& [gate, slot] : entered_) gate->count_answer(took);
     }
     void count_refusal() const;
     /// Counts in the gates of all scopes of the request.
@@ -55,7 +54,7 @@ class GatePassage {
     ShardServices& shard_;
     ClientRequest& request_;
     ScopeGate* waiting_at_ = nullptr;
-    boost::container::small_vector<std::pair<ScopeGate*, ScopeGate::Turn>, 2> entered_;
+    boost::container::small_vector<std::pair<ScopeGate*, ScopeGate::Slot>, 2> entered_;
     Hold hold_;
 };
 

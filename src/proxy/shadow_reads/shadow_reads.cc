@@ -206,7 +206,7 @@ Task<bool> ShadowReads::all_arrived(ReadPtr read) {
     co_await sleep(options_.before_second_look, &stop_);
     auto& context = shard_.context();
     for (const auto scope : read->scopes) {
-        const auto settled = co_await context.live->settle(scope, by);
+        const auto settled = co_await context.live->settle(scope, nullptr, by);
         if (!settled) co_return false;
     }
     // What has just ended may be owed since.

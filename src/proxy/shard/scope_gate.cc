@@ -2,43 +2,26 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 namespace penumbra::proxy {
 
-void ScopeGate::last_left(Turn turn) {
-    if (turn != turn_) {
-        for (auto& waiter : std::exchange(turned_, {})) waiter.set(true);
+std::vector<ScopeGate::Waiter*> ScopeGate::in_flight() const {
+    std::vector<Waiter*> requests;
+    for (const auto& slot : slots_) {
+        if (slot.request != nullptr) requests.push_back(slot.request);
     }
-    if (in_flight() == 0) {
-        for (auto& waiter : std::exchange(drained_, {})) waiter.set(true);
-    }
+    return requests;
 }
 
-Task<Status> ScopeGate::hold(Deadline by) {
-    if (held_) co_return fail(Errc::conflict, "another operation already holds the migration's requests");
-    held_ = true;
+bool ScopeGate::hold() {
+    if (std::exchange(held_, true)) return false;
     draining_began_.notify();
     waited_ = 0;
-    if (in_flight() > 0) {
-        const OneShot<bool> done;
-        drained_.push_back(done);
-        auto& shard = Shard::here();
-        const auto timer = shard.call_at(by.at, [done] { done.set(false); });
-        const bool drained = co_await done;
-        shard.cancel(timer);
-        if (!drained) {
-            const auto left = in_flight();
-            release();
-            co_return fail(Errc::timeout,
-                           fmt::format("{} requests of the migration were still in flight at the timeout", left));
-        }
-    }
-    co_return ok();
+    return true;
 }
 
 void ScopeGate::release() {
     held_ = false;
+    handing_over.reset();
     start_waiting();
 }
 
@@ -99,52 +82,24 @@ void ScopeGate::release(const sync::PlacePtr& place) {
     if (std::erase(places_, place) > 0 && !held_) start_waiting();
 }
 
-Task<Status> ScopeGate::settle(Deadline by) {
-    auto& shard = Shard::here();
-    // The two counters can tell one "now" from what came later, not two. All who ask while one is waited for share the
-    // next.
-    const auto asked = ++settles_asked_;
-    while (settles_done_ < asked) {
-        if (!settling_) {
-            auto settled = co_await settle_once(by);
-            if (!settled) co_return settled;
-            continue;
-        }
-        const OneShot<bool> ended;
-        settled_.push_back(ended);
-        const auto timer = shard.call_at(by.at, [ended] { ended.set(false); });
-        const bool in_time = co_await ended;
-        shard.cancel(timer);
-        if (!in_time) co_return fail(Errc::timeout, "the migration's requests did not drain in time");
+Task<std::size_t> ScopeGate::drain(std::function<bool(const Waiter&)> is_awaited, Deadline by) {
+    std::vector<std::pair<Slot, std::uint32_t>> awaited;
+    for (Slot slot = 0; slot < slots_.size(); ++slot) {
+        const auto& one = slots_[slot];
+        if (one.generation % 2 == 1 && (one.request == nullptr || is_awaited(*one.request)))
+            awaited.emplace_back(slot, one.generation);
     }
-    co_return ok();
-}
-
-Task<Status> ScopeGate::settle_once(Deadline by) {
-    auto& shard = Shard::here();
-    settling_ = true;
+    if (awaited.empty()) co_return 0;
+    const auto has_left = [this](const auto& one) { return slots_[one.first].generation != one.second; };
+    const auto have_left = [&] {
+        std::erase_if(awaited, has_left);
+        return awaited.empty();
+    };
+    ++drains_;
     draining_began_.notify();
-    const auto covers = settles_asked_;
-    Status status = ok();
-    // Twice: a wait before that ended by its deadline may have left some behind in the counter that new ones enter
-    // next, where they could not be told apart.
-    for (int round = 0; round < 2 && status; ++round) {
-        const auto old = static_cast<Turn>(round == 0 ? turn_ ^ 1 : turn_);
-        if (round == 1) turn_ ^= 1;
-        if (in_flight_[old] == 0) continue;
-        const OneShot<bool> done;
-        turned_.push_back(done);
-        const auto timer = shard.call_at(by.at, [done] { done.set(false); });
-        const bool settled = co_await done;
-        shard.cancel(timer);
-        if (!settled)
-            status = fail(Errc::timeout,
-                          fmt::format("{} requests of the migration did not finish in time", in_flight_[old]));
-    }
-    settling_ = false;
-    if (status) settles_done_ = covers;
-    for (auto& waiter : std::exchange(settled_, {})) waiter.set(true);
-    co_return status;
+    co_await left_.wait_until(by, have_left);
+    --drains_;
+    co_return awaited.size();
 }
 
 }  // namespace penumbra::proxy

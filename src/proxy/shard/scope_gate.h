@@ -1,13 +1,15 @@
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "proxy/shard/write_patience.h"
 #include "proxy/stats/traffic.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
@@ -17,13 +19,12 @@
 
 namespace penumbra::proxy {
 
-/// The requests of one scope on one shard: counts those under way, and holds new ones while a fence is up. A fence is
+/// The requests of one scope on one shard: knows those in flight, and holds new ones while a fence is up. A fence is
 /// around all of the scope (a change of phase), or around one place, where only writes to its partitions wait.
 class ScopeGate {
   public:
-    /// Which of two counters a request was entered in, so that "those under way now" can be waited for while new ones
-    /// come.
-    using Turn = std::uint8_t;
+    /// Names a request in flight.
+    using Slot = std::uint32_t;
 
     /// A request that a fence may hold.
     class Waiter {
@@ -44,7 +45,7 @@ class ScopeGate {
     bool is_paused() const { return paused_; }
     bool is_closed() const { return held_ || paused_; }
     /// Whether a switch, a failover or a repair waits for requests in flight.
-    bool is_draining() const { return is_closed() || settling_; }
+    bool is_draining() const { return is_closed() || drains_ > 0; }
     /// Notified when that begins.
     const Notifier& draining_began() const { return draining_began_; }
     /// Whether this request has to wait here.
@@ -79,22 +80,31 @@ class ScopeGate {
         sum.refusals += outcomes_.refusals;
         sum.failures += failures_;
     }
-    Turn enter() {
-        ++in_flight_[turn_];
-        return turn_;
+    /// Null stands for a request that cannot be inspected or interrupted, such as a TRUNCATE. Every drain awaits it.
+    Slot enter(Waiter* request) {
+        if (first_free_ == slots_.size()) [[unlikely]]
+            slots_.push_back({.next_free = first_free_ + 1});
+        const auto slot = std::exchange(first_free_, slots_[first_free_].next_free);
+        slots_[slot].request = request;
+        ++slots_[slot].generation;
+        return slot;
     }
-    void leave(Turn turn) {
-        // With others under way in the same turn there is nobody to tell.
-        if (--in_flight_[turn] == 0) [[unlikely]]
-            last_left(turn);
+    void leave(Slot slot) {
+        auto& left = slots_[slot];
+        left.request = nullptr;
+        left.next_free = std::exchange(first_free_, slot);
+        ++left.generation;
+        if (drains_ > 0) [[unlikely]]
+            left_.notify();
     }
-    std::uint64_t in_flight() const { return in_flight_[0] + in_flight_[1]; }
+    /// Leaves out the null ones.
+    std::vector<Waiter*> in_flight() const;
     /// The writes among them, for the next process after a crash.
     storage::OpenWrites::Counter& open_writes() { return *open_writes_; }
     void count_writes_in(storage::OpenWrites::Counter& counter) { open_writes_ = &counter; }
 
-    /// Holds new requests and waits until none is under way. Fails by the deadline, and then holds nothing.
-    Task<Status> hold(Deadline by);
+    /// Holds new requests. False if another operation holds them already.
+    bool hold();
     /// Lets the waiting ones start, in the order they came.
     void release();
     /// Holds new writes to the place. The caller waits for those that are under way.
@@ -108,22 +118,31 @@ class ScopeGate {
     /// Requests that waited during the last hold.
     std::uint64_t waited() const { return waited_; }
 
-    /// Waits for every request that was under way at the call; new ones go on.
-    Task<Status> settle(Deadline by);
+    /// Waits for the requests that are in flight now and pass the filter. Later ones cannot extend the wait. Returns
+    /// how many are left at the deadline.
+    Task<std::size_t> drain(std::function<bool(const Waiter&)> is_awaited, Deadline by);
+
+    /// Set while the hold is for a change of the primary. release() clears it.
+    std::optional<SlowWrites> handing_over;
 
   private:
-    void last_left(Turn turn);
+    struct Occupant {
+        Waiter* request = nullptr;
+        std::uint32_t generation = 0;  ///< odd while the slot is taken
+        Slot next_free = 0;
+    };
+
     bool writes_to_place(const Waiter& request, bool is_expired) const;
     void expire_places();
     void start_waiting();
-    /// settle() for all who asked before this call.
-    Task<Status> settle_once(Deadline by);
 
     bool held_ = false;
     bool paused_ = false;
-    Turn turn_ = 0;
     storage::OpenWrites::Counter private_writes_;  ///< for a process without shared counters
-    std::array<std::uint64_t, 2> in_flight_{};
+    std::uint32_t drains_ = 0;
+    Slot first_free_ = 0;
+    /// It grows to the most requests that were in flight at once. A request touches only its own 16 bytes.
+    std::vector<Occupant> slots_;
     storage::OpenWrites::Counter* open_writes_ = &private_writes_;
     std::deque<Waiter*> waiting_;
     std::vector<OneShot<bool>> openings_;  ///< told by release()
@@ -133,12 +152,7 @@ class ScopeGate {
     std::uint64_t failures_ = 0;
     ScopeOutcomes outcomes_;
     Nanos slow_after_{0};
-    bool settling_ = false;
-    std::uint64_t settles_asked_ = 0;
-    std::uint64_t settles_done_ = 0;      ///< of those asked: all up to this one
-    std::vector<OneShot<bool>> settled_;  ///< told when a settle_once() ends
-    std::vector<OneShot<bool>> drained_;  ///< told when nothing is under way
-    std::vector<OneShot<bool>> turned_;   ///< told when the other turn's count reached zero
+    Notifier left_;  ///< only during a drain
     Notifier draining_began_;
 };
 

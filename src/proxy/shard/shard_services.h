@@ -89,6 +89,7 @@ class ShardServices {
     ScopeGate& gate(routing::ScopeId scope) { return gates_.of(scope); }
     const ScopeGates& gates() const { return gates_; }
     Deadlines& deadlines() { return deadlines_; }
+    WritePatience& write_patience() { return write_patience_; }
     RequestProgress& progress() { return progress_; }
     Timestamps& timestamps() { return timestamps_; }
     /// Distinguishes the timeuuids of this shard from all others.
@@ -124,6 +125,7 @@ class ShardServices {
     cql::FrameEdit edit_;
     Bytes scratch_;
     Deadlines deadlines_;
+    WritePatience write_patience_;
     Gate tasks_;
     ShardStats stats_;
     Timestamps timestamps_;

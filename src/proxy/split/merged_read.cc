@@ -91,7 +91,7 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
             if (pending.entries == 0 || are_all_newer) break;
             if (by.passed(clock.now())) co_return false;
             const bool delays_others = std::ranges::any_of(routes, is_awaited);
-            request->starts_over = has_waited && delays_others;
+            request->starts_over |= has_waited && delays_others;
             if (request->starts_over) co_return false;
             const auto until = delays_others ? by.or_sooner(Deadline::in(clock, kDrainGrace)) : by;
             co_await Notifier::wait_for_any(notifiers, seen, until);

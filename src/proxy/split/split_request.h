@@ -24,8 +24,8 @@ struct SplitResponse {
     std::optional<routing::Side> paged_by = {};  ///< the cluster whose own paging state the frame may carry
 };
 
-/// A client's request whose rows go to different clusters. Its Exchange holds the gates of all its scopes, so their
-/// phases do not change. The views point into that Exchange.
+/// A client's request whose rows go to different clusters. Its Exchange holds the gates of all its scopes, so the
+/// primaries of a write do not change. The views point into that Exchange.
 struct SplitRequest {
     ShardServices& shard;
     SubrequestRunner& runner;
@@ -38,7 +38,7 @@ struct SplitRequest {
     std::int64_t timestamp;
     Deadlines::Timer& deadline;
     std::vector<OneShot<Unit>> unfinished = {};
-    /// Nothing was sent. The request leaves its gates and begins again, and its response is ignored.
+    /// Nothing was written. The request leaves its gates and begins again, and its response is ignored.
     bool starts_over = false;
 
     Deadline by() const { return {deadline.at()}; }

@@ -164,15 +164,16 @@ TEST(PagingTag, ComesBackAndNothingElseDoes) {
 TEST_F(ProxyTest, AFenceWaitsForWhatIsInFlightAndHoldsWhatComes) {
     world.set_phase(Phase::shadow_sync);
     world.source->on_request = [](const auto&) {};
-    world.target->on_request = [](const auto& asked) { asked.server->obey(asked); };
     auto client = world.client();
-    const auto before = client->query(kInsert);
+    const auto before = client->query("UPDATE app.rows SET tags = tags + ['a'] WHERE tenant = 'acme' AND id = 1");
     world.loop.until([&] { return world.source->asked.size() == 1; });
     bool held = false;
     Gate gate;
     world.loop.on([&] {
         gate.spawn([](World* w, bool* flag) -> Task<void> {
-            auto done = co_await w->proxy->hold(kAcme, Deadline::in(Clock::system(), 5s));
+            const auto by = Deadline::in(Clock::system(), 5s);
+            auto done = co_await w->proxy->hold(kAcme, by);
+            if (done) done = co_await w->proxy->hand_over(kAcme, Side::target, SlowWrites::await, by);
             *flag = done.has_value();
         }(&world, &held));
     });
@@ -206,13 +207,15 @@ TEST_F(ProxyTest, AFenceThatCannotCloseInTimeHoldsNothing) {
     world.set_phase(Phase::shadow_sync);
     world.source->on_request = [](const auto&) {};
     auto client = world.client();
-    client->query(kInsert);
+    client->query("TRUNCATE app.rows");
     world.loop.until([&] { return world.source->asked.size() == 1; });
     const auto late = hold(20ms);
     ASSERT_FALSE(late);
     EXPECT_EQ(late.error().code, Errc::timeout);
     world.source->on_request = [](const auto& asked) { asked.server->obey(asked); };
     EXPECT_TRUE(Client::is_result(client->run(kInsert)));
+    world.loop.on([&] { world.source->obey(world.source->asked[0]); });
+    world.settle();
 }
 
 TEST_F(ProxyTest, ASecondFenceWaitsForTheFirst) {
@@ -309,8 +312,8 @@ TEST_F(ProxyTest, SettleWaitsForThoseThatAnEarlierOneLeftBehind) {
     client->query(kInsert);
     world.loop.until([&] { return world.source->asked.size() == 1; });
     for (int i = 0; i < 3; ++i) {
-        const auto settled =
-            world.loop.run<Status>([this] { return world.proxy->settle(kAcme, Deadline::in(Clock::system(), 10ms)); });
+        const auto settled = world.loop.run<Status>(
+            [this] { return world.proxy->settle(kAcme, nullptr, Deadline::in(Clock::system(), 10ms)); });
         EXPECT_FALSE(settled) << "the request is still under way";
     }
     world.loop.on([&] { world.source->obey(world.source->asked[0]); });

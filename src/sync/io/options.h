@@ -68,10 +68,13 @@ struct WorkOptions {
     /// difference. Not for who pays what is owed: it would wait for itself.
     std::function<std::int64_t()> oldest_owed;
     const Notifier* replayed = nullptr;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
-    /// Of a job: whether the shadow is owed a resync of rows of this partition. May be empty.
+    /// Of a job: whether the shadow is owed a resync of this row, or of a row of this partition. May be empty.
     std::function<bool(const OwedResync& partition)> owes_resync;
     /// Whether a write of this row is pending for the shadow that was appended by that time. May be empty.
     std::function<bool(const OwedResync& row, std::int64_t appended_by)> has_pending;
+    /// Of a job: whether a late write may explain a difference of this row. The job's caller has such rows resynced at
+    /// its end. May be empty.
+    std::function<bool(const OwedResync& row)> has_follow_up;
     /// Whether the primary may still get a write to this partition that it did not confirm. What the shadow has of it
     /// is no surplus: a tombstone at the write's own time would win there, and the write on the primary. May be empty.
     std::function<bool(const OwedResync& partition)> is_undecided;

@@ -37,17 +37,24 @@ Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait
     co_return true;
 }
 
-Task<Status> Work::settle() {
-    AWAIT_OK(settle_requests());
-    co_await owed_paid();
+Task<Status> Work::settle(std::vector<OwedResync> rows) {
+    PlacePtr place;
+    if (!rows.empty()) {
+        std::vector<cql::Token> partitions;
+        partitions.reserve(rows.size());
+        for (const auto& row : rows) partitions.push_back(cql::murmur3_token(row.partition_key));
+        place = std::make_shared<const Place>(rows.front().keyspace, rows.front().table, std::move(partitions));
+    }
+    AWAIT_OK(settle_requests(std::move(place)));
+    co_await owed_paid(std::move(rows));
     co_return ok();
 }
 
-Task<Status> Work::settle_requests() {
+Task<Status> Work::settle_requests(PlacePtr place) {
     WaitNote::Wait wait(options.note);
     for (std::size_t attempt = 1;; ++attempt) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
-        auto settled = co_await pair.traffic.settle(pair.scope_id, soon());
+        auto settled = co_await pair.traffic.settle(pair.scope_id, place, soon());
         if (settled) co_return settled;
         const bool again = co_await goes_on(settled.error(), attempt, &wait);
         if (!again) co_return settled;
@@ -69,14 +76,17 @@ Task<Status> Work::await_readers(ShapePtr shape, TokenRange tokens) {
 
 /// Waits for the writes that are pending now, for as long as the replay advances. The rows of spilled entries are not
 /// known, so they would count as differences. A write that stays the oldest for a request's timeout does count.
-Task<void> Work::owed_paid() {
+Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
     if (!options.oldest_owed || !options.replayed) co_return;
     const auto mark = wall_micros();
     auto by = soon();
+    const bool is_for_rows = !rows.empty() && options.has_pending;
     for (std::int64_t reached = 0; !stop.requested();) {
         const auto seen = options.replayed->version();
         const auto oldest = options.oldest_owed();
         if (oldest == 0 || oldest > mark) co_return;
+        while (is_for_rows && !rows.empty() && !options.has_pending(rows.back(), mark)) rows.pop_back();
+        if (is_for_rows && rows.empty()) co_return;
         if (oldest > reached) by = soon();
         reached = std::max(reached, oldest);
         if (by.passed(Shard::here().clock().now())) co_return;

@@ -47,10 +47,11 @@ class Work {
 
     /// Until both clusters have told their schema: after a restart one may be away.
     Task<Status> know_schemas();
-    /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while.
-    Task<Status> settle();
+    /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while. It waits
+    /// only for the writes of `rows`, which are of one table, or for all if there are none.
+    Task<Status> settle(std::vector<OwedResync> rows);
     /// The first part of settle(), which waits for no pending write.
-    Task<Status> settle_requests();
+    Task<Status> settle_requests(PlacePtr place);
     /// Call it before the primary is read for a write, and keep the guard until the write has ended.
     [[nodiscard]] RangeLock::Guard lock_range(const TableShape& shape, const TokenRange& tokens) const;
     /// Before a comparison whose deletions are not repeated: after it, the shadow has what other work had read of these
@@ -63,7 +64,7 @@ class Work {
     /// Whether to try again what requests under way did not let happen.
     Task<bool> goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait);
     RangeLock::Range range_of(const TableShape& shape, const TokenRange& tokens) const;
-    Task<void> owed_paid();
+    Task<void> owed_paid(std::vector<OwedResync> rows);
 };
 
 }  // namespace penumbra::sync

@@ -16,16 +16,13 @@ class LiveTraffic {
   public:
     virtual ~LiveTraffic() = default;
 
-    /// Returns when every request of the scope that was under way at the time of the call has ended on both clusters
-    /// (or is owed in the journal). New ones are not held up.
-    virtual Task<Status> settle(routing::ScopeId scope, Deadline by) = 0;
+    /// Returns when the writes to the place that were in flight at the call have ended on both clusters or are in the
+    /// journal. It also awaits reads from the shadow, which must not see a repair half done. New requests go on. A null
+    /// place stands for the whole scope.
+    virtual Task<Status> settle(routing::ScopeId scope, PlacePtr place, Deadline by) = 0;
 
-    /// From success until release(): no request of the scope is under way, and new ones wait. For what must read and
-    /// write with nobody in between; keep it to milliseconds. On failure nothing is held.
-    virtual Task<Status> hold(routing::ScopeId scope, Deadline by) = 0;
-    virtual Task<void> release(routing::ScopeId scope) = 0;
-
-    /// The same for one place: only writes to its partitions wait. Places that do not meet are held at once.
+    /// From success until release(): no write to the place is in flight, and new ones wait. Keep it to milliseconds. On
+    /// failure nothing is held. Places that do not meet are held at once.
     virtual Task<Status> hold(routing::ScopeId scope, PlacePtr place, Deadline by) = 0;
     virtual Task<void> release(routing::ScopeId scope, PlacePtr place) = 0;
 };
@@ -33,9 +30,7 @@ class LiveTraffic {
 /// For runs without a proxy: nobody writes, so there is nothing to wait for.
 class NoTraffic final : public LiveTraffic {
   public:
-    Task<Status> settle(routing::ScopeId, Deadline) override { co_return ok(); }
-    Task<Status> hold(routing::ScopeId, Deadline) override { co_return ok(); }
-    Task<void> release(routing::ScopeId) override { co_return; }
+    Task<Status> settle(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
     Task<Status> hold(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
     Task<void> release(routing::ScopeId, PlacePtr) override { co_return; }
 };

@@ -20,13 +20,20 @@ class Place {
         std::ranges::sort(partitions_);
     }
 
+    /// All partitions of the table.
+    Place(std::string keyspace, std::string table)
+        : keyspace_(std::move(keyspace)), table_(std::move(table)), is_whole_table_(true) {}
+
     bool is_of(std::string_view keyspace, std::string_view table) const {
         return table_ == table && keyspace_ == keyspace;
     }
-    bool has(cql::Token partition) const { return std::ranges::binary_search(partitions_, partition); }
+    bool has(cql::Token partition) const {
+        return is_whole_table_ || std::ranges::binary_search(partitions_, partition);
+    }
     bool meets(const Place& other) const {
         return is_of(other.keyspace_, other.table_) &&
-               std::ranges::any_of(other.partitions_, [this](const auto partition) { return has(partition); });
+               (other.is_whole_table_ ||
+                std::ranges::any_of(other.partitions_, [this](const auto partition) { return has(partition); }));
     }
 
     const std::vector<cql::Token>& partitions() const { return partitions_; }
@@ -39,6 +46,7 @@ class Place {
     mutable std::atomic<bool> is_expired_{false};
     std::string keyspace_, table_;
     std::vector<cql::Token> partitions_;
+    bool is_whole_table_ = false;
 };
 using PlacePtr = std::shared_ptr<const Place>;
 

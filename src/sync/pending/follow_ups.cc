@@ -77,6 +77,53 @@ std::optional<Nanos> FollowUps::uncertain_for(routing::ScopeId scope) {
     return longest;
 }
 
+std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
+    if (const std::lock_guard lock(mutex_); lost_.contains(scope)) return window_;
+    const auto now = Shard::here().clock().now();
+    std::optional<Nanos> longest;
+    std::vector<Nanos> others;
+    for (const auto side : routing::kSides) {
+        const auto open = rows_.follow_ups(side, scope);
+        if (open.has_spilled) return window_;
+        for (const auto& item : open.known) {
+            if (item.terms.awaits_replica) continue;
+            const auto left = std::max(item.due - now, Nanos(0));
+            // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
+            if (item.is_range() || item.terms.is_refused || INJECT("sync.switch_awaits_follow_ups")) {
+                longest = std::max(longest, std::optional(left));
+            } else {
+                others.push_back(left);
+            }
+        }
+    }
+    if (others.size() <= kMostInHold) return longest;
+    const auto last_awaited = others.end() - kMostInHold - 1;
+    std::ranges::nth_element(others, last_awaited);
+    return std::max(longest, std::optional(*last_awaited));
+}
+
+Task<Result<std::vector<PlacePtr>>> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope) {
+    std::set<Rows> rows;
+    for (const auto side : routing::kSides) {
+        const auto open = rows_.follow_ups(side, scope);
+        if (open.has_spilled) co_return fail(Errc::overloaded, "too many writes have timed out");
+        for (const auto& item : open.known) {
+            if (!item.is_range() && !item.terms.awaits_replica) rows.insert(item.rows.front());
+        }
+    }
+    std::vector<PlacePtr> places;
+    std::vector<Task<Result<journal::EntryId>>> appends;
+    for (const auto& one : rows) {
+        places.push_back(place_of(one));
+        appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), one));
+    }
+    auto appended = co_await when_all(std::move(appends));
+    for (auto& one : appended) {
+        CO_TRY(std::move(one));
+    }
+    co_return places;
+}
+
 void FollowUps::expect_unshadowed() {
     // One entry stands for the timeouts of this long, so a stalled cluster costs few journal writes.
     const auto period = window_ / 16;

@@ -22,6 +22,8 @@ class FollowUps {
     static constexpr Nanos kWindow = Seconds(30);
     /// How long a follow-up is repeated while a replica is down.
     static constexpr Nanos kPatience = Seconds(600);
+    /// The most follow-ups whose rows a switch resyncs while it holds the clients.
+    static constexpr std::size_t kMostInHold = 1000;
     /// The scope of a follow-up without rows, which stands for the timeouts of unshadowed writes. No migration has it.
     static constexpr routing::ScopeId kUnshadowed{0xFFFF'FFFF};
 
@@ -51,6 +53,11 @@ class FollowUps {
 
     /// The least time until no write of the scope can arrive any more. Nothing if none can.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
+    /// The least time until a resync within a hold can stand for the scope's follow-ups. Nothing if it can now.
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope);
+    /// Makes the rows of the scope's follow-ups pending for `shadow` now, and returns where they are. The follow-ups
+    /// stay. Call it where a late write that has arrived by now must not wait for them.
+    Task<Result<std::vector<PlacePtr>>> resync_now(routing::Side shadow, routing::ScopeId scope);
 
     /// A cluster did not confirm a write whose rows are not shadowed. That counts for every scope, because any
     /// migration may get these rows.

@@ -38,6 +38,12 @@ TokenRange tokens_of(const Rows& rows) {
     return TokenRange::of(cql::murmur3_token(rows.partition_key));
 }
 
+PlacePtr place_of(const Rows& rows) {
+    if (rows.partition_key.empty()) return std::make_shared<const Place>(rows.keyspace, rows.table);
+    return std::make_shared<const Place>(rows.keyspace, rows.table,
+                                         std::vector{cql::murmur3_token(rows.partition_key)});
+}
+
 bool have_common_rows(const Rows& one, const Rows& other) {
     if (one.table != other.table || one.keyspace != other.keyspace) return false;
     if (!one.partition_key.empty() && !other.partition_key.empty()) return one.partition_key == other.partition_key;

@@ -10,6 +10,7 @@
 #include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "sync/locks/place.h"
 #include "sync/pending/effect.h"
 #include "sync/pending/head.h"
 #include "sync/pending/owed_write.h"
@@ -23,6 +24,8 @@ using Statement = OwedStatement;
 /// Whether two of them may have a row in common. The rows of one partition share their static columns.
 bool have_common_rows(const Rows& one, const Rows& other);
 TokenRange tokens_of(const Rows& rows);
+/// Their partition, or else their table.
+PlacePtr place_of(const Rows& rows);
 
 /// The journal has two streams for each cluster. Follow-ups do not count as pending writes.
 constexpr std::uint8_t write_stream(routing::Side side) {

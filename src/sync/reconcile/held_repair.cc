@@ -146,8 +146,7 @@ Task<Status> HeldRepair::leave_out_awaited(ShapePtr shape, Suspects suspects) {
     };
     if (std::ranges::none_of(*suspects, differs)) co_return ok();
     work_.report.moving += std::erase_if(*suspects, [&](const Suspect& suspect) {
-        const OwedResync partition{shape->table().keyspace, shape->table().name, suspect.key.partition};
-        return differs(suspect) && work_.options.owes_resync(partition);
+        return differs(suspect) && rows_.is_left_to_replay(*shape, suspect);
     });
     // An order that was carried out since the reads is owed no more, and what they showed is over.
     auto read = co_await rows_.read_both(shape, suspects);

@@ -9,9 +9,9 @@ namespace penumbra::sync {
 Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects) {
     AWAIT_OK(rows_.read_shadow(shape, suspects));
     for (auto& suspect : *suspects) suspect.earlier = std::move(suspect.shadow);
-    AWAIT_OK(work_.settle());
+    AWAIT_OK(rows_.settle(shape, suspects));
     AWAIT_OK(rows_.read_primary(shape, suspects));
-    AWAIT_OK(work_.settle());
+    AWAIT_OK(rows_.settle(shape, suspects));
     auto last = co_await rows_.read_shadow(shape, suspects);
     co_return last;
 }
@@ -41,9 +41,7 @@ Task<Status> MismatchConfirmer::defer_pending(ShapePtr shape, Suspects still, Su
             return true;
         });
     };
-    leave([&](const Suspect& suspect) {
-        return work_.options.owes_resync({shape->table().keyspace, shape->table().name, suspect.key.partition});
-    });
+    leave([&](const Suspect& suspect) { return rows_.is_left_to_replay(*shape, suspect); });
     // An order that was carried out since the read is owed no more, and the shadow shows it.
     for (auto& suspect : *still) suspect.earlier = std::move(suspect.shadow);
     AWAIT_OK(rows_.read_shadow(shape, still));

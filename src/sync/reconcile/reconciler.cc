@@ -83,7 +83,7 @@ Task<Status> Reconciler::examine_counters(ShapePtr shape, std::vector<RowKey> ke
             AWAIT_OK(held().keep_differing(shape, batch));
             if (batch->empty()) break;
             // What the shadow is owed is on its way, and no difference.
-            AWAIT_OK(work_.settle());
+            AWAIT_OK(rows_.settle(shape, batch));
         }
         if (batch->empty()) continue;
         AWAIT_OK(held().repair(shape, batch));

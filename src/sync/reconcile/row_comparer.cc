@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/inject.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
 #include "sync/evidence/shadow_values.h"
@@ -177,6 +178,21 @@ void RowComparer::report(const TableShape& shape, Suspect& suspect, const std::v
         sample.target = std::move(source_is_primary ? shadow : primary);
         report.add_sample(std::move(sample));
     }
+}
+
+Task<Status> RowComparer::settle(ShapePtr shape, Suspects suspects) {
+    std::vector<OwedResync> rows;
+    rows.reserve(suspects->size());
+    for (const auto& suspect : *suspects) rows.push_back(resync_of(*shape, suspect.key));
+    if (!rows.empty()) AWAIT_OK(work.settle(std::move(rows)));
+    co_return ok();
+}
+
+bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& suspect) const {
+    auto row = resync_of(shape, suspect.key);
+    if (INJECT("sync.excuse_whole_partition")) row.clustering.clear();
+    const auto& options = work.options;
+    return (options.owes_resync && options.owes_resync(row)) || (options.has_follow_up && options.has_follow_up(row));
 }
 
 bool RowComparer::is_undecided(const TableShape& shape, const Suspect& suspect) const {

@@ -54,6 +54,8 @@ class RowComparer {
     Task<Status> read_shadow_neighbours(ShapePtr shape, Suspects suspects);
     /// Reads the primary and leaves the suspects as they are.
     Task<Result<std::vector<std::optional<RowImage>>>> primary_again(ShapePtr shape, Suspects suspects);
+    /// Work::settle() for these rows.
+    Task<Status> settle(ShapePtr shape, Suspects suspects);
     /// Call it before the primary is read for a repair. The holder must not call Work::settle(): a verify waits there
     /// for resyncs, and those wait for the lock.
     [[nodiscard]] RangeLock::Guard lock_rows(const TableShape& shape, const Suspects& suspects) const;
@@ -66,6 +68,8 @@ class RowComparer {
     bool same(const TableShape& shape, const std::optional<RowImage>& one, const std::optional<RowImage>& other) const;
     void report(const TableShape& shape, Suspect& suspect, const std::vector<CellDifference>& differences);
 
+    /// Whether the replay will resync the row, so that a job leaves it alone.
+    bool is_left_to_replay(const TableShape& shape, const Suspect& suspect) const;
     /// WorkOptions::is_undecided of a row of which the shadow has something that the primary lacks. Call it before the
     /// last read of the primary, which then sees a write that arrived meanwhile.
     bool is_undecided(const TableShape& shape, const Suspect& suspect) const;

@@ -5,32 +5,35 @@
 
 namespace penumbra::sync {
 
-std::optional<journal::EntryId> Claims::claimant(const ItemPtr& item) const {
-    const auto found = item->is_statement() ? holders_.end() : holders_.find(item);
-    if (found == holders_.end() || found->first == item) return std::nullopt;
+std::optional<journal::EntryId> Claims::claimant(const QueuedItem& queued) const {
+    const auto& holders = holders_[queued.progress.is_provisional ? 1 : 0];
+    const auto found = queued.item->is_statement() ? holders.end() : holders.find(queued.item);
+    if (found == holders.end() || found->first == queued.item) return std::nullopt;
     return found->first->id();
 }
 
 bool Claims::is_held_by(const QueuedItem& queued) const {
-    const auto found = queued.item->is_statement() ? holders_.end() : holders_.find(queued.item);
-    return found != holders_.end() && found->second == &queued;
+    const auto& holders = holders_[queued.mark.is_provisional ? 1 : 0];
+    const auto found = queued.item->is_statement() ? holders.end() : holders.find(queued.item);
+    return found != holders.end() && found->second == &queued;
 }
 
 void Claims::claim(const QueuedPtr& queued) {
     const auto& item = *queued->item;
+    const bool is_provisional = queued->progress.is_provisional;
     queued->progress.stage = ItemProgress::Stage::claimed;
     queued->is_probed = false;
-    if (!item.is_statement()) holders_[queued->item] = queued.get();
+    if (!item.is_statement()) holders_[is_provisional ? 1 : 0][queued->item] = queued.get();
     // A range that resumes stands only for the writes from before its first attempt.
     if (queued->checkpoint) return;
     queued->mark = {queue_.tick(), Shard::here().clock().now(),
-                    context_.journal.first_under_way(context_.stream(), item.entry.scope)};
+                    context_.journal.first_under_way(context_.stream(), item.entry.scope), is_provisional};
     if (item.is_range()) context_.ranges.begins(context_.stream(), item.scope(), item.rows.front());
 }
 
 void Claims::release(const QueuedItem& queued) {
     if (!is_held_by(queued)) return;
-    holders_.erase(queued.item);
+    holders_[queued.mark.is_provisional ? 1 : 0].erase(queued.item);
     queue_.wake({Queue::Signal::Kind::item, queued.item->id().value()});
 }
 
@@ -41,6 +44,7 @@ void Claims::share_result(const QueuedItem& resynced) {
         for (const auto* item : index->with_same_rows(*resynced.item)) {
             const auto other = queue_.find(*item);
             const bool was_pending = other->changed_at < mark.tick && item->due <= mark.at;
+            if (mark.is_provisional && !other->progress.is_provisional) continue;
             if (other.get() == &resynced || other->state == QueuedItem::State::running ||
                 other->progress.stage == ItemProgress::Stage::resynced ||
                 (!was_pending && !INJECT("sync.coalesce_later_writes")))
@@ -55,7 +59,7 @@ void Claims::share_result(const QueuedItem& resynced) {
             queue_.check(other);
         }
     }
-    if (!resynced.progress.is_rejected) remember(resynced);
+    if (!resynced.progress.is_rejected && !mark.is_provisional) remember(resynced);
 }
 
 void Claims::remember(const QueuedItem& resynced) {

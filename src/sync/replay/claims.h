@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <deque>
 #include <map>
 #include <optional>
@@ -14,13 +15,13 @@ namespace penumbra::sync {
 /// were pending when it began. The work therefore grows with the rows that were written, and not with the writes.
 ///
 /// A statement that is resynced instead claims only for itself. Other resyncs wait for it, so it must not wait for
-/// them. One shard.
+/// them. Provisional resyncs coalesce only with each other, and wait for no final one. One shard.
 class Claims {
   public:
     Claims(const ReplayContext& context, Queue& queue) : context_(context), queue_(queue) {}
 
     /// Another item that has claimed the same rows.
-    std::optional<journal::EntryId> claimant(const ItemPtr& item) const;
+    std::optional<journal::EntryId> claimant(const QueuedItem& queued) const;
     bool is_held_by(const QueuedItem& queued) const;
     /// Also takes the item's ResyncMark.
     void claim(const QueuedPtr& queued);
@@ -44,7 +45,7 @@ class Claims {
 
     const ReplayContext& context_;
     Queue& queue_;
-    std::map<ItemPtr, const QueuedItem*, ByRows> holders_;
+    std::array<std::map<ItemPtr, const QueuedItem*, ByRows>, 2> holders_;  ///< by ResyncMark::is_provisional
     Results results_;
     std::deque<Results::iterator> result_order_;  ///< oldest first
 };

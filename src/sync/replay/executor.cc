@@ -129,6 +129,10 @@ Task<StepOutcome> Executor::send_to_primary(RunningStep step) {
     const auto delays = delay_removals(step.item());
     if (!shortened || has_expired || !delays) co_return StepOutcome{StepOutcome::Kind::withdrawn};
     const auto sent = co_await transmit(&request);
+    // A write that the primary's replicas time out again and again must not stay pending for good.
+    const bool is_hopeless = !sent && sent.error().code == Errc::server && is_late(sent.error()) &&
+                             step.queued->progress.backoff > context_.options.retry.first_pause;
+    if (is_hopeless) co_return StepOutcome{StepOutcome::Kind::withdrawn};
     if (!sent) co_return outcome_of(sent.error());
     step.queued->acceptance = sent.value();
     co_return StepOutcome{};

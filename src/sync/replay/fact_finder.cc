@@ -42,6 +42,21 @@ ItemFacts FactFinder::facts_of(const QueuedItem& queued, ItemFacts::Mode mode, j
     return facts;
 }
 
+bool FactFinder::is_counter(const Item& item) const {
+    return std::ranges::any_of(item.rows, [schema = context_.own.schema()](const Rows& rows) {
+        const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
+        return table != nullptr && table->is_counter;
+    });
+}
+
+/// The shadow gets a counter update only after the primary has confirmed it, and that entry has an effect. An earlier
+/// process may have sent a repair.
+bool FactFinder::is_provisional(const Item& item) const {
+    if (item.kind != Item::Kind::resync || item.is_range() || !is_counter(item)) return false;
+    return (!item.effect && !item.entry.is_retried && item.entry.appended_at > started_at_) ||
+           INJECT("sync.repair_counter_at_once");
+}
+
 bool FactFinder::awaits_schema(const Item& item) const {
     return std::ranges::any_of(item.rows, [&](const Rows& rows) {
         return context_.control.awaits_change(context_.side, rows, item.entry.appended_at);
@@ -74,13 +89,10 @@ void FactFinder::describe_resync(const QueuedItem& queued, ItemFacts& facts) con
     const auto& item = *queued.item;
     switch (queued.progress.stage) {
         case ItemProgress::Stage::unclaimed:
-            facts.claimant = claims_.claimant(queued.item);
+            facts.claimant = claims_.claimant(queued);
             return;
         case ItemProgress::Stage::claimed:
-            facts.is_counter = std::ranges::any_of(item.rows, [schema = context_.own.schema()](const Rows& rows) {
-                const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
-                return table != nullptr && table->is_counter;
-            });
+            facts.is_counter = is_counter(item);
             return;
         case ItemProgress::Stage::prepared:
             return;

@@ -15,6 +15,8 @@ class FactFinder {
 
     /// In Mode::promotion, the failover applies the entries below `promoted_below`.
     ItemFacts facts_of(const QueuedItem& queued, ItemFacts::Mode mode, journal::EntryId promoted_below);
+    /// ItemProgress::is_provisional of a new item.
+    bool is_provisional(const Item& item) const;
     /// Null if the scope is gone.
     std::shared_ptr<const ReplayScope> scope(routing::ScopeId id);
 
@@ -23,6 +25,7 @@ class FactFinder {
     void describe_resync(const QueuedItem& queued, ItemFacts& facts) const;
     void find_statements(const Item& item, journal::EntryId below, ItemFacts& facts) const;
     void find_older_effect(const Item& item, const ItemIndex::Filter& accepts, ItemFacts& facts) const;
+    bool is_counter(const Item& item) const;
     bool awaits_schema(const Item& item) const;
 
     const ReplayContext& context_;

@@ -83,12 +83,16 @@ Step resync_step(const Item& item, const ItemProgress& progress, const ItemFacts
         if (item.kind == Item::Kind::follow_up) return {Action::acknowledge};
         return reject_because("the write is not part of a shadowed migration, so the primary for its rows is unknown");
     }
+    // It comes first, so that a switch sees either the follow-up or a resync that has yet to read the primary.
+    const bool may_arrive = item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::withdrawn &&
+                            (!item.is_accepted || progress.backoff > Nanos(0));
+    if (may_arrive && !progress.has_follow_up) return {Action::add_follow_up};
     // The cluster has writes by now that the other one lacks, and a resync would delete them.
     if (facts.is_primary) return {Action::reverse};
     if (progress.stage == Stage::unclaimed) return facts.claimant ? wait_for(*facts.claimant) : Step{Action::claim};
     if (progress.stage == Stage::claimed) {
         const auto is_serial = [](const Rows& rows) { return rows.first_read && cql::is_serial(*rows.first_read); };
-        if (facts.is_counter) return {Action::probe_replicas};
+        if (facts.is_counter && !progress.is_provisional) return {Action::probe_replicas};
         if (std::ranges::any_of(item.rows, is_serial)) return {Action::read_serial};
     }
     if (progress.stage != Stage::drained) return {Action::drain};
@@ -96,11 +100,7 @@ Step resync_step(const Item& item, const ItemProgress& progress, const ItemFacts
     return await_statements(facts).value_or(Step{Action::compare});
 }
 
-Step last_step(const Item& item, const ItemProgress& progress, const ItemFacts& facts) {
-    const bool may_arrive =
-        item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::withdrawn && !item.is_accepted;
-    if (may_arrive && !progress.has_follow_up && facts.scope == ItemFacts::Scope::shadowed)
-        return {Action::add_follow_up};
+Step last_step(const Item& item, const ItemFacts& facts) {
     // A failover would otherwise apply an INSERT without the DELETE that followed it.
     if (item.has(tag::kEffect) && facts.older_effect && !INJECT("sync.acknowledge_out_of_order"))
         return wait_for(*facts.older_effect);
@@ -161,7 +161,7 @@ Step next_step(const Item& item, const ItemProgress& progress, const ItemFacts& 
     if (item.is_statement() || item.kind == Item::Kind::list_write) {
         if (const auto step = delivery_step(item, progress, facts)) return *step;
     }
-    return needs_resync(item, progress, facts) ? resync_step(item, progress, facts) : last_step(item, progress, facts);
+    return needs_resync(item, progress, facts) ? resync_step(item, progress, facts) : last_step(item, facts);
 }
 
 StepOutcome outcome_of(const Error& error) {
@@ -182,6 +182,8 @@ void record_outcome(ItemProgress& progress, Action action, StepOutcome outcome, 
         progress.delivery = Delivery::withdrawn;
         return;
     }
+    // The repair of a counter may have an unknown outcome.
+    if (!INJECT("sync.stay_provisional")) progress.is_provisional = false;
     const bool fails_alone = std::exchange(progress.successes_seen, context.successes) != context.successes;
     progress.unclear_failures += outcome.kind == unclear ? 1 : 0;
     progress.replica_failures += outcome.kind == replicas_failed && fails_alone ? 1 : 0;

@@ -45,6 +45,9 @@ struct ItemProgress {
 
     Delivery delivery = Delivery::unsent;
     Stage stage = Stage::unclaimed;
+    /// The shadow has no update of this counter on its way, and a follow-up covers those of the primary. So the resync
+    /// does not wait for them, and is not final.
+    bool is_provisional = false;
     bool has_follow_up = false;
     bool is_promoted = false;
     bool is_rejected = false;

@@ -20,6 +20,7 @@ struct ResyncMark {
     std::uint64_t tick = 0;  ///< see Queue::tick()
     SteadyTime at = {};
     journal::EntryId released_below = {};  ///< All lower entries of the scope were released, also the spilled ones.
+    bool is_provisional = false;
 };
 
 /// An item in the queue, with what its steps leave for the next ones.

@@ -149,7 +149,10 @@ void Replayer::admit() {
         if (const auto& promotion = scopes_[queued->item->scope()].promotion) promotion->progress().notify();
     }
     if (!changes.removed.empty()) queue_.wake({Signal::Kind::load});
-    for (const auto& queued : changes.added) claims_.admit(*queued);
+    for (const auto& queued : changes.added) {
+        queued->progress.is_provisional = facts_.is_provisional(*queued->item);
+        claims_.admit(*queued);
+    }
     for (const auto& [entry, error] : changes.unreadable) {
         if (entry.stream == context_.stream()) {
             reject(entry, to_string(error));
@@ -180,8 +183,7 @@ void Replayer::advance(const QueuedPtr& queued, bool has_turn) {
     } else if (step.action == Action::wait) {
         queue_.wait(queued, step);
     } else if (step.action == Action::drain) {
-        queue_.wait(queued, Signal{Signal::Kind::drain, item.entry.scope});
-        if (!std::exchange(work.is_draining, true)) gate_.spawn(drain(item.scope()));
+        drainer_.add(queued);
     } else if (step.action == Action::claim && (has_turn || !item.is_range())) {
         if (item.is_range()) scheduler_.range_began(item.scope());
         claims_.claim(queued);
@@ -223,29 +225,6 @@ void Replayer::reject(const journal::EntryInfo& entry, std::string_view reason) 
 void Replayer::release_claim(const QueuedItem& queued) {
     if (queued.item->is_range() && claims_.is_held_by(queued)) scheduler_.range_ended(queued.item->scope());
     claims_.release(queued);
-}
-
-/// After the drain, every write that the primary had before the claims is on the shadow or below the barrier.
-Task<void> Replayer::drain(routing::ScopeId scope) {
-    const auto interval = context_.options.drain_interval;
-    const Signal signal{Signal::Kind::drain, scope.value()};
-    co_await sleep(interval - Shard::here().clock().now().time_since_epoch() % interval, &stop_);
-    const auto waiters = queue_.take_waiters(signal);
-    const auto drained = co_await context_.traffic.settle(scope, context_.request_deadline());
-    if (!drained) co_await sleep(context_.options.retry.first_pause, &stop_);
-    const auto barrier = context_.journal.next_id();
-    scopes_[scope].is_draining = false;
-    for (const auto& queued : waiters) {
-        auto& stage = queued->progress.stage;
-        if (queued->state != QueuedItem::State::waiting) continue;
-        if (drained && (stage == ItemProgress::Stage::claimed || stage == ItemProgress::Stage::prepared)) {
-            stage = ItemProgress::Stage::drained;
-            queued->barrier = barrier;
-        }
-        queue_.check(queued);
-    }
-    queue_.wake(signal);
-    wake_.notify();
 }
 
 Task<StepOutcome> Replayer::dispatch(RunningStep step, Action action, std::shared_ptr<PromotionMode> promotion) {

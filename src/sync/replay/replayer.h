@@ -9,6 +9,7 @@
 
 #include "runtime/gate.h"
 #include "runtime/permits.h"
+#include "sync/replay/drainer.h"
 #include "sync/replay/fact_finder.h"
 #include "sync/replay/promotion_mode.h"
 #include "sync/replay/replay_meter.h"
@@ -46,7 +47,6 @@ class Replayer {
     struct ScopeWork {
         std::shared_ptr<StopSignal> stop = std::make_shared<StopSignal>();
         std::shared_ptr<PromotionMode> promotion;
-        bool is_draining = false;
     };
 
     Task<void> run();
@@ -60,7 +60,6 @@ class Replayer {
     void end(const QueuedPtr& queued, const Step& step);
     void reject(const journal::EntryInfo& entry, std::string_view reason);
     void release_claim(const QueuedItem& queued);
-    Task<void> drain(routing::ScopeId scope);
     Task<void> run_step(RunningStep step, Action action);
     Task<StepOutcome> dispatch(RunningStep step, Action action, std::shared_ptr<PromotionMode> promotion);
     void record(const QueuedPtr& queued, Action action, StepOutcome outcome);
@@ -92,6 +91,7 @@ class Replayer {
     Notifier progressed_;  ///< after each turn of run()
     StopSignal stop_;
     Gate gate_;
+    Drainer drainer_{context_, queue_, gate_, stop_, wake_};
     Log log_{"sync"};
     LogLimit load_limit_{Seconds(30)};
 };

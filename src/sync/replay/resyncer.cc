@@ -251,7 +251,7 @@ Task<StepOutcome> Resyncer::compare_rows(const Target* target) {
     const auto& rows = target->rows;
     const bool is_counter = target->shape->table().is_counter;
     // The table was not known to be a counter table when the resync began.
-    if (is_counter && !queued.is_probed)
+    if (is_counter && !queued.is_probed && !queued.progress.is_provisional)
         co_return StepOutcome{OutcomeKind::not_yet, {}, context_.options.retry.first_pause};
     Findings findings;
     AllReplicas replicas(replicas_away_until_);
@@ -275,7 +275,8 @@ Task<StepOutcome> Resyncer::compare_rows(const Target* target) {
     const auto result = co_await resync.run(target->shape, rows, *target->step.stop);
 
     auto outcome = co_await judge(target, &result, findings);
-    if (!is_counter && resync.is_half_done() && outcome.kind != OutcomeKind::refused) co_await keep_at_risk(target);
+    const bool is_half_done = resync.is_half_done() || (is_counter && result && result.value().unknown_fate > 0);
+    if (is_half_done && outcome.kind != OutcomeKind::refused) co_await keep_at_risk(target);
     if (!is_counter && (resync.is_half_done() || (result && result.value().statements > 0)))
         co_await resync_partition(target);
     if (outcome.kind != OutcomeKind::done) co_return outcome;
@@ -332,12 +333,15 @@ Task<void> Resyncer::await_replica(const Target* target) {
         co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows);
 }
 
-/// An interrupted resync may leave a part of a failed write on the shadow. This entry keeps the rows at risk until a
-/// resync has finished.
+/// An interrupted resync may leave a part of a failed write on the shadow, or the repair of a counter on its way there.
+/// This entry keeps the rows at risk until a resync has finished.
 Task<void> Resyncer::keep_at_risk(const Target* target) {
     auto& queued = *target->step.queued;
     const auto& item = *queued.item;
-    if (queued.is_half_done || !has_unacknowledged(item, target->rows) || INJECT("sync.forget_half_resync")) co_return;
+    // The entry of any other counter resync is pending already, and so delays a switch.
+    const bool is_needed =
+        target->shape->table().is_counter ? item.kind == Item::Kind::follow_up : has_unacknowledged(item, target->rows);
+    if (queued.is_half_done || !is_needed || INJECT("sync.forget_half_resync")) co_return;
     Bytes resync;
     encode_owed_resync(target->rows, resync);
     Bytes payload;

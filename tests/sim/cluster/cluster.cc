@@ -161,6 +161,10 @@ void Cluster::delay_reads_with(std::string words, Nanos delay) {
     state_->slow_reads.set(std::move(words), delay);
 }
 
+void Cluster::delay_responses_to_writes_with(std::string words, Nanos delay) {
+    state_->slow_writes.set(std::move(words), delay);
+}
+
 void Cluster::time_out_writes_with(std::string words, std::optional<Nanos> applied_after) {
     state_->timed_out_writes.set(std::move(words), {1, applied_after});
 }

@@ -101,6 +101,8 @@ class Cluster {
     /// A SELECT that contains `words` runs at once and is answered after `delay`. Other requests do not wait for it.
     /// Calls with different words add up. Empty words end them all, and heal() does not.
     void delay_reads_with(std::string words, Nanos delay);
+    /// The same for a write.
+    void delay_responses_to_writes_with(std::string words, Nanos delay);
     /// As time_out_writes(), for every write that contains `words`. It adds up and ends as delay_reads_with() does.
     void time_out_writes_with(std::string words, std::optional<Nanos> applied_after);
     /// Every node answers Invalid to a statement that contains `words`, as a guardrail does, and also to its PREPARE.

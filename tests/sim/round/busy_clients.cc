@@ -12,6 +12,8 @@ namespace {
 constexpr Millis kReport{3500};
 /// One client for each second of it starts a report, so one is always running. A hold makes no client miss its turn.
 constexpr Seconds kReportPeriod{7};
+/// After the first resync of a write that timed out, and before its follow-up.
+constexpr Millis kAppliedLate{3500};
 
 }  // namespace
 
@@ -27,8 +29,12 @@ BusyClients::BusyClients(World& world) : world_(world) {
         for (Seconds turn(0); turn < kReportPeriod; ++turn) start("slow reads sent", report, kReportPeriod, turn);
     }
     if (world.features.has(Feature::steady_timeouts)) {
-        for (const auto side : routing::kSides) world.site(side).cluster().time_out_writes_with("[-7]", std::nullopt);
+        for (const auto side : routing::kSides) {
+            world.site(side).cluster().time_out_writes_with("[-7]", std::nullopt);
+            world.site(side).cluster().time_out_writes_with("[-8]", kAppliedLate);
+        }
         start("writes sent to time out", append(-7), Seconds(1));
+        start("writes sent to arrive late", append(-8), Seconds(4), Millis(500));
     }
     if (world.features.has(Feature::steady_appends)) start("steady appends sent", append(1), Millis(150));
 }

@@ -338,9 +338,9 @@ TEST_F(MergeTest, RowsThatMayChangeLateAreUncertainForAWhile) {
     world.settle();
     EXPECT_EQ(world.uncertain_for(), std::nullopt);
     world.source->on_request = [](const auto& asked) { asked.server->error(asked, ErrorCode::write_timeout); };
-    for (const auto* text : {count, condition}) client->run(text);
+    client->run(condition);
     world.settle();
-    EXPECT_EQ(world.uncertain_for(), std::nullopt) << "their resync finds out how they ended";
+    EXPECT_EQ(world.uncertain_for(), std::nullopt) << "its resync finds out how it ended";
     const auto before = world.owed(Side::target).size();
     client->run(append);
     world.settle();

@@ -22,7 +22,7 @@ TEST_F(PassageOfGates, IsInsideNoGateWhileOneHoldsIt) {
         shard->gate(kAcme).pause();
         EXPECT_FALSE(gates->enter(*this));
         EXPECT_TRUE(gates->is_waiting());
-        EXPECT_EQ(shard->gate(routing::kDefaultScope).in_flight(), 0U);
+        EXPECT_TRUE(shard->gate(routing::kDefaultScope).in_flight().empty());
 
         shard->gate(kAcme).resume();
         EXPECT_EQ(starts, 1);
@@ -31,7 +31,7 @@ TEST_F(PassageOfGates, IsInsideNoGateWhileOneHoldsIt) {
         EXPECT_TRUE(gates->is_inside(shard->gate(kAcme)));
         EXPECT_EQ(shard->counters().held, 1U);
         gates->reset();
-        EXPECT_EQ(shard->gate(kAcme).in_flight(), 0U);
+        EXPECT_TRUE(shard->gate(kAcme).in_flight().empty());
     });
 }
 

@@ -165,8 +165,9 @@ class World {
     /// Every request under way now has ended, on both clusters and in the journal.
     void settle() {
         for (const auto id : {kAcme, routing::kDefaultScope}) {
-            const auto settled = loop.run<Status>(
-                [this, id] { return proxy->settle(id, Deadline::in(Clock::system(), std::chrono::seconds(5))); });
+            const auto settled = loop.run<Status>([this, id] {
+                return proxy->settle(id, nullptr, Deadline::in(Clock::system(), std::chrono::seconds(5)));
+            });
             EXPECT_TRUE(settled) << settled.error().what;
         }
     }

@@ -12,12 +12,10 @@ namespace {
 
 /// The clients' requests drain only at a later attempt.
 struct BusyTraffic final : LiveTraffic {
-    Task<Status> settle(routing::ScopeId /*scope*/, Deadline /*by*/) override {
+    Task<Status> settle(routing::ScopeId /*scope*/, PlacePtr /*place*/, Deadline /*by*/) override {
         if (++attempts < drains_at) co_return fail(Errc::timeout, "requests are in flight");
         co_return ok();
     }
-    Task<Status> hold(routing::ScopeId /*scope*/, Deadline /*by*/) override { co_return ok(); }
-    Task<void> release(routing::ScopeId /*scope*/) override { co_return; }
     Task<Status> hold(routing::ScopeId /*scope*/, PlacePtr /*place*/, Deadline /*by*/) override { co_return ok(); }
     Task<void> release(routing::ScopeId /*scope*/, PlacePtr /*place*/) override { co_return; }
 
@@ -32,7 +30,7 @@ Task<Status> settle_in_two_attempts(BusyTraffic* traffic) {
     WorkOptions options;
     options.attempts = 2;
     Work work(Pair{cluster, cluster, *traffic, range_lock}, options, stop);
-    auto settled = co_await work.settle();
+    auto settled = co_await work.settle(std::vector<OwedResync>());
     co_return settled;
 }
 
@@ -63,7 +61,7 @@ Task<std::int64_t> left_after_settling(std::int64_t stalls_at) {
         return ended == kWrites ? 0 : ended;
     };
     Work work(Pair{cluster, cluster, traffic, range_lock}, options, stop);
-    const auto settled = co_await work.settle();
+    const auto settled = co_await work.settle(std::vector<OwedResync>());
     EXPECT_TRUE(settled);
     co_return kWrites - ended;
 }

@@ -106,6 +106,22 @@ TEST_F(FollowUpsTest, OneThatOnlyAwaitsAReplicaDelaysNoSwitch) {
     EXPECT_EQ(uncertain_for(scope), std::nullopt);
 }
 
+TEST_F(FollowUpsTest, OnlyARefusedWriteOrTooManyDelayASwitch) {
+    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(scope); }); };
+    ASSERT_TRUE(add());
+    clock.advance(Seconds(10));
+    on_shard([this] {
+        for (std::size_t i = 2; i < FollowUps::kMostInHold; ++i)
+            follow_ups->append(kShadow, scope, follow_ups->terms(), row);
+    });
+    ASSERT_TRUE(add());
+    EXPECT_EQ(delay(), std::nullopt);
+    ASSERT_TRUE(add());
+    EXPECT_EQ(delay(), Seconds(22)) << "until the oldest has ended";
+    ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.is_refused = true; }));
+    EXPECT_EQ(delay(), Seconds(32));
+}
+
 TEST_F(FollowUpsTest, TheyEndWithTheirScope) {
     ASSERT_TRUE(add());
     EXPECT_TRUE(uncertain_for(scope));

@@ -41,9 +41,7 @@ cql::Rows row_of(std::int64_t n) {
 /// A client counts one row on both clusters after each read, unless its scope is held.
 class Counting final : public LiveTraffic {
   public:
-    Task<Status> settle(routing::ScopeId, Deadline) override { co_return ok(); }
-    Task<Status> hold(routing::ScopeId, Deadline) override { co_return fail(Errc::internal, "one row is enough"); }
-    Task<void> release(routing::ScopeId) override { co_return; }
+    Task<Status> settle(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
     Task<Status> hold(routing::ScopeId, PlacePtr place, Deadline) override {
         held_ = place->has(cql::murmur3_token(cql::encode_int(7)));
         ++holds;

@@ -117,16 +117,27 @@ TEST_F(NextStepTest, AnUnconfirmedWrite) {
     const ItemProgress replaced{.delivery = Delivery::withdrawn, .stage = Stage::resynced};
     auto followed = replaced;
     followed.has_follow_up = true;
+    const auto accepted = with(unconfirmed, &Item::is_accepted, true);
     check({
         {"new", unconfirmed, {}, {}, {Action::send_to_primary}},
         {"on the primary", unconfirmed, {.delivery = Delivery::on_primary}, {}, {Action::send}},
         {"on both", unconfirmed, sent, {}, {Action::acknowledge}},
         {"overtaken", unconfirmed, {}, {.is_overtaken = true}, {Action::claim}},
         {"too old", unconfirmed, {}, {.is_too_old = true}, {Action::claim}},
-        {"withdrawn", unconfirmed, {.delivery = Delivery::withdrawn}, {}, {Action::claim}},
-        {"resynced", unconfirmed, replaced, {}, {Action::add_follow_up}},
+        {"withdrawn", unconfirmed, {.delivery = Delivery::withdrawn}, {}, {Action::add_follow_up}},
+        {"has its follow-up",
+         unconfirmed,
+         {.delivery = Delivery::withdrawn, .has_follow_up = true},
+         {},
+         {Action::claim}},
+        {"expired", accepted, {.delivery = Delivery::withdrawn}, {}, {Action::claim}},
+        {"timed out again",
+         accepted,
+         {.delivery = Delivery::withdrawn, .backoff = Millis(100)},
+         {},
+         {Action::add_follow_up}},
         {"followed up", unconfirmed, followed, {}, {Action::acknowledge}},
-        {"accepted", with(unconfirmed, &Item::is_accepted, true), replaced, {}, {Action::acknowledge}},
+        {"accepted", accepted, replaced, {}, {Action::acknowledge}},
         {"scope gone", unconfirmed, replaced, {.scope = Scope::gone}, {Action::acknowledge}},
     });
 }
@@ -166,6 +177,11 @@ TEST_F(NextStepTest, AResync) {
         {"claimed by another", resync, {}, {.claimant = other}, for_other},
         {"claimed", resync, claimed, {}, {Action::drain}},
         {"of a counter", resync, claimed, {.is_counter = true}, {Action::probe_replicas}},
+        {"provisional",
+         resync,
+         {.stage = Stage::claimed, .is_provisional = true},
+         {.is_counter = true},
+         {Action::drain}},
         {"of a conditional write", serial, claimed, {}, {Action::read_serial}},
         {"prepared", serial, {.stage = Stage::prepared}, {.is_counter = true}, {Action::drain}},
         {"behind a statement", resync, drained, {.older_statement = other}, for_other},
@@ -283,6 +299,7 @@ TEST_F(OutcomeTest, AFailedResyncBeginsAgainWithItsStatement) {
     const auto failed = after(Action::compare, Kind::schema_differs, {Delivery::refused, Stage::drained});
     EXPECT_EQ(failed.delivery, Delivery::unsent);
     EXPECT_EQ(failed.stage, Stage::unclaimed);
+    EXPECT_FALSE(after(Action::compare, Kind::outage, {.is_provisional = true}).is_provisional);
     EXPECT_EQ(after(Action::add_follow_up, Kind::outage, {.stage = Stage::resynced}).stage, Stage::resynced);
     EXPECT_EQ(after(Action::compare, Kind::not_yet).backoff, Nanos(0));
 }

@@ -83,6 +83,7 @@ struct ClusterState {
     WriteTimeouts write_timeouts;
     std::string ignored_words;  ///< see Cluster::ignore_writes_with()
     WordFaults<Nanos> slow_reads;
+    WordFaults<Nanos> slow_writes;
     WordFaults<WriteTimeouts> timed_out_writes;
     WordFaults<std::monostate> guardrails;
     Nanos build_time{};

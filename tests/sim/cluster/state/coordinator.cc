@@ -162,6 +162,8 @@ Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
     }
     if (const auto* delay = plan.select ? cluster.slow_reads.find(plan.statement.text()) : nullptr)
         reply.delay = std::max(reply.delay, *delay);
+    if (const auto* delay = plan.is_write() ? cluster.slow_writes.find(plan.statement.text()) : nullptr)
+        reply.delay = std::max(reply.delay, *delay);
     if (has_code(reply, ErrorCode::already_exists)) {
         const auto& name = plan.statement->schema->name;
         reply.detail = cql::AlreadyExists{plan.keyspace_of(name), name.name};

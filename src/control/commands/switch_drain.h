@@ -1,0 +1,45 @@
+#pragma once
+
+#include "control/coordinator_options.h"
+#include "control/failover/dependencies.h"
+#include "control/model/workflow.h"
+
+namespace penumbra::control {
+
+/// Gives the cluster that is about to be the primary, or to be alone, all that clients have written or read. It serves
+/// one change of phase, on the control shard.
+///
+/// Most of the work happens in catch_up(), while clients go on. The hold that follows has a short budget. If that does
+/// not suffice, the caller releases the clients and makes the next attempt.
+class SwitchDrain {
+  public:
+    SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, routing::ScopeId scope, Move move,
+                bool force);
+
+    /// Waits for the writes that are in flight or pending, in rounds that get shorter. Fails if a write from before the
+    /// command stays pending, since a hold would then delay the clients in vain.
+    Task<Status> catch_up();
+    /// Requires the hold of the scope, which ends at `by`.
+    Task<Status> finish(Deadline by);
+    /// Returns false if finish() has not run out of time, or if that was the last attempt.
+    bool next_attempt();
+
+  private:
+    bool has_pending_from(WallMicros time) const;
+    Nanos budget() const;
+    Task<Status> hand_over(Deadline by);
+    Task<Status> await_replay(Deadline by);
+    Error still_pending() const;
+
+    const CoordinatorOptions& options_;
+    const Surroundings& surroundings_;
+    const routing::ScopeId scope_;
+    const Move move_;
+    const bool force_;
+    const WallMicros began_;
+    const Deadline patience_;
+    int attempt_;
+    bool has_timed_out_ = false;
+};
+
+}  // namespace penumbra::control

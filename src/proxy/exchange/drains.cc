@@ -1,0 +1,157 @@
+#include "proxy/exchange/drains.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/inject.h"
+
+namespace penumbra::proxy {
+
+namespace {
+
+using routing::ScopeId;
+using RequestFilter = std::function<bool(const Exchange&)>;
+
+Task<Status> drain_gate(ScopeGate* gate, RequestFilter is_awaited, Deadline by) {
+    auto draining = gate->drain([&](const ScopeGate::Waiter& one) { return is_awaited(Exchange::of(one)); }, by);
+    const auto left = co_await std::move(draining);
+    if (left == 0) co_return ok();
+    co_return fail(Errc::timeout, fmt::format("{} requests of the migration did not finish in time", left));
+}
+
+}  // namespace
+
+void Drains::for_each(ScopeId scope, const std::function<void(Exchange&)>& visit) const {
+    const auto& gate = shard_.gate(scope);
+    for (auto* request : gate.in_flight()) {
+        if (auto& exchange = Exchange::of(*request); exchange.gates().is_inside(gate)) visit(exchange);
+    }
+}
+
+SteadyTime Drains::slow_at(const ClientRequest& request) const {
+    const bool is_idempotent = request.is_write() && request.traits.mirroring == Mirroring::exact;
+    return request.arrived_at(shard_.options().request_timeout) + shard_.write_patience().of(is_idempotent);
+}
+
+Task<Status> Drains::settle(ScopeId scope, const sync::PlacePtr& place, Deadline by) {
+    auto& gate = shard_.gate(scope);
+    const auto primary = routing::primary_of(shard_.router()->of_scope(scope).route.phase);
+    const RequestFilter is_awaited = [this, place, primary](const Exchange& exchange) {
+        const auto& request = exchange.request();
+        const bool reads_shadow = exchange.may_read_from(routing::other(primary));
+        return (request.may_write() || reads_shadow || INJECT("proxy.await_all_reads")) &&
+               (!place || request.may_touch(*place, shard_.scratch()));
+    };
+    if (place && gate.handing_over) {
+        // All clients of the scope wait for the resync of this place.
+        for_each(scope, [&](Exchange& exchange) {
+            if (!is_awaited(exchange)) return;
+            if (exchange.request().is_read()) {
+                exchange.restart_read();
+            } else if (gate.handing_over == SlowWrites::time_out) {
+                exchange.abandon(primary);
+            }
+        });
+    }
+    return drain_gate(&gate, is_awaited, by);
+}
+
+Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
+    std::vector<Task<Status>> drains;
+    const RequestFilter any = [](const Exchange& /*exchange*/) { return true; };
+    drains.reserve(scopes.size());
+    for (const auto scope : scopes) drains.push_back(drain_gate(&shard_.gate(scope), any, by));
+    auto drained = co_await when_all(std::move(drains));
+    for (auto& one : drained) {
+        CO_TRY(std::move(one));
+    }
+    co_return ok();
+}
+
+Task<Status> Drains::hold(ScopeId scope, Deadline by) {
+    auto& gate = shard_.gate(scope);
+    if (!gate.hold()) co_return fail(Errc::conflict, "another operation already holds the migration's requests");
+    for (;;) {
+        const auto now = Shard::here().clock().now();
+        const RequestFilter is_usual_write = [this, now](const Exchange& exchange) {
+            return exchange.request().may_write() && now < slow_at(exchange.request());
+        };
+        auto until = by;
+        for_each(scope, [&](const Exchange& exchange) {
+            if (is_usual_write(exchange)) until = until.or_sooner(Deadline{slow_at(exchange.request())});
+        });
+        auto drained = co_await drain_gate(&gate, is_usual_write, until);
+        if (drained || until.at == by.at) co_return drained;
+    }
+}
+
+Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, Deadline by) {
+    auto& gate = shard_.gate(scope);
+    gate.hold(place);
+    return drain_gate(
+        &gate, [place](const Exchange& exchange) { return exchange.may_write_to(*place); }, by);
+}
+
+Task<Status> Drains::hand_over(ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {
+    shard_.gate(scope).handing_over = slow;
+    std::size_t left = 0;
+    const auto hand_over_one = [&](Exchange& exchange) {
+        if (!exchange.request().may_write()) return;
+        if (exchange.request().is_read()) return exchange.restart_read();
+        left += exchange.is_split() || !exchange.hand_over_to(next, slow) ? 1 : 0;
+    };
+    const auto are_handed_over = [&] {
+        left = 0;
+        for_each(scope, hand_over_one);
+        if (left == 0) return true;
+        for (auto* part : exchanges_.parts()) {
+            if (!part->is_free() && std::ranges::count(part->request().scopes, scope) > 0)
+                part->hand_over_to(next, slow);
+        }
+        return false;
+    };
+    const bool in_time = co_await shard_.progress().wait_until(by, are_handed_over);
+    if (in_time) co_return ok();
+    co_return fail(Errc::timeout, fmt::format("{} requests of the migration did not finish in time", left));
+}
+
+void Drains::restart_reads(ScopeId scope, const std::vector<sync::PlacePtr>& places) {
+    for_each(scope, [&](Exchange& exchange) {
+        const auto& request = exchange.request();
+        const auto is_read_there = [&](const auto& place) { return request.may_touch(*place, shard_.scratch()); };
+        if (request.is_read() && std::ranges::any_of(places, is_read_there)) exchange.restart_read();
+    });
+}
+
+Task<Status> Drains::pause(std::vector<ScopeId> scopes, routing::Side lost, Nanos grace) {
+    for (const auto scope : scopes) shard_.gate(scope).pause();
+    const auto restart_read = [](Exchange& exchange) {
+        if (exchange.request().is_read()) exchange.restart_read();
+    };
+    for (const auto scope : scopes) for_each(scope, restart_read);
+    // A paused gate stays empty, so a failover of many scopes looks only at the busy ones again.
+    const auto have_ended = [&] {
+        std::erase_if(scopes, [this](ScopeId scope) { return shard_.gate(scope).in_flight().empty(); });
+        return scopes.empty();
+    };
+    const auto abandon = [&](Exchange& exchange) {
+        if (exchange.abandon(lost)) shard_.breaker(lost).trip(Shard::here().now());
+    };
+    // A request may turn to the lost cluster at any step, and a split one sends its parts one after another.
+    const auto abandon_all = [&] {
+        if (have_ended()) return true;
+        for (auto* part : exchanges_.parts()) abandon(*part);
+        for (const auto scope : scopes) for_each(scope, abandon);
+        return have_ended();
+    };
+    const auto& clock = Shard::here().clock();
+    const auto by = Deadline::in(clock, shard_.options().request_timeout + shard_.options().shadow_timeout);
+    bool ended = co_await shard_.progress().wait_until(by.or_sooner(Deadline::in(clock, grace)), have_ended);
+    if (!ended) ended = co_await shard_.progress().wait_until(by, abandon_all);
+    if (!ended) co_return fail(Errc::timeout, "requests in flight are still waiting for the journal's disk");
+    co_return ok();
+}
+
+}  // namespace penumbra::proxy

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "proxy/exchange/exchange_pool.h"
+
+namespace penumbra::proxy {
+
+/// The waits of one shard for its requests in flight. Each waits only for the requests that it depends on, and only for
+/// those that were in flight when it began. DataPlane and sync::LiveTraffic say what each one guarantees.
+class Drains {
+  public:
+    Drains(ShardServices& shard, ExchangePool& exchanges) : shard_(shard), exchanges_(exchanges) {}
+
+    /// A null `place` stands for all rows of the scope.
+    Task<Status> settle(routing::ScopeId scope, const sync::PlacePtr& place, Deadline by);
+    /// Waits for reads too.
+    Task<Status> settle_all(std::vector<routing::ScopeId> scopes, Deadline by);
+
+    /// The caller releases these two at the ScopeGate, also after a failure.
+    Task<Status> hold(routing::ScopeId scope, Deadline by);
+    Task<Status> hold(routing::ScopeId scope, const sync::PlacePtr& place, Deadline by);
+
+    Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by);
+    void restart_reads(routing::ScopeId scope, const std::vector<sync::PlacePtr>& places);
+    Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
+
+  private:
+    /// Visits the requests inside the scope's gate. A visit may end any of them.
+    void for_each(routing::ScopeId scope, const std::function<void(Exchange&)>& visit) const;
+    SteadyTime slow_at(const ClientRequest& request) const;
+
+    ShardServices& shard_;
+    ExchangePool& exchanges_;
+};
+
+}  // namespace penumbra::proxy
