@@ -17,7 +17,7 @@ import tempfile
 import time
 import traceback
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -74,7 +74,7 @@ def connected(contact_point: str, **options: Any) -> Iterator[Session]:
         session.cluster.shutdown()
 
 
-def _cluster_name(options: argparse.Namespace, side: str) -> str:
+def cluster_name(options: argparse.Namespace, side: str) -> str:
     return f"bench-{side}-{options.network}"
 
 
@@ -83,7 +83,7 @@ def start_clusters(options: argparse.Namespace, keyspace: str) -> dict[str, Cass
 
     def start(side: str, number: int) -> CassandraCluster:
         address = f"{options.network}.{number}"
-        cluster = CassandraCluster.up(_cluster_name(options, side), "--version", VERSIONS[side], "--address", address)
+        cluster = CassandraCluster.up(cluster_name(options, side), "--version", VERSIONS[side], "--address", address)
         with connected(cluster.contact_point) as session:
             create_schema(session, keyspace)
         return cluster
@@ -145,8 +145,12 @@ def run(
     measure: Callable[[argparse.Namespace], Figures],
     goals: dict[str, float],
     least: dict[str, float] | None = None,
+    advisory: Collection[str] = (),
 ) -> int:
-    """`goals` has the highest allowed value of some figures, and `least` the lowest. None misses its goal."""
+    """`goals` has the highest allowed value of some figures, and `least` the lowest. None misses its goal.
+
+    A missed goal that is named in `advisory` is reported, and does not change the exit status.
+    """
     logging.getLogger("cassandra").setLevel(logging.CRITICAL)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if options.penumbra:
@@ -165,11 +169,11 @@ def run(
         return 2
     finally:
         for side in VERSIONS:
-            support.run_tool("down", _cluster_name(options, side), check=False)
+            support.run_tool("down", cluster_name(options, side), check=False)
     missed = {name: f"over {most}" for name, most in goals.items() if figures[name] is None or figures[name] > most}
     missed |= {name: f"under {goal}" for name, goal in (least or {}).items() if figures[name] < goal}
     if options.json:
         options.json.write_text(json.dumps(figures | {"falls_short": list(missed)}, indent=2) + "\n")
     show("overall", figures)
     print("; ".join(f"MISSED: {name} is {how}" for name, how in missed.items()) or "all goals met")
-    return 1 if missed else 0
+    return 1 if missed.keys() - advisory else 0
