@@ -39,12 +39,10 @@ inline cql::SchemaPtr no_tables() {
 struct EndingTraffic final : LiveTraffic {
     std::function<void()> on_drain = [] {};
 
-    Task<Status> settle(routing::ScopeId, Deadline) override {
+    Task<Status> settle(routing::ScopeId, PlacePtr, Deadline) override {
         on_drain();
         co_return ok();
     }
-    Task<Status> hold(routing::ScopeId, Deadline) override { co_return ok(); }
-    Task<void> release(routing::ScopeId) override { co_return; }
     Task<Status> hold(routing::ScopeId, PlacePtr, Deadline) override { co_return ok(); }
     Task<void> release(routing::ScopeId, PlacePtr) override { co_return; }
 };
