@@ -68,6 +68,19 @@ TEST(Expiry, LocksEndWhileOtherWritesAreAlwaysPending) {
     });
 }
 
+TEST(Expiry, LocksEndAtThePaceOfAHundredThousandAMinute) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr std::size_t kLocks = 8'000;
+        move_locks(scenario, kLocks, 0);
+        scenario.world().set_distance(Side::source, Millis(40));
+        Scenario::await("the first expiry", kLockTtl, [&] {
+            std::this_thread::sleep_for(Millis(500));
+            return rows_on_target(scenario) < kLocks;
+        });
+        await_rows(scenario, 0, Seconds(5));
+    });
+}
+
 TEST(Expiry, TheSearchReadsOnlyRowsThatCanExpire) {
     Scenario::play({}, [](Scenario& scenario) {
         constexpr int kOtherRows = 500;
