@@ -107,7 +107,8 @@ class VirtualSelect {
     };
     cql::CellView bound(const cql::Term& marker) const;
     Task<Result<cql::Cell>> value_of(const cql::Term* term, cql::TypePtr type);
-    Task<Result<std::vector<cql::Cell>>> values_of(const cql::Term* term, std::vector<cql::TypePtr> types);
+    Task<Result<std::vector<cql::Cell>>> values_of(const cql::Term* term, std::vector<cql::TypePtr> types,
+                                                   cql::Restriction::Subject subject);
     Task<Result<std::vector<cql::Predicate>>> predicates();
     Task<Result<std::optional<std::size_t>>> limit_of(const cql::Term* term);
 

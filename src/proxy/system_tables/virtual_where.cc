@@ -84,9 +84,10 @@ Task<Result<cql::Cell>> VirtualSelect::value_of(const cql::Term* term, cql::Type
     co_return cql::owned(rows.cell(0, 0));
 }
 
-Task<Result<std::vector<cql::Cell>>> VirtualSelect::values_of(const cql::Term* term, std::vector<cql::TypePtr> types) {
+Task<Result<std::vector<cql::Cell>>> VirtualSelect::values_of(const cql::Term* term, std::vector<cql::TypePtr> types,
+                                                              cql::Restriction::Subject subject) {
     std::vector<cql::Cell> values;
-    if (types.size() == 1) {
+    if (subject != cql::Restriction::Subject::tuple) {
         AWAIT_VALUE(auto cell, value_of(term, types[0]));
         values.push_back(std::move(cell));
         co_return values;
@@ -138,11 +139,12 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
         const bool many = restriction.op == cql::Operator::in || restriction.op == cql::Operator::not_in;
         const bool between = restriction.op == cql::Operator::between || restriction.op == cql::Operator::not_between;
         if (many && restriction.value.is_marker()) {
-            const auto element = types.size() == 1 ? types[0] : cql::tuple_of(types);
+            const bool of_tuples = restriction.subject == Subject::tuple;
+            const auto element = of_tuples ? cql::tuple_of(types) : types[0];
             CO_TRY(auto parts, parts_of(*cql::list_of(element), bound(restriction.value).bytes()));
             for (auto& part : parts) {
                 std::vector<cql::Cell> values{part};
-                if (types.size() > 1) {
+                if (of_tuples) {
                     auto split = parts_of(*element, part ? BytesView(*part) : BytesView());
                     CO_TRY(values, std::move(split));
                 }
@@ -154,7 +156,7 @@ Task<Result<std::vector<cql::Predicate>>> VirtualSelect::predicates() {
             terms.push_back(&restriction.value);
         }
         for (const auto* term : terms) {
-            AWAIT_VALUE(auto values, values_of(term, types));
+            AWAIT_VALUE(auto values, values_of(term, types, restriction.subject));
             predicate.operands.push_back(std::move(values));
         }
         predicates.push_back(std::move(predicate));

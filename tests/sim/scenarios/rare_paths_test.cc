@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "cql/types/elements.h"
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
@@ -144,6 +145,39 @@ TEST(RarePaths, CommandsPastTheQueueAreRefused) {
         for (auto& thread : operators) thread.join();
         EXPECT_EQ(std::ranges::count_if(results, &CommandResult::succeeded), 5);
         EXPECT_THAT(results, testing::Contains(testing::Field(&CommandResult::errors, HasSubstr("too many commands"))));
+    });
+}
+
+TEST(RarePaths, TheRowsOfOtherProxiesAreFoundByTuplesAndExpressions) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        Client client({scenario.deployment().contact_points().front()});
+        const auto count = [&](const std::string& relation, const Words& values) {
+            const auto result = client.execute(
+                {"SELECT rack FROM system.peers_v2 WHERE peer = '10.0.0.2' AND " + relation, values, true});
+            EXPECT_TRUE(result) << relation << ": " << result.error().what;
+            return result ? result.value().rows.size() : 0;
+        };
+        for (const std::string port : {"9042", "9043"}) {
+            const std::size_t rows = port == "9042" ? 1 : 0;
+            EXPECT_EQ(count("(peer_port) = (?)", {port}), rows);
+            EXPECT_EQ(count("(peer_port) >= ?", {"(" + port + ")"}), rows);
+            EXPECT_EQ(count("(peer_port) IN ?", {"[(1), (" + port + ")]"}), rows);
+            EXPECT_EQ(count("peer_port = (int)?", {port}), rows);
+        }
+    });
+}
+
+TEST(RarePaths, ACollectionOfAnotherProxyHasATimeForEachElement) {
+    Scenario::play({"fleet", "from_5_0"}, [](Scenario& scenario) {
+        Client client({scenario.deployment().contact_points().front()});
+        const auto result = client.execute({"SELECT tokens, writetime(tokens), ttl(tokens) FROM system.peers LIMIT 1"});
+        ASSERT_TRUE(result) << result.error().what;
+        const auto& row = result.value().rows.at(0);
+        const auto list = cql::list_of(cql::scalar(cql::TypeKind::blob));
+        const auto size = [&](std::size_t column) { return cql::element_count(*list, row.at(column).value()).value(); };
+        EXPECT_GT(size(0), 0U);
+        EXPECT_EQ(size(1), size(0));
+        EXPECT_EQ(size(2), size(0));
     });
 }
 
