@@ -122,7 +122,9 @@ class Agreeing final : public Others {
     bool awaits_journal(routing::ScopeId) const override { return false; }
     bool leads() const override { return true; }
     bool may_resync(routing::ScopeId) const override { return true; }
-    std::optional<Phase> phase_of(routing::ScopeId) const override { return std::nullopt; }
+    std::optional<Phase> phase_of(routing::ScopeId) const override { return decided; }
+
+    std::optional<Phase> decided;
 };
 
 TEST(Coordinator, InAFleetNoClientWaitsForWhatIsStored) {
@@ -500,6 +502,28 @@ TEST(Coordinator, TellsItsNumbers) {
         EXPECT_THAT(text, HasSubstr("penumbra_phase_changes_total{outcome=\"done\"} 1\n"));
         EXPECT_THAT(text, HasSubstr("penumbra_phase_change_wait_seconds_count 1\n"));
     });
+}
+
+TEST(Coordinator, ANewLeaderStoresThePhaseThatItsFleetHasDecided) {
+    const testing::TempDirectory state;
+    testing::live(state.path(), [](World& w) -> Task<void> {
+        auto created = co_await w.create("acme", "acme-id");
+        EXPECT_TRUE(created);
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        EXPECT_TRUE(ready);
+    });
+    Shard shard("control");
+    Agreeing others;
+    others.decided = Phase::target_primary;
+    World world(state.path());
+    world.others = &others;
+    run_here(shard, [](World& w) -> Task<void> {
+        const auto started = co_await w.start();
+        EXPECT_TRUE(started);
+        EXPECT_EQ(testing::routed_phase(w, "acme-id"), Phase::target_primary);
+        co_await w.stop();
+    }(world));
+    EXPECT_EQ(StateStore::peek(state.path()).value().at(0).phase, Phase::target_primary);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "control/tests/stories.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
@@ -124,6 +125,52 @@ TEST(Restart, AnotherDefaultPhaseIsAnotherEpoch) {
             EXPECT_EQ(refused.error().code, Errc::conflict);
         },
         options);
+}
+
+TEST(Restart, WholeTablesOfAnOlderReleaseLeaveNamedTenantsTheirRows) {
+    const TempDirectory directory;
+    {
+        auto store = StateStore::open(directory.path()).value();
+        Migration acme;
+        acme.name = "acme";
+        acme.scope.tenants = {"acme-id"};
+        ASSERT_TRUE(store.create(acme));
+        Migration all;
+        all.name = "all";
+        all.phase = Phase::shadow_async;
+        ASSERT_TRUE(store.create(all));
+    }
+    // The second start finds what the first one has stored.
+    for (int start = 0; start < 2; ++start) {
+        live(directory.path(), [](World& w) -> Task<void> {
+            EXPECT_TRUE(w.migration("all").scope.is_rest);
+            EXPECT_EQ(testing::routed_phase(w, "acme-id"), Phase::source_only);
+            EXPECT_EQ(testing::routed_phase(w, "other-id"), Phase::shadow_async);
+            co_return;
+        });
+    }
+}
+
+TEST(Restart, APhaseThatCouldNotBeStoredIsNeitherServedNorFound) {
+    const TempDirectory directory;
+    ASSERT_TRUE(StateStore::open(directory.path()));
+    ASSERT_TRUE(storage::Database::open(directory.path() / "state.db")
+                    .value()
+                    .execute("CREATE TRIGGER fault BEFORE INSERT ON migrations WHEN NEW.phase = 'shadow_async' "
+                             "BEGIN SELECT RAISE(ABORT, 'as the test said'); END"));
+    live(directory.path(), [](World& w) -> Task<void> {
+        auto acme = co_await w.create("acme", "acme-id");
+        EXPECT_TRUE(acme);
+        auto begun = co_await w.take_to("acme", Phase::shadow_async);
+        EXPECT_THAT(begun.error().what, HasSubstr("the change cannot be stored; nothing changed"));
+        EXPECT_EQ(testing::routed_phase(w, "acme-id"), Phase::source_only);
+        EXPECT_EQ(w.data_plane.router->epoch(), w.coordinator->epoch());
+        EXPECT_TRUE(w.data_plane.held.empty());
+    });
+    live(directory.path(), [](World& w) -> Task<void> {
+        EXPECT_EQ(w.migration("acme").phase, Phase::source_only);
+        co_return;
+    });
 }
 
 }  // namespace

@@ -498,5 +498,21 @@ TEST_F(ProxyTest, ATableThatWasMadePastUsIsFoundByWhoAsksForIt) {
     EXPECT_EQ(world.target->asked.size(), 1U) << "its rows belong to the shadowed migration";
 }
 
+TEST(OwnTables, TheProxyEvaluatesWhatScyllaCannotSelect) {
+    World world(5s, 5s, {}, {}, [](World& made, ProxyContext&) {
+        made.loop.on([&] { made.source->shards = LyingServer::Shards{2, false, 0}; });
+    });
+    // The primary only judges the statement and names its column.
+    world.source->on_request = [](const auto& one) { one.server->rows(one, "the node's own"); };
+    const auto client = world.client();
+    const auto select = [&](std::string_view expression) {
+        return client->run(fmt::format("select {} from system.local", expression), {});
+    };
+    EXPECT_EQ(Client::rows(select("cast(rpc_address as text)"))[0].text("v").value(), "127.0.0.1");
+    EXPECT_EQ(Client::rows(select("toJson(blobAsText(textAsBlob(data_center)))"))[0].text("v").value(), "\"dc1\"");
+    EXPECT_EQ(Client::error(select("app.mine(data_center)")), ErrorCode::invalid);
+    EXPECT_EQ(Client::error(select("[data_center]")), ErrorCode::invalid);
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

@@ -147,5 +147,26 @@ TEST(LeaderLoss, AMissingJournalIsGivenUpAndBringsNothingBackLater) {
     });
 }
 
+TEST(LeaderLoss, ALostJournalOfRowsOutsideMigrationsIsReplacedByResyncs) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& deployment = scenario.deployment();
+        for (auto& proxy : deployment.proxies()) ASSERT_TRUE(deployment.stop(proxy));
+        for (auto& proxy : deployment.proxies()) deployment.launch(proxy, {"--phase", "shadow_async"});
+        deployment.start_all();
+        std::this_thread::sleep_for(kFleetStart);
+        auto& former = scenario.leader();
+        scenario.set_links(Side::target, network::cut);
+        scenario.avoid(former);
+        auto& orders = *world.application.tables.partitions().front();
+        fill(world, orders);
+        deployment.kill(former);
+        EXPECT_FALSE(world.is_right_on(Side::target, orders));
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the target has the rows", Seconds(90),
+                        [&] { return world.is_right_on(Side::target, orders); });
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

@@ -125,5 +125,39 @@ TEST(Coordinator, ATenantOfTwoMigrationsIsAmbiguous) {
     }(world));
 }
 
+TEST(Coordinator, AnEditTakesNoRowsFromARestAndGivesItNone) {
+    testing::in_world([](World& w) -> Task<void> {
+        const auto orders = routing::TablePattern::parse("shop.orders").value();
+        const auto settings = routing::TablePattern::parse("shop.settings").value();
+        NewMigration early;
+        early.name = "early";
+        early.scope.is_rest = true;
+        early.scope.allow.push_back(settings);
+        NewMigration acme;
+        acme.name = "acme";
+        acme.scope.tenants.emplace_back("acme-id");
+        acme.scope.allow.push_back(orders);
+        auto created = co_await w.coordinator->create(early);
+        if (created) created = co_await w.coordinator->create(acme);
+        EXPECT_TRUE(created) << created.error().what;
+
+        ScopeEdit wider;
+        wider.allow = std::vector{orders, settings};
+        auto edited = co_await w.coordinator->edit("early", wider, false);
+        EXPECT_THAT(edited.error().what, HasSubstr("must be newer than migration 'acme'"));
+
+        NewMigration late;
+        late.name = "late";
+        late.scope.is_rest = true;
+        late.scope.allow.push_back(orders);
+        created = co_await w.coordinator->create(late);
+        EXPECT_TRUE(created) << created.error().what;
+        ScopeEdit more;
+        more.add_tenants.emplace_back("third-id");
+        edited = co_await w.coordinator->edit("acme", more, false);
+        EXPECT_THAT(edited.error().what, HasSubstr("'late' covers everything that 'acme' does not"));
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::control

@@ -5,6 +5,7 @@
 #include "cluster/cluster.h"
 #include "cluster/tests/support/lying_server.h"
 #include "cql/language/parser.h"
+#include "cql/types/scalars.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/tests/support/world.h"
 
@@ -259,6 +260,18 @@ TEST_F(PlanTest, ATextMeansWhatItsKeyspaceAndTheRouterSay) {
     EXPECT_EQ(texts.plan("SELECT * FROM peers", "app", next)->router, next);
     EXPECT_EQ(texts.plan("SELECT * FROM peers", "app", next)->router, next);
     EXPECT_EQ(texts.size(), 2u);
+}
+
+TEST_F(PlanTest, ABoundListOfTenantsRoutesByItsElements) {
+    const auto listed = plan("DELETE FROM app.rows WHERE tenant IN ? AND id = 1");
+    const Routed all{Phase::shadow_sync, {kAcme, routing::kDefaultScope}};
+    EXPECT_EQ(route(*listed, {cql::encode_text_list({"acme"})}), (Routed{Phase::shadow_sync, {kAcme}}));
+    EXPECT_EQ(route(*listed, {cql::encode_text_list({"yew", "zeta"})}),
+              (Routed{Phase::source_only, {routing::kDefaultScope}}));
+    EXPECT_EQ(route(*listed, {cql::encode_text_list({"acme", "zeta"})}), all);
+    auto cut_short = cql::encode_text_list({"zeta", "yew"});
+    cut_short.pop_back();
+    EXPECT_EQ(route(*listed, {cut_short}), all);
 }
 
 }  // namespace

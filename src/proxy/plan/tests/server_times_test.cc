@@ -246,5 +246,19 @@ TEST_F(ServerTimesInAWorld, OneClusterAloneMayTakeItsOwn) {
     EXPECT_TRUE(world.owed(Side::target).empty());
 }
 
+TEST(ServerTimes, OnlyTheTimestampFieldOfAUserTypeHoldsOne) {
+    auto table = log();
+    const auto stay = cql::udt_of(
+        "app", "stay", {{"note", cql::scalar(cql::TypeKind::text)}, {"since", cql::scalar(cql::TypeKind::timestamp)}});
+    table.columns.push_back({"stay", stay});
+    const auto in_text = [&](std::string_view value) {
+        const auto text = fmt::format("UPDATE app.log SET stay = {} WHERE tenant = 'a' AND at = 1", value);
+        return server_times_of(cql::parse(text), &table).in_text;
+    };
+    EXPECT_TRUE(in_text("{note: 'x', since: '2024-05-01'}"));
+    EXPECT_FALSE(in_text("{since: 1, note: '2024-05-01'}"));
+    EXPECT_TRUE(in_text("{added: '2024-05-01'}")) << "the type may have a new field";
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

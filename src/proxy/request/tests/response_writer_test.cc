@@ -56,5 +56,18 @@ TEST_F(OneResponse, OfASubrequestGoesToItsSplitRequest) {
     EXPECT_TRUE(client->answers[stream].empty());
 }
 
+TEST_F(ClientErrors, KeepAServersCodeUnlessItRequiresFieldsThatAreLost) {
+    const auto relayed = [this](cql::ErrorCode code) {
+        Error error(Errc::server, "refused");
+        error.detail = static_cast<std::int32_t>(code);
+        return client_error(plan(kAcmeWrite), error, cluster::Applied::no).code;
+    };
+    using enum cql::ErrorCode;
+    for (const auto code : {invalid, unauthorized, overloaded}) EXPECT_EQ(relayed(code), code);
+    for (const auto code : {unavailable, write_timeout, read_timeout, read_failure, function_failure, write_failure,
+                            cas_write_unknown, already_exists, unprepared})
+        EXPECT_EQ(relayed(code), server_error) << cql::to_string(code);
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

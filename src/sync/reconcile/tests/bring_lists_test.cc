@@ -129,7 +129,8 @@ class BringListsTest : public ::testing::Test {
     ~BringListsTest() override {
         loop.on([this] { stop.reset(); });
     }
-    Report bring() {
+    Report bring() { return bring(traffic); }
+    Report bring(LiveTraffic& clients) {
         std::vector<RowItem> rows;
         for (const auto& [k, list] : source.lists) {
             const auto partition = cql::encode_int(k);
@@ -139,7 +140,7 @@ class BringListsTest : public ::testing::Test {
         std::unique_ptr<Work> work;
         std::unique_ptr<Reconciler> reconciler;
         const auto done = loop.run<Status>([&] {
-            work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", {}, 0},
+            work = std::make_unique<Work>(Pair{from, to, clients, range_lock, routing::ScopeId(1), {}, "", {}, 0},
                                           options, *stop);
             reconciler = std::make_unique<Reconciler>(*work, Seconds(5), Fix::repair);
             return reconciler->bring_wholes(ListTable::shape(), std::move(rows));
@@ -229,6 +230,26 @@ TEST_F(BringListsTest, AListThatStaysDifferentKeepsTheCopyFromBeingExact) {
     const auto report = bring();
     EXPECT_EQ(report.unknown_fate, 1U);
     EXPECT_FALSE(report.is_clean());
+}
+
+/// Clients that end each hold of more than three partitions before its first read returns.
+struct ImpatientTraffic final : LiveTraffic {
+    Task<Status> settle(routing::ScopeId /*scope*/, PlacePtr /*place*/, Deadline /*by*/) override { co_return ok(); }
+    Task<Status> hold(routing::ScopeId /*scope*/, PlacePtr place, Deadline /*by*/) override {
+        if (place->partitions().size() > 3) place->expire();
+        expiries += place->is_expired() ? 1 : 0;
+        co_return ok();
+    }
+    Task<void> release(routing::ScopeId /*scope*/, PlacePtr /*place*/) override { co_return; }
+
+    int expiries = 0;
+};
+
+TEST_F(BringListsTest, AHoldThatExpiresIsRepeatedWithFewerRows) {
+    ImpatientTraffic clients;
+    EXPECT_EQ(bring(clients).lists_rewritten, std::uint64_t{kRows});
+    EXPECT_EQ(target.lists, source.lists);
+    EXPECT_GT(clients.expiries, 0);
 }
 
 }  // namespace

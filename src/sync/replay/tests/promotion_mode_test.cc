@@ -1,11 +1,14 @@
 #include "sync/replay/promotion_mode.h"
 
+#include <fstream>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/capacities.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
+#include "storage/whole_file.h"
 #include "sync/tests/accepted.h"
 #include "sync/tests/replaying.h"
 
@@ -203,6 +206,26 @@ TEST_F(PromotionTest, AnEffectStaysWhileAnOlderOneOfItsPartitionIsPending) {
     EXPECT_EQ(journal->owed_of(1, kScope).entries, 2U);
     loop.on([&] { responds.set(Unit{}); });
     EXPECT_TRUE(loop.until([this] { return paid(); }));
+}
+
+TEST_F(PromotionTest, SpilledEntriesThatCannotBeLoadedAreAGapAndDoNotStopIt) {
+    window = 8;
+    reopen();
+    Bytes last;
+    for (int key = 0; key < 20; ++key) append(last = entry(key, std::to_string(key)));
+    for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
+        const auto content = file.is_regular_file() ? storage::read_whole(file).value() : "";
+        const auto payload_at = content.find(text_of(last));
+        if (payload_at == std::string::npos) continue;
+        // The record's header ends there.
+        std::fstream(file.path())
+            .seekp(static_cast<std::streamoff>(payload_at - 1))
+            .put(static_cast<char>(~content[payload_at - 1]));
+    }
+    EXPECT_TRUE(promote().value().has_gaps);
+    EXPECT_EQ(applied.size(), 19U);
+    EXPECT_EQ(keys_at_risk().size(), 1U);
+    EXPECT_TRUE(paid());
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "cql/types/scalars.h"
 #include "sync/rows/schema_check.h"
 #include "sync/scan/table_scan.h"
+#include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
 
 namespace penumbra::sync {
@@ -73,6 +74,46 @@ TEST(TableShape, SkipsATenantThatIsNoValueOfTheColumn) {
     schema.add_keyspace("ks", "");
     schema.add_table(table);
     EXPECT_TRUE(check_schema(schema, schema, scope, "k").empty());
+}
+
+TEST(TableShape, ATenantOutsideTheKeySelectsRowsByItsValue) {
+    const auto table = plain()->table();
+    routing::Scope scope;
+    scope.tenants = {"7"};
+    scope.splits_partitions = true;
+    const auto shape = TableShape::make(table, table, scope, "v").value();
+    EXPECT_TRUE(shape->shares_partitions());
+    for (const int tenant : {7, 8}) {
+        cql::RowsBuilder rows("ks", "t");
+        for (const auto* name : {"k", "v"}) rows.add_column(name, cql::scalar(cql::TypeKind::int_));
+        rows.add_column("writetime(v)", cql::scalar(cql::TypeKind::bigint));
+        rows.add_column("ttl(v)", cql::scalar(cql::TypeKind::int_));
+        for (const auto& value : {cql::encode_int(1), cql::encode_int(tenant), cql::encode_bigint(10)}) rows.add(value);
+        rows.add(cql::CellView::null());
+        std::vector<RowItem> items;
+        ASSERT_TRUE(TableShape::Decoder(shape, ElementTimes::hidden).page(testing::answered(rows), 0, items));
+        EXPECT_EQ(items.size(), tenant == 7 ? 1U : 0U);
+    }
+    auto without = table;
+    without.columns.pop_back();
+    EXPECT_EQ(TableShape::make(table, without, scope, "v").error().what,
+              "ks.t: the other cluster has no tenant column v");
+}
+
+TEST(TableShapeDecoder, NamesACompactRowThatNoStatementCanSelect) {
+    const auto integer = cql::scalar(cql::TypeKind::int_);
+    auto table = plain()->table();
+    table.columns.back() = test::column("c", integer, cql::ColumnKind::clustering, 0);
+    table.columns.push_back(test::column("d", integer, cql::ColumnKind::clustering, 1));
+    cql::RowsBuilder rows("ks", "t");
+    for (const auto& column : table.columns) rows.add_column(column.name, integer);
+    for (const int value : {1, 2}) rows.add(cql::encode_int(value));
+    rows.add(cql::CellView::null());
+    std::vector<RowItem> items;
+    const auto decoded = TableShape::Decoder(TableShape::make(table, table, {}, "").value(), ElementTimes::hidden)
+                             .page(testing::answered(rows), 0, items);
+    ASSERT_FALSE(decoded);
+    EXPECT_TRUE(decoded.error().what.starts_with("ks.t: the row k=1, c=2 has no value for d.")) << decoded.error().what;
 }
 
 }  // namespace
