@@ -122,7 +122,7 @@ TEST(Expiry, StatusSaysWhyExpiredLocksStay) {
         Scenario::await("the report", kLockTtl + Seconds(15), [&] { return !overdue().empty(); });
         EXPECT_THAT(world.command({"status"}).output, testing::HasSubstr("3 copied rows of shop.locks is overdue"));
         EXPECT_EQ(scenario.metric(R"(penumbra_migration_expiry_overdue{migration="acme"})"), 1);
-        world.site(Side::target).cluster().heal();
+        world.site(Side::target).cluster().refuse_statements_with("");
         await_rows(scenario, 0, Seconds(5));
         Scenario::await("the end of the report", Seconds(5), [&] { return overdue().empty(); });
     });
