@@ -325,8 +325,8 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
 
 Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
     // The holder may have written at the current time.
-    for (const auto token : place->partitions())
-        context_.partition_order->raise(token, Shard::here().clock().wall_micros());
+    for (const auto& part : place->parts())
+        context_.partition_order->raise(part.partition, Shard::here().clock().wall_micros());
     if (return_hold(scope, place)) co_return;
     ShardVisit let_go = [scope, place](ProxyShard& proxy) { proxy.services().gate(scope).release(place); };
     co_await visit_shards(std::move(let_go));

@@ -35,11 +35,10 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
     Status done = ok();
     do {
         // A failover does not wait for this part.
-        if (!is_overtaken()) done = co_await drain.catch_up();
+        if (!is_overtaken()) co_await drain.catch_up();
         if (is_overtaken())
             co_return fail(Errc::conflict,
                            "a failover of the migration is in progress; repeat the command when it has finished");
-        CO_TRY(std::move(done));
         book_.set_changing(scope);
         done = co_await carry_out(scope, move, force, &drain, report);
         book_.set_changing(std::nullopt);

@@ -51,16 +51,8 @@ bool SwitchDrain::has_pending_from(WallMicros time) const {
     return awaited_entries(pending) > 0 && pending.oldest_waiting_at != 0 && pending.oldest_waiting_at <= time;
 }
 
-Error SwitchDrain::still_pending() const {
-    return {
-        Errc::timeout,
-        fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. `penumbra "
-                    "journal status` shows the replay",
-                    routing::to_string(*move_.creditor()), surroundings_.owed.of(*move_.creditor(), scope_).entries)};
-}
-
-Task<Status> SwitchDrain::catch_up() {
-    if (!move_.must_drain()) co_return ok();
+Task<void> SwitchDrain::catch_up() {
+    if (!move_.must_drain()) co_return;
     const auto& clock = Shard::here().clock();
     for (int round = 0; round < kRoundsPerAttempt && !patience_.passed(clock.now()); ++round) {
         const auto round_began = clock.now();
@@ -70,8 +62,9 @@ Task<Status> SwitchDrain::catch_up() {
         co_await surroundings_.owed.changed().wait_until(patience_, has_caught_up);
         if (clock.now() - round_began <= kShortRound) break;
     }
-    if (!force_ && has_pending_from(began_)) co_return fail(still_pending());
-    co_return ok();
+    // Its resync may only lack a moment without writes to its row, so it gets one short hold.
+    is_stuck_ = !force_ && has_pending_from(began_);
+    if (is_stuck_) attempt_ = kPatientAttempts + 1;
 }
 
 Nanos SwitchDrain::budget() const {
@@ -82,7 +75,7 @@ Nanos SwitchDrain::budget() const {
 }
 
 bool SwitchDrain::next_attempt() {
-    return std::exchange(has_timed_out_, false) && attempt_++ < kLastAttempt;
+    return std::exchange(has_timed_out_, false) && !is_stuck_ && attempt_++ < kLastAttempt;
 }
 
 Task<Status> SwitchDrain::finish(Deadline by) {
@@ -131,7 +124,10 @@ Task<Status> SwitchDrain::await_replay(Deadline by) {
         }
         if (is_drained()) co_return ok();
     }
-    co_return fail(still_pending());
+    co_return fail(Errc::timeout,
+                   fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. "
+                               "`penumbra journal status` shows the replay",
+                               routing::to_string(*move_.creditor()), owed.of(*move_.creditor(), scope_).entries));
 }
 
 }  // namespace penumbra::control

@@ -16,9 +16,9 @@ class SwitchDrain {
     SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, routing::ScopeId scope, Move move,
                 bool force);
 
-    /// Waits for the writes that are in flight or pending, in rounds that get shorter. Fails if a write from before the
-    /// command stays pending, since a hold would then delay the clients in vain.
-    Task<Status> catch_up();
+    /// Waits for the writes that are in flight or pending, in rounds that get shorter. If a write from before the
+    /// command stays pending, the next attempt is the last.
+    Task<void> catch_up();
     /// Requires the hold of the scope, which ends at `by`.
     Task<Status> finish(Deadline by);
     /// Returns false if finish() has not run out of time, or if that was the last attempt.
@@ -29,7 +29,6 @@ class SwitchDrain {
     Nanos budget() const;
     Task<Status> hand_over(Deadline by);
     Task<Status> await_replay(Deadline by);
-    Error still_pending() const;
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
@@ -39,6 +38,7 @@ class SwitchDrain {
     const WallMicros began_;
     const Deadline patience_;
     int attempt_;
+    bool is_stuck_ = false;
     bool has_timed_out_ = false;
 };
 

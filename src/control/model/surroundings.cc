@@ -96,6 +96,7 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
         return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
     };
     options.has_pending = std::bind_front(&OwedWrites::has_pending, &owed, shadow, scope);
+    options.resync_later = std::bind_front(&OwedWrites::resync_later, &owed, shadow, scope);
     options.has_follow_up = std::bind_front(&OwedWrites::has_follow_up, &owed, shadow, scope);
     options.replayed = &owed.changed();
 }

@@ -130,6 +130,10 @@ class OwedWrites {
     virtual Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId) {
         co_return std::vector<sync::PlacePtr>();
     }
+    /// See sync::WorkOptions::resync_later. Any shard.
+    virtual Task<Status> resync_later(routing::Side, routing::ScopeId, sync::OwedResync) const {
+        co_return fail(Errc::unsupported, "there is no journal");
+    }
     /// See sync::WorkOptions::has_follow_up. Any thread.
     virtual bool has_follow_up(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
     /// How long a cluster may take to apply a write that it did not confirm.
@@ -174,6 +178,9 @@ class JournalOwed final : public OwedWrites {
     }
     Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side shadow, routing::ScopeId scope) override {
         return follow_ups_.resync_now(shadow, scope);
+    }
+    Task<Status> resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const override {
+        return sync::append_at_risk(&journal_, sync::write_stream(side), scope.value(), std::move(row));
     }
     bool has_follow_up(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row) const override {
         return follow_ups_.rows().has_follow_up(side, scope, row);

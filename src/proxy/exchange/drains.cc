@@ -30,9 +30,18 @@ void Drains::for_each(ScopeId scope, const std::function<void(Exchange&)>& visit
     }
 }
 
-SteadyTime Drains::slow_at(const ClientRequest& request) const {
-    const bool is_idempotent = request.is_write() && request.traits.mirroring == Mirroring::exact;
-    return request.arrived_at(shard_.options().request_timeout) + shard_.write_patience().of(is_idempotent);
+SteadyTime Drains::all_slow_at(ScopeId scope) const {
+    SteadyTime last;
+    for_each(scope, [&](const Exchange& exchange) {
+        const auto& request = exchange.request();
+        if (!request.may_write()) return;
+        const bool is_idempotent = request.is_write() && request.traits.mirroring == Mirroring::exact;
+        // To pass a write that the shadow has costs nothing.
+        const auto patience = is_idempotent && exchange.is_on_shadow() ? WritePatience::kShortest
+                                                                       : shard_.write_patience().of(is_idempotent);
+        last = std::max(last, request.arrived_at(shard_.options().request_timeout) + patience);
+    });
+    return last;
 }
 
 Task<Status> Drains::settle(ScopeId scope, const sync::PlacePtr& place, Deadline by) {
@@ -73,18 +82,15 @@ Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
 Task<Status> Drains::hold(ScopeId scope, Deadline by) {
     auto& gate = shard_.gate(scope);
     if (!gate.hold()) co_return fail(Errc::conflict, "another operation already holds the migration's requests");
-    for (;;) {
-        const auto now = Shard::here().clock().now();
-        const RequestFilter is_usual_write = [this, now](const Exchange& exchange) {
-            return exchange.request().may_write() && now < slow_at(exchange.request());
-        };
-        auto until = by;
-        for_each(scope, [&](const Exchange& exchange) {
-            if (is_usual_write(exchange)) until = until.or_sooner(Deadline{slow_at(exchange.request())});
-        });
-        auto drained = co_await drain_gate(&gate, is_usual_write, until);
-        if (drained || until.at == by.at) co_return drained;
+    const auto& clock = Shard::here().clock();
+    for (auto until = all_slow_at(scope); std::min(until, by.at) > clock.now(); until = all_slow_at(scope)) {
+        const auto is_sooner = [&] { return all_slow_at(scope) < until; };
+        co_await shard_.progress().wait_until(by.or_sooner(Deadline{until}), is_sooner);
     }
+    // A TRUNCATE is never passed.
+    const RequestFilter none = [](const Exchange& /*exchange*/) { return false; };
+    auto drained = co_await drain_gate(&gate, none, by);
+    co_return drained;
 }
 
 Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, Deadline by) {

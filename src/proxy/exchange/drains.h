@@ -29,7 +29,8 @@ class Drains {
   private:
     /// Visits the requests inside the scope's gate. A visit may end any of them.
     void for_each(routing::ScopeId scope, const std::function<void(Exchange&)>& visit) const;
-    SteadyTime slow_at(const ClientRequest& request) const;
+    /// When the last write that is in flight counts as slow.
+    SteadyTime all_slow_at(routing::ScopeId scope) const;
 
     ShardServices& shard_;
     ExchangePool& exchanges_;

@@ -63,6 +63,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     /// Only exchanges enter a gate as its waiters.
     static Exchange& of(ScopeGate::Waiter& waiter) { return static_cast<Exchange&>(waiter); }
     static const Exchange& of(const ScopeGate::Waiter& waiter) { return static_cast<const Exchange&>(waiter); }
+    bool is_on_shadow() const { return write_.is_on_shadow(); }
     bool is_split() const { return flags_.is_split; }
     bool may_read_from(routing::Side side) const {
         return request_.is_read() && (flags_.is_split || primary_.side() == side);

@@ -130,7 +130,11 @@ bool MirroredWrite::carry_out(MergeStep step) {
             return true;
         case MergeStep::tell_of_primary:
             if (response_.kept().empty()) {
-                response_.answer_failure(primary_error_, primary_.applied());
+                // A failover may make the shadow the primary before a resync has removed the write there.
+                const auto shadow = shadow_.leg().outcome();
+                const bool is_nowhere = shadow == LegOutcome::unused || shadow == LegOutcome::refused ||
+                                        primary_.stale_statement() || INJECT("proxy.refuse_write_on_shadow");
+                response_.answer_failure(primary_error_, is_nowhere ? primary_.applied() : Applied::unknown);
             } else {
                 response_.answer_kept();
             }

@@ -25,6 +25,7 @@ class MirroredWrite final : PendingEntries::Listener {
                   Coordinator& coordinator);
 
     ShadowWrite& shadow() { return shadow_; }
+    bool is_on_shadow() const { return shadow_.leg().is_ok(); }
 
     /// Returns false if the write has to wait for its intents. The coordinator continues it then.
     bool begin();

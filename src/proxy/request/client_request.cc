@@ -157,7 +157,7 @@ bool ClientRequest::may_touch(const sync::Place& place, Bytes& scratch) const {
             if (table != nullptr && table->is_view && place.is_of(part.keyspace, table->base)) return true;
             if (!place.is_of(part.keyspace, part.table)) continue;
             const auto partition = token_of(part, piece.values, scratch);
-            if (!partition || place.has(*partition)) return true;
+            if (!partition || place.has(*partition, clustering_key(part, piece.values))) return true;
         }
     }
     return false;

@@ -87,7 +87,7 @@ struct ClientRequest {
     bool is_of_one_partition() const;
     /// A serial read completes an open Paxos round, so it may write.
     bool may_write() const { return !is_read() || cql::is_serial(parameters.consistency); }
-    /// Whether it may read or write one of these partitions, as far as the request tells.
+    /// Whether it may read or write one of these rows, as far as the request tells.
     bool may_touch(const sync::Place& place, Bytes& scratch) const;
     /// Valid until a write goes to the journal, which may set a later deadline.
     SteadyTime arrived_at(Nanos request_timeout) const { return deadline.at() - request_timeout; }

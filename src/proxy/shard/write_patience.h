@@ -26,6 +26,7 @@ class WritePatience {
 
     /// For a write that succeeded. The two steps cancel out at about the 99th percentile.
     void record(bool is_idempotent, Nanos took) {
+        if (took > kLongest) return;
         auto& usual = usual_[is_idempotent ? 1 : 0];
         usual = took > usual ? std::min(usual + usual / 4, kLongest / 2) : std::max(usual - usual / 512, kShortest / 2);
     }

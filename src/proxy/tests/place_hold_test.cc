@@ -15,8 +15,15 @@ constexpr auto* kRead = "SELECT v FROM app.rows WHERE tenant = 'acme'";
 cql::Token partition_of(const char* tenant) {
     return cql::murmur3_token(cql::encode_text(tenant));
 }
-sync::PlacePtr place(std::vector<cql::Token> partitions, const char* table = "rows") {
-    return std::make_shared<const sync::Place>("app", table, std::move(partitions));
+sync::PlacePtr place(const std::vector<cql::Token>& partitions, const char* table = "rows") {
+    std::vector<sync::Place::Part> parts;
+    parts.reserve(partitions.size());
+    for (const auto partition : partitions) parts.push_back({partition});
+    return std::make_shared<const sync::Place>("app", table, std::move(parts));
+}
+sync::PlacePtr row_place(int id) {
+    const std::vector<sync::Place::Part> parts{{partition_of("acme"), {cql::encode_int(id)}}};
+    return std::make_shared<const sync::Place>("app", "rows", parts);
 }
 
 class PlaceHoldTest : public ::testing::Test {
@@ -70,6 +77,20 @@ TEST_F(PlaceHoldTest, WritesToOtherPartitionsAndTablesGoOn) {
     EXPECT_EQ(traffic().held, 0U);
     release(elsewhere);
     release(other_table);
+}
+
+TEST_F(PlaceHoldTest, TheHoldOfARowStopsOnlyWritesThatMayTouchIt) {
+    const auto held = row_place(2);
+    ASSERT_TRUE(hold(held));
+    ASSERT_TRUE(hold(row_place(3)));
+    EXPECT_FALSE(hold(acme, 5ms));
+    const auto to_row = client->query("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 2, 'x')");
+    client->query("DELETE FROM app.rows WHERE tenant = 'acme' AND id > 1");
+    EXPECT_TRUE(Client::is_result(client->run(kInsert)));
+    EXPECT_EQ(world.source->applied.size(), 1U);
+    release(held);
+    EXPECT_TRUE(Client::is_result(client->wait(to_row)));
+    EXPECT_EQ(world.source->applied.size(), 2U);
 }
 
 TEST_F(PlaceHoldTest, AWriteThatDoesNotSayItsPartitionWaits) {

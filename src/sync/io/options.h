@@ -75,6 +75,8 @@ struct WorkOptions {
     /// Of a job: whether a late write may explain a difference of this row. The job's caller has such rows resynced at
     /// its end. May be empty.
     std::function<bool(const OwedResync& row)> has_follow_up;
+    /// Of a job: makes a row pending and at risk, because a write to it has an unknown outcome. May be empty.
+    std::function<Task<Status>(OwedResync row)> resync_later;
     /// Whether the primary may still get a write to this partition that it did not confirm. What the shadow has of it
     /// is no surplus: a tombstone at the write's own time would win there, and the write on the primary. May be empty.
     std::function<bool(const OwedResync& partition)> is_undecided;

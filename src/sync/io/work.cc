@@ -37,14 +37,7 @@ Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait
     co_return true;
 }
 
-Task<Status> Work::settle(std::vector<OwedResync> rows) {
-    PlacePtr place;
-    if (!rows.empty()) {
-        std::vector<cql::Token> partitions;
-        partitions.reserve(rows.size());
-        for (const auto& row : rows) partitions.push_back(cql::murmur3_token(row.partition_key));
-        place = std::make_shared<const Place>(rows.front().keyspace, rows.front().table, std::move(partitions));
-    }
+Task<Status> Work::settle(PlacePtr place, std::vector<OwedResync> rows) {
     AWAIT_OK(settle_requests(std::move(place)));
     co_await owed_paid(std::move(rows));
     co_return ok();

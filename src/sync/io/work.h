@@ -48,8 +48,8 @@ class Work {
     /// Until both clusters have told their schema: after a restart one may be away.
     Task<Status> know_schemas();
     /// LiveTraffic::settle, tried again while the proxy is busy; then WorkOptions::oldest_owed, for a while. It waits
-    /// only for the writes of `rows`, which are of one table, or for all if there are none.
-    Task<Status> settle(std::vector<OwedResync> rows);
+    /// only for the writes of `rows`, which lie in `place`. Without them it waits for the whole scope.
+    Task<Status> settle(PlacePtr place = {}, std::vector<OwedResync> rows = {});
     /// The first part of settle(), which waits for no pending write.
     Task<Status> settle_requests(PlacePtr place);
     /// Call it before the primary is read for a write, and keep the guard until the write has ended.

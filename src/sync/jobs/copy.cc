@@ -196,7 +196,8 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
         co_return fail(Errc::conflict, fmt::format("the schemas differ: {}", fmt::join(problems, "; ")));
 
     // Requests that began before the scope was shadowed have ended when it says so; what they wrote we then read.
-    AWAIT_OK(work.settle(std::vector<OwedResync>()));
+    auto settling = work.settle();
+    AWAIT_OK(std::move(settling));
     Scan scan(work, scan_, Reads::primary, copy_split, &meter_);
     std::set<std::string> tables;
     for (;;) {

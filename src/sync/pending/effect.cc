@@ -163,6 +163,15 @@ Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uin
     return append_released(journal, stream, scope, std::move(payload));
 }
 
+Task<Status> append_at_risk(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope, OwedResync rows) {
+    Bytes resync;
+    encode_owed_resync(rows, resync);
+    Bytes payload;
+    encode_with_effect(resync, {Effect::State::delivered, next_effect_sequence(), {{.row = rows}}}, payload);
+    AWAIT_OK(append_released(journal, stream, scope, std::move(payload)));
+    co_return ok();
+}
+
 Task<void> flush(journal::Journal* journal) {
     const OneShot<Unit> flushed;
     journal->flush([flushed] { flushed.set(Unit{}); });

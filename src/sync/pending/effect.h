@@ -75,6 +75,8 @@ Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::u
 /// As append_released(), for a resync request.
 Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
                                              const OwedResync& request);
+/// The same for rows that a write of unknown outcome may still change on that cluster. They are at risk meanwhile.
+Task<Status> append_at_risk(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope, OwedResync rows);
 /// See Journal::flush().
 Task<void> flush(journal::Journal* journal);
 

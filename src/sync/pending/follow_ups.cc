@@ -114,7 +114,7 @@ Task<Result<std::vector<PlacePtr>>> FollowUps::resync_now(routing::Side shadow, 
     std::vector<PlacePtr> places;
     std::vector<Task<Result<journal::EntryId>>> appends;
     for (const auto& one : rows) {
-        places.push_back(place_of(one));
+        places.push_back(place_of({&one, 1}, nullptr));
         appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), one));
     }
     auto appended = co_await when_all(std::move(appends));

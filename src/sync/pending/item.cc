@@ -1,6 +1,7 @@
 #include "sync/pending/item.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "cql/types/token.h"
@@ -31,6 +32,14 @@ void describe_follow_up(const FollowUpTerms& terms, const Clock& clock, Item& it
     if (item.rows.front().table.empty()) item.rows.clear();
 }
 
+/// False for a clustering column whose equal values may have different bytes.
+bool has_one_encoding(const cql::ColumnDef& column) {
+    using enum cql::TypeKind;
+    constexpr std::array kExact{ascii, bigint, blob,      date,     inet,    int_, smallint,
+                                text,  time,   timestamp, timeuuid, tinyint, uuid};
+    return column.kind != cql::ColumnKind::clustering || std::ranges::count(kExact, column.type->kind) > 0;
+}
+
 }  // namespace
 
 TokenRange tokens_of(const Rows& rows) {
@@ -38,10 +47,15 @@ TokenRange tokens_of(const Rows& rows) {
     return TokenRange::of(cql::murmur3_token(rows.partition_key));
 }
 
-PlacePtr place_of(const Rows& rows) {
-    if (rows.partition_key.empty()) return std::make_shared<const Place>(rows.keyspace, rows.table);
-    return std::make_shared<const Place>(rows.keyspace, rows.table,
-                                         std::vector{cql::murmur3_token(rows.partition_key)});
+PlacePtr place_of(std::span<const Rows> rows, const cql::Table* table) {
+    const auto& first = rows.front();
+    const bool names_rows = table != nullptr && std::ranges::all_of(table->columns, has_one_encoding);
+    std::vector<Place::Part> parts;
+    for (const auto& one : rows) {
+        if (one.partition_key.empty()) return std::make_shared<const Place>(first.keyspace, first.table);
+        parts.push_back({cql::murmur3_token(one.partition_key), names_rows ? one.clustering : std::vector<Bytes>()});
+    }
+    return std::make_shared<const Place>(first.keyspace, first.table, std::move(parts));
 }
 
 bool have_common_rows(const Rows& one, const Rows& other) {

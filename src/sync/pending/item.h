@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/clock.h"
+#include "cql/schema/schema.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
@@ -24,8 +26,9 @@ using Statement = OwedStatement;
 /// Whether two of them may have a row in common. The rows of one partition share their static columns.
 bool have_common_rows(const Rows& one, const Rows& other);
 TokenRange tokens_of(const Rows& rows);
-/// Their partition, or else their table.
-PlacePtr place_of(const Rows& rows);
+/// `rows` are of one table, and not empty. A row stands for its partition if `table` is null or if its key has several
+/// encodings, as 1.0 and 1.00 are. A range stands for the table.
+PlacePtr place_of(std::span<const Rows> rows, const cql::Table* table);
 
 /// The journal has two streams for each cluster. Follow-ups do not count as pending writes.
 constexpr std::uint8_t write_stream(routing::Side side) {

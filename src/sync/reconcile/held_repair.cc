@@ -4,8 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "cql/types/token.h"
+#include "base/inject.h"
 #include "sync/pending/coverage.h"
+#include "sync/pending/item.h"
 #include "sync/reconcile/cell_repair.h"
 #include "sync/reconcile/counter_repair.h"
 #include "sync/reconcile/element_expiry.h"
@@ -20,13 +21,6 @@ WorkOptions options_under_hold(WorkOptions options) {
     options.under_hold = true;
     options.request_timeout = std::min(options.request_timeout, kHeldRequest);
     return options;
-}
-
-std::vector<cql::Token> partitions_of(const std::vector<Suspect>& suspects) {
-    std::vector<cql::Token> partitions;
-    partitions.reserve(suspects.size());
-    for (const auto& suspect : suspects) partitions.push_back(cql::murmur3_token(suspect.key.partition));
-    return partitions;
 }
 
 /// Returns false if `earlier` lacks the expiries of one of the lists.
@@ -79,8 +73,26 @@ Task<Status> HeldRepair::hold_once(PlacePtr place, ShapePtr shape, Suspects susp
         return (this->*step)(shape, suspects);
     };
     auto done = co_await outside_.work.under_hold(std::move(place), body);
+    if (work_.report.unknown_fate > 0 && shape->table().is_counter)
+        co_await leave_to_replay(shape, suspects, done.has_value());
     outside_.work.report.add(std::exchange(work_.report, {}));
     co_return done;
+}
+
+/// The update of a counter has timed out, and may still arrive. A resync waits for that, so the job need not be
+/// repeated.
+Task<void> HeldRepair::leave_to_replay(ShapePtr shape, Suspects suspects, bool is_last_attempt) {
+    const auto& resync_later = work_.options.resync_later;
+    if (!resync_later || INJECT("sync.doubt_counter_timeout")) co_return;
+    std::vector<Task<Status>> appends;
+    for (auto& row : resyncs_of(*shape, *suspects)) appends.push_back(resync_later(std::move(row)));
+    const auto appended = co_await all_succeed(std::move(appends));
+    if (!appended) co_return;  // The report keeps the unknown outcome.
+    work_.report.unknown_fate = 0;
+    for (const auto& suspect : *suspects) {
+        if (is_last_attempt && !rows_.differences_of(*shape, suspect).empty())
+            work_.report.repaired += suspect.reported;
+    }
 }
 
 Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
@@ -88,12 +100,13 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
     const bool is_job = outside_.work.is_job();
     WaitNote::Wait wait(outside_.work.options.note);
     for (std::size_t failures = 0, expiries = 0;;) {
-        if (rows_.fix == Fix::repair && !suspects->empty()) {
+        if (suspects->empty()) co_return ok();
+        if (rows_.fix == Fix::repair) {
             // Clients must not wait under a hold for a write that the guard withholds.
             AWAIT_OK(outside_.work.to.await_guard(shape, &suspects->front().key));
         }
         const auto place =
-            std::make_shared<const Place>(shape->table().keyspace, shape->table().name, partitions_of(*suspects));
+            place_of(resyncs_of(*shape, *suspects), INJECT("sync.hold_whole_partition") ? nullptr : &shape->table());
         auto done = co_await hold_once(place, shape, suspects, step);
         if (done || classify(done.error()) != Failure::passing) co_return done;
         if (!place->is_expired()) {

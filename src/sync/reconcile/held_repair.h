@@ -29,6 +29,7 @@ class HeldRepair {
     /// Repeats the step after an expired hold, with fewer rows.
     Task<Status> hold(ShapePtr shape, Suspects suspects, Step step);
     Task<Status> hold_once(PlacePtr place, ShapePtr shape, Suspects suspects, Step step);
+    Task<void> leave_to_replay(ShapePtr shape, Suspects suspects, bool is_last_attempt);
     Task<Status> repair_step(ShapePtr shape, Suspects suspects);
     Task<Status> compare_step(ShapePtr shape, Suspects suspects);
     Task<Status> copy_step(ShapePtr shape, Suspects suspects);

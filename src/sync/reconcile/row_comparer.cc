@@ -8,6 +8,7 @@
 #include "cql/types/value.h"
 #include "sync/evidence/shadow_values.h"
 #include "sync/io/neighbours.h"
+#include "sync/pending/item.h"
 #include "sync/reconcile/future_cells.h"
 
 namespace penumbra::sync {
@@ -32,6 +33,13 @@ OwedResync resync_of(const TableShape& shape, const RowKey& key) {
             .table = shape.table().name,
             .partition_key = key.partition,
             .clustering = key.clustering};
+}
+
+std::vector<OwedResync> resyncs_of(const TableShape& shape, const std::vector<Suspect>& suspects) {
+    std::vector<OwedResync> rows;
+    rows.reserve(suspects.size());
+    for (const auto& suspect : suspects) rows.push_back(resync_of(shape, suspect.key));
+    return rows;
 }
 
 // ---- reading
@@ -181,10 +189,10 @@ void RowComparer::report(const TableShape& shape, Suspect& suspect, const std::v
 }
 
 Task<Status> RowComparer::settle(ShapePtr shape, Suspects suspects) {
-    std::vector<OwedResync> rows;
-    rows.reserve(suspects->size());
-    for (const auto& suspect : *suspects) rows.push_back(resync_of(*shape, suspect.key));
-    if (!rows.empty()) AWAIT_OK(work.settle(std::move(rows)));
+    if (suspects->empty()) co_return ok();
+    auto rows = resyncs_of(*shape, *suspects);
+    auto place = place_of(rows, &shape->table());
+    AWAIT_OK(work.settle(std::move(place), std::move(rows)));
     co_return ok();
 }
 

@@ -34,6 +34,7 @@ using Suspects = std::shared_ptr<std::vector<Suspect>>;
 const RowImage& image_or_nothing(const std::optional<RowImage>& image);
 /// The row as the journal names it.
 OwedResync resync_of(const TableShape& shape, const RowKey& key);
+std::vector<OwedResync> resyncs_of(const TableShape& shape, const std::vector<Suspect>& suspects);
 
 /// Reads suspects from both clusters, compares them and reports their differences. It writes nothing.
 class RowComparer {

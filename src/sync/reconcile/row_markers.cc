@@ -146,9 +146,9 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
 /// Afterwards, each write that the target has shown of the remaining keys is on the source too.
 Task<Status> RowMarkers::await_writes(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends) {
     constexpr Nanos kPatience = Seconds(1);
-    std::vector<cql::Token> partitions;
+    std::vector<Place::Part> partitions;
     partitions.reserve(keys->size());
-    for (const auto& key : *keys) partitions.push_back(key.token);
+    for (const auto& key : *keys) partitions.push_back({key.token});
     const auto& table = shape->table();
     const auto place = std::make_shared<const Place>(table.keyspace, table.name, std::move(partitions));
     AWAIT_OK(work_.settle_requests(place));

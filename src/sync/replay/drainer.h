@@ -12,7 +12,7 @@ namespace penumbra::sync {
 /// shadow, or in the journal below QueuedItem::barrier.
 ///
 /// The items of one interval share a wait for all writes of their scope, which is one message to each shard. If a write
-/// is slow, each item waits only for the writes of its own partitions. One shard.
+/// is slow, each item waits only for the writes of its own rows. One shard.
 class Drainer {
   public:
     /// `woken` is notified when the queue has items to check.

@@ -342,11 +342,7 @@ Task<void> Resyncer::keep_at_risk(const Target* target) {
     const bool is_needed =
         target->shape->table().is_counter ? item.kind == Item::Kind::follow_up : has_unacknowledged(item, target->rows);
     if (queued.is_half_done || !is_needed || INJECT("sync.forget_half_resync")) co_return;
-    Bytes resync;
-    encode_owed_resync(target->rows, resync);
-    Bytes payload;
-    encode_with_effect(resync, {Effect::State::delivered, next_effect_sequence(), {{.row = target->rows}}}, payload);
-    const auto appended = co_await append_released(&context_.journal, context_.stream(), item.entry.scope, payload);
+    const auto appended = co_await append_at_risk(&context_.journal, context_.stream(), item.entry.scope, target->rows);
     queued.is_half_done = appended.has_value();
     if (std::uint64_t dropped = 0; !appended && journal_limit_.pass(Shard::here().now(), dropped))
         log_.warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});

@@ -30,14 +30,16 @@ constexpr Millis kLate{3000};
 /// The tenant acme in shadow_sync and verified, with tables that have no model.
 class BusyTenant {
   public:
-    explicit BusyTenant(Scenario& scenario) : scenario_(scenario), world_(scenario.world()) {
-        for (const auto* table : {"feeds (events list<int>", "clicks (n counter", "notes (n int"}) {
+    explicit BusyTenant(Scenario& scenario, bool is_migrated = true) : scenario_(scenario), world_(scenario.world()) {
+        for (const auto* table : {"feeds (n int, events list<int>", "clicks (n counter", "notes (n int"}) {
             source()
                 .execute(
                     fmt::format("CREATE TABLE shop.{}, tenant_id text, id int, PRIMARY KEY (tenant_id, id))", table))
                 .value();
         }
         succeed(world_, {"schema", "copy"});
+        std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
+        if (!is_migrated) return;
         scenario.begin("acme", Phase::shadow_sync);
         succeed(world_, {"verify", "acme"});
     }
@@ -124,19 +126,20 @@ TEST(NeverQuiet, AFailoverRunsASlowReadAgain) {
     });
 }
 
-TEST(NeverQuiet, AResyncWaitsOnlyForTheWritesOfItsPartition) {
+TEST(NeverQuiet, AResyncWaitsOnlyForTheWritesOfItsRow) {
     play([](BusyTenant& tenant, World& /*world*/) {
         tenant.source().delay_responses_to_writes_with("n = 77", kSlow);
-        tenant.start(kNote);
+        tenant.start("UPDATE shop.feeds SET n = 77 WHERE tenant_id = 'acme' AND id = 2");
         ASSERT_TRUE(tenant.send(kAppend));
         std::this_thread::sleep_for(Millis(200));
         EXPECT_EQ(tenant.pending(), 0);
 
+        // This resync finds the row equal, and requires no hold.
         tenant.source().time_out_writes(1, std::nullopt);
-        ASSERT_FALSE(tenant.send("UPDATE shop.notes SET n = 2 WHERE tenant_id = 'acme' AND id = 2 IF EXISTS"));
+        ASSERT_FALSE(tenant.send("UPDATE shop.feeds SET n = 2 WHERE tenant_id = 'acme' AND id = 2 IF n = 77"));
         std::this_thread::sleep_for(Millis(200));
         EXPECT_EQ(tenant.pending(), 1);
-        tenant.expect_equal_in_the_end("SELECT * FROM shop.notes");
+        tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
     });
 }
 
@@ -235,6 +238,22 @@ TEST(NeverQuiet, AWriteThatOutlivesACancelLeavesNothingPending) {
         EXPECT_EQ(tenant.successes, 1);
         EXPECT_EQ(tenant.pending(), 0);
     });
+}
+
+TEST(NeverQuiet, ACounterThatTimesOutInACopyIsResynced) {
+    for (const auto applied_after : {std::optional<Nanos>(), std::optional<Nanos>(kLate)}) {
+        Scenario::play({}, [applied_after](Scenario& scenario) {
+            BusyTenant tenant(scenario, false);
+            auto& world = scenario.world();
+            ASSERT_TRUE(tenant.send(kCount));
+            succeed(world, {"migration", "create", "acme", "--tenant", "acme", "--table", "shop.clicks"});
+            succeed(world, {"switch", "acme", "--to", "shadow_async"});
+            tenant.target().time_out_writes(1, applied_after);
+            succeed(world, {"copy", "acme"});
+            succeed(world, {"verify", "acme"});
+            EXPECT_EQ(tenant.target().read(kClicks).value().print(), "(1)");
+        });
+    }
 }
 
 TEST(NeverQuiet, AVerifyExcusesOnlyTheRowOfALateWrite) {

@@ -106,6 +106,21 @@ TEST_F(DrainsTest, ASlowAppendTimesOutOnlyOnRequest) {
     EXPECT_EQ(world.follow_ups_for(Side::target).size(), 1U);
 }
 
+TEST_F(DrainsTest, AWriteThatTheShadowHasIsNotReportedAsUnapplied) {
+    const auto id = client->prepare("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, ?)");
+    ASSERT_TRUE(Client::is_result(client->wait(client->execute(id, {cql::encode_text("x")}))));
+    // The source asks for the statement again, and is gone before it has executed anything.
+    world.source->on_request = [](const auto& asked) {
+        if (asked.opcode == cql::Opcode::execute) asked.server->unprepared(asked, asked.server->id_of(asked.text));
+    };
+    const auto asked_before = world.source->asked.size();
+    const auto write = client->execute(id, {cql::encode_text("y")});
+    world.loop.until(
+        [&] { return world.source->asked.size() == asked_before + 2 && world.target->applied.size() == 2; });
+    world.loop.on([&] { world.source->stop(); });
+    EXPECT_EQ(Client::error(client->wait(write)), cql::ErrorCode::write_timeout);
+}
+
 TEST(WritePatienceTest, FollowsUsualWritesAndIgnoresRareOnes) {
     WritePatience patience;
     for (int i = 0; i < 10'000; ++i) {

@@ -48,7 +48,8 @@ TEST_F(PassageOfGates, IsNotStartedAfterItGaveUp) {
 
 TEST_F(PassageOfGates, MarksAWriteThatPassesAnExpiredHold) {
     receive(kAcmeWrite);
-    const auto place = std::make_shared<const sync::Place>("app", "rows", std::vector{*request.token});
+    const auto place =
+        std::make_shared<const sync::Place>("app", "rows", std::vector<sync::Place::Part>{{*request.token}});
     place->expire();
     on([&] {
         shard->gate(kAcme).hold(place);

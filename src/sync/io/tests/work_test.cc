@@ -30,7 +30,8 @@ Task<Status> settle_in_two_attempts(BusyTraffic* traffic) {
     WorkOptions options;
     options.attempts = 2;
     Work work(Pair{cluster, cluster, *traffic, range_lock}, options, stop);
-    auto settled = co_await work.settle(std::vector<OwedResync>());
+    auto settling = work.settle();
+    auto settled = co_await std::move(settling);
     co_return settled;
 }
 
@@ -61,7 +62,8 @@ Task<std::int64_t> left_after_settling(std::int64_t stalls_at) {
         return ended == kWrites ? 0 : ended;
     };
     Work work(Pair{cluster, cluster, traffic, range_lock}, options, stop);
-    const auto settled = co_await work.settle(std::vector<OwedResync>());
+    auto settling = work.settle();
+    const auto settled = co_await std::move(settling);
     EXPECT_TRUE(settled);
     co_return kWrites - ended;
 }

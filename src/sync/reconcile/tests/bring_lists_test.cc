@@ -236,7 +236,7 @@ TEST_F(BringListsTest, AListThatStaysDifferentKeepsTheCopyFromBeingExact) {
 struct ImpatientTraffic final : LiveTraffic {
     Task<Status> settle(routing::ScopeId /*scope*/, PlacePtr /*place*/, Deadline /*by*/) override { co_return ok(); }
     Task<Status> hold(routing::ScopeId /*scope*/, PlacePtr place, Deadline /*by*/) override {
-        if (place->partitions().size() > 3) place->expire();
+        if (place->parts().size() > 3) place->expire();
         expiries += place->is_expired() ? 1 : 0;
         co_return ok();
     }
