@@ -15,7 +15,7 @@ Task<Status> UsageKeeper::start() {
     for (const auto& [name, text] : notes) {
         stored_[name] = std::hash<std::string>()(text);
         CO_TRY(const auto record, decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock()));
-        usage_.merge(record);
+        usage_.restore(record);
     }
     rewrite_at_ = Shard::here().clock().now();
     gate_.spawn(run());

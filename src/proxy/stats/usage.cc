@@ -109,7 +109,7 @@ void Usage::add_statement(std::uint64_t shape, UsedStatement statement, SteadyTi
     const bool is_conditional = cql::parse(statement.text).conditional();
     const auto count = count_of(statement);
     const auto limit = capacities().statement_shapes + capacities().unchecked_statements;
-    const auto is_full = [&] { return statement_count_ + count > limit; };
+    const auto is_full = [&] { return statement_count_ + count > limit + restored_count_; };
     const std::lock_guard lock(mutex_);
     if (is_full() && sweep(now) && is_full()) drop_most_unchecked();
     if (is_full() || statement.text.size() > kMaxText) {
@@ -185,6 +185,14 @@ void Usage::merge(const UsageRecord& record) {
     }
     const std::lock_guard lock(mutex_);
     for (const auto& gap : record.gaps) add_gap(gap);
+}
+
+void Usage::restore(const UsageRecord& record) {
+    {
+        const std::lock_guard lock(mutex_);
+        for (const auto& one : record.statements) restored_count_ += count_of(*one.statement);
+    }
+    merge(record);
 }
 
 Usage::Snapshot Usage::of(const std::set<UsedTable>& tables, SteadyTime since) const {
@@ -324,6 +332,8 @@ void Usage::settle(const UsageRecord::Statement& statement, Verdict verdict, Ste
         return;
     }
     statement_count_ -= count_of(*entry.statement);
+    restored_count_ =
+        std::min(restored_count_, statement_count_ - std::min(statement_count_, capacities().statement_shapes));
     statements.erase(found);
     if (statements.empty() && table->second.permissions.empty()) tables_.erase(table);
 }

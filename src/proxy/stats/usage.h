@@ -149,6 +149,9 @@ class Usage {
     /// A difference counts as seen again with each use of its shape, because Penumbra resyncs such writes from then on.
     void add_incident(Incident incident);
     void merge(const UsageRecord& record);
+    /// Merges a stored record. It may have statements that were dropped as harmless, so they get room of their own
+    /// until they have been checked again. Capacities::stored_usage_bytes bounds that room.
+    void restore(const UsageRecord& record);
 
     /// The cost follows the entries of these tables.
     Snapshot of(const std::set<UsedTable>& tables, SteadyTime since) const;
@@ -211,6 +214,7 @@ class Usage {
     std::unordered_map<std::uint64_t, IncidentEntry> incidents_;
     std::map<std::pair<UsageGap::Kind, UsedTable>, GapEntry> gaps_;
     std::size_t statement_count_ = 0;  ///< of all tables, as Capacities::statement_shapes counts
+    std::size_t restored_count_ = 0;   ///< the room that restore() has added
     std::size_t permission_count_ = 0;
     std::optional<Nanos> window_;
     SteadyTime sweep_at_ = SteadyTime::min();
