@@ -48,7 +48,11 @@ std::uint64_t shape_hash(const cql::Statement& statement, std::string_view keysp
     for (const auto* clause : {&statement.with.timestamp, &statement.with.ttl, &statement.with.timeout, &statement.json,
                                &statement.limit, &statement.per_partition_limit})
         hash.numbers(static_cast<bool>(*clause));
-    for (const auto& selector : statement.selectors) hash.term(selector.expression);
+    for (const auto& selector : statement.selectors) {
+        hash.term(selector.expression);
+        // The other server may reserve the word.
+        if (!selector.alias.empty()) hash.name(selector.alias);
+    }
     for (const auto& one : statement.where) hash.restriction(one);
     for (const auto& one : statement.conditions) hash.restriction(one);
     for (const auto& one : statement.assignments) {
