@@ -48,12 +48,15 @@ TEST_F(PlannedRequest, NamesAnUnknownIdAndReportsAMalformedFrame) {
 }
 
 TEST_F(PlannedRequest, MayWriteOnlyToItsPartition) {
-    const sync::Place place("app", "rows", {*plan(kAcmeWrite).token});
-    EXPECT_TRUE(request.may_write_to(place, scratch));
-    EXPECT_FALSE(plan("DELETE FROM app.rows WHERE tenant = 'birch'").may_write_to(place, scratch));
-    EXPECT_FALSE(plan(kAcmeCount).may_write_to(place, scratch));
-    EXPECT_FALSE(plan(kAcmeRead).may_write_to(place, scratch));
-    EXPECT_TRUE(plan(kAcmeRead, {.consistency = cql::Consistency::serial}).may_write_to(place, scratch));
+    const sync::Place place("app", "rows", {sync::Place::Part{*plan(kAcmeWrite).token}});
+    const auto may_write_there = [&](const ClientRequest& one) {
+        return one.may_write() && one.may_touch(place, scratch);
+    };
+    EXPECT_TRUE(may_write_there(request));
+    EXPECT_FALSE(may_write_there(plan("DELETE FROM app.rows WHERE tenant = 'birch'")));
+    EXPECT_FALSE(may_write_there(plan(kAcmeCount)));
+    EXPECT_FALSE(may_write_there(plan(kAcmeRead)));
+    EXPECT_TRUE(may_write_there(plan(kAcmeRead, {.consistency = cql::Consistency::serial})));
 }
 
 TEST_F(PlannedRequest, BecomesExactWhenItsFunctionsAreEvaluated) {
