@@ -95,7 +95,7 @@ class Site:
         verb, body = ("reverse", {}) if self.lost == "source" else ("switch", {"to": "target_primary"})
 
         def switched() -> bool:
-            """The gate journal_drained waits for late writes and opens by itself."""
+            """The gate journal_drained opens by itself."""
             status, answer = self.process.http("POST", f"/v1/migrations/{name}/{verb}", body)
             closed = [gate["gate"] for gate in answer.get("gates", []) if not gate["passed"]]
             assert status == 200 or closed == ["journal_drained"], answer

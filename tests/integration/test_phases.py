@@ -205,6 +205,11 @@ def test_gates_refuse(penumbra, connect, both, made, tenants, target) -> None:
         pending = [session.execute_async(insert, (tenant, n, n)) for n in range(1100)]
         for each in pending:
             each.result()
+        # Younger writes close no gate, however many they are.
+        eventually(
+            lambda: process.cli("migration", "show", "acme", "-o", "json")["oldest_owed_seconds"] > 1,
+            "a write is pending for half of hold-timeout",
+        )
         shut = refused(process, "switch", "acme", "--to", "shadow_sync", "--dry-run")
         assert {"journal_drained", "clusters_reachable"} <= shut
         assert process.cli("migration", "show", "acme", "-o", "json")["owed"] > 1000

@@ -66,6 +66,20 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="PenumbraJournalTooSmall"}', value: 1}
+  - name: only a capacity that normal load does not exceed fires
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_capacity_exceeded_total{capacity="users"}', values: 0+1x15}
+      - {series: 'penumbra_capacity_exceeded_total{capacity="narrow_pools"}', values: 0+1x15}
+      - {series: 'penumbra_capacity_exceeded_total{capacity="pools"}', values: 0+1x15}
+      - {series: 'penumbra_capacity_exceeded_total{capacity="journal_bytes"}', values: 7+0x15}
+    promql_expr_test:
+      - expr: count by (alertname, capacity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraCapacityExceeded",capacity="users"}', value: 1}
+          - {labels: '{alertname="PenumbraCapacityExceeded",capacity="narrow_pools"}', value: 1}
   - name: writes at risk
     interval: 1m
     input_series:
