@@ -10,6 +10,8 @@ namespace {
 
 /// A shadow that is merely slower than its clients is behind by less.
 constexpr Micros kWorthALine = Seconds(5);
+/// Some write is always pending under load, so the age of the oldest one ends a lag.
+constexpr Micros kCaughtUp = kWorthALine / 2;
 
 }  // namespace
 
@@ -26,17 +28,18 @@ std::string PendingWatch::judge(Lag& lag, routing::Side cluster, const journal::
     if (pending > 0 && lag.since == 0) lag = {owed.oldest_waiting_at != 0 ? owed.oldest_waiting_at : now};
     lag.replayed += lag.pending - std::min(lag.pending, pending);
     lag.pending = pending;
-    if (pending == 0) {
+    const auto oldest = owed.oldest_waiting_at != 0 ? owed.oldest_waiting_at : lag.since;
+    if (pending == 0 || (lag.told && Micros(now - oldest) < kCaughtUp)) {
         const auto ended = std::exchange(lag, {});
         if (!ended.told) return "";
         return fmt::format("{} caught up after {}, {} {}", routing::to_string(cluster),
                            how_long(Micros(now - ended.since)), ended.replayed,
                            ended.replayed == 1 ? "write" : "writes");
     }
-    const auto oldest = owed.oldest_waiting_at != 0 ? owed.oldest_waiting_at : lag.since;
     if (lag.told || Micros(now - oldest) < kWorthALine) return "";
     lag.told = true;
     lag.since = oldest;
+    lag.replayed = 0;
     return fmt::format("{} is behind: {} pending and will be replayed", routing::to_string(cluster),
                        pending == 1 ? "1 write is" : fmt::format("{} writes are", pending));
 }

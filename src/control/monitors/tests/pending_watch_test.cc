@@ -22,6 +22,21 @@ TEST(PendingWatch, TellsTheEndAsClearlyAsTheBeginning) {
     EXPECT_EQ(look(0, 0, 231), "");
 }
 
+TEST(PendingWatch, ALagEndsWhileWritesArePending) {
+    PendingWatch::Lag lag;
+    const auto look = [&](std::uint64_t entries, std::int64_t oldest, std::int64_t second) {
+        const journal::Owed owed{entries, 0, oldest * kSecond, oldest * kSecond};
+        return PendingWatch::judge(lag, routing::Side::target, owed, second * kSecond);
+    };
+    EXPECT_EQ(look(30, 90, 91), "");
+    EXPECT_EQ(look(10, 100, 101), "");
+    EXPECT_EQ(look(700, 100, 106), "target is behind: 700 writes are pending and will be replayed");
+    EXPECT_EQ(look(300, 106, 110), "");
+    EXPECT_EQ(look(20, 110, 112), "target caught up after 12 s, 680 writes");
+    EXPECT_EQ(look(20, 112, 113), "");
+    EXPECT_EQ(look(900, 200, 206), "target is behind: 900 writes are pending and will be replayed");
+}
+
 TEST(PendingWatch, AShortLagIsNotWorthALine) {
     PendingWatch::Lag lag;
     EXPECT_EQ(PendingWatch::judge(lag, routing::Side::source, {3, 0, kSecond, kSecond}, 2 * kSecond), "");
