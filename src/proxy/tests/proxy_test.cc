@@ -500,7 +500,9 @@ TEST_F(ProxyTest, ATableThatWasMadePastUsIsFoundByWhoAsksForIt) {
 
 TEST(OwnTables, TheProxyEvaluatesWhatScyllaCannotSelect) {
     World world(5s, 5s, {}, {}, [](World& made, ProxyContext&) {
-        made.loop.on([&] { made.source->shards = LyingServer::Shards{2, false, 0}; });
+        made.source->shards = LyingServer::Shards{2, false, 0};
+        auto& versions = made.source->recorded.emplace_back("FROM system.versions", Bytes()).second;
+        cql::encode_rows(versions, {}, cluster::testing::SchemaRows::no_rows().view());
     });
     // The primary only judges the statement and names its column.
     world.source->on_request = [](const auto& one) { one.server->rows(one, "the node's own"); };

@@ -9,6 +9,7 @@ namespace {
 
 class FinishConditional : public testing::OnFakeTable {
   protected:
+    FinishConditional() { options.attempts = 1; }
     Status finish(std::vector<Bytes> clustering) {
         OwedResync rows{"ks", "t", cql::encode_int(1), cql::Consistency::serial};
         rows.clustering = std::move(clustering);
