@@ -84,7 +84,13 @@ Task<Status> SwitchDrain::finish(Deadline by) {
     if (move_.changes_primary()) done = co_await hand_over(by);
     if (done) done = co_await await_replay(by);
     has_timed_out_ = !done && done.error().code == Errc::timeout;
-    co_return done;
+    if (!done || !move_.changes_primary()) co_return done;
+    // The gates were asked before the catch-up, and the replay may have added follow-ups.
+    if (!force_ && surroundings_.owed.delays_switch_for(scope_))
+        co_return fail(Errc::conflict,
+                       "journal_drained: an unacknowledged write may still be applied; nothing changed, so try again");
+    co_await restart_late_reads();
+    co_return ok();
 }
 
 Task<Status> SwitchDrain::hand_over(Deadline by) {
@@ -99,12 +105,19 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
     if (INJECT("control.switch_ignores_late_writes")) co_return ok();
     // A client may have read a write that timed out and arrived later. One that arrives from now on is never read, and
     // its follow-up removes it.
-    auto places = co_await surroundings_.owed.resync_follow_ups(next, scope_);
-    if (!places && force_) co_return ok();
-    if (!places) co_return fail(places.error().in("the rows of timed-out writes cannot be resynced; nothing changed"));
-    if (!places.value().empty() && !INJECT("control.read_late_write_after_switch"))
-        co_await data_plane.restart_reads(scope_, std::move(places).value());
+    const auto resynced = co_await surroundings_.owed.resync_follow_ups(next, scope_);
+    if (!resynced && !force_)
+        co_return fail(resynced.error().in("the rows of timed-out writes cannot be resynced; nothing changed"));
+    co_await restart_late_reads();
     co_return ok();
+}
+
+/// A read that is still in flight could see a late write after the resync of its rows.
+Task<void> SwitchDrain::restart_late_reads() {
+    std::vector<sync::PlacePtr> places;
+    for (const auto& rows : surroundings_.owed.late_rows(scope_)) places.push_back(sync::place_of({&rows, 1}, nullptr));
+    if (!places.empty() && !INJECT("control.read_late_write_after_switch"))
+        co_await surroundings_.data_plane.restart_reads(scope_, std::move(places));
 }
 
 Task<Status> SwitchDrain::await_replay(Deadline by) {

@@ -28,6 +28,7 @@ class SwitchDrain {
     bool has_pending_from(WallMicros time) const;
     Nanos budget() const;
     Task<Status> hand_over(Deadline by);
+    Task<void> restart_late_reads();
     Task<Status> await_replay(Deadline by);
 
     const CoordinatorOptions& options_;

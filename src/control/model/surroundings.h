@@ -125,11 +125,10 @@ class OwedWrites {
     virtual std::uint64_t bytes() const = 0;
     /// Notified when entries have ended.
     virtual const Notifier& changed() const = 0;
-    /// See sync::FollowUps for these two.
+    /// See sync::FollowUps for these three.
     virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
-    virtual Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId) {
-        co_return std::vector<sync::PlacePtr>();
-    }
+    virtual std::set<sync::Rows> late_rows(routing::ScopeId) { return {}; }
+    virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId) { co_return ok(); }
     /// See sync::WorkOptions::resync_later. Any shard.
     virtual Task<Status> resync_later(routing::Side, routing::ScopeId, sync::OwedResync) const {
         co_return fail(Errc::unsupported, "there is no journal");
@@ -176,14 +175,16 @@ class JournalOwed final : public OwedWrites {
     std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
         return follow_ups_.delays_switch_for(scope);
     }
-    Task<Result<std::vector<sync::PlacePtr>>> resync_follow_ups(routing::Side shadow, routing::ScopeId scope) override {
+    std::set<sync::Rows> late_rows(routing::ScopeId scope) override { return follow_ups_.late_rows(scope); }
+    Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope) override {
         return follow_ups_.resync_now(shadow, scope);
     }
     Task<Status> resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const override {
         return sync::append_at_risk(&journal_, sync::write_stream(side), scope.value(), std::move(row));
     }
     bool has_follow_up(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row) const override {
-        return follow_ups_.rows().has_follow_up(side, scope, row);
+        auto& rows = follow_ups_.rows();
+        return rows.has_follow_up(side, scope, row) || rows.has_follow_up(routing::other(side), scope, row);
     }
     Nanos late_window() const override { return follow_ups_.window(); }
     std::optional<Nanos> unshadowed_for() const override { return follow_ups_.unshadowed_for(); }

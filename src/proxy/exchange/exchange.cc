@@ -302,8 +302,9 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
     }
     if (primary_.is_ok()) report_executed(shard_, request_);
     if (flags_.is_handed_over && !primary_.is_ok() && !INJECT("proxy.refuse_handed_over_write")) [[unlikely]] {
-        // A refusal would tell the client that nothing was applied.
-        primary_.adopt({primary_.side(), LegOutcome::unknown});
+        // A refusal would tell the client that nothing was applied. The write becomes pending for the present shadow.
+        const auto phase = shard_.router()->of_scope(request_.scopes.front()).route.phase;
+        primary_.adopt({routing::primary_of(phase), LegOutcome::unknown});
         const Error unknown(Errc::timeout, "only one cluster confirmed the write during a switch");
         write_.on_primary_end(nullptr, &unknown);
     } else if (request_.flags.is_mirrored) {

@@ -49,6 +49,20 @@ bool lacks_schema_change(const SplitRequest& request, Side side) {
                                                          table && table->is_view ? table->base : part.table);
 }
 
+/// Whether a write to the read's rows timed out on `side` while that was the primary. It may have arrived there after
+/// the switch, and its follow-up will then remove it. This looks into the journal only within `late-writes` of a
+/// switch.
+bool may_show_late_write(const SplitRequest& request, routing::ScopeId scope, Side side) {
+    const auto& part = read_part(request);
+    const auto& schema = request.pieces.front().plan->router->schema();
+    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    const bool is_view = table != nullptr && table->is_view;
+    sync::Rows rows{part.keyspace, is_view ? table->base : part.table};
+    if (!is_view) append_partition_key(part, request.pieces.front().values, rows.partition_key);
+    return request.shard.context().follow_ups->rows().has_follow_up(routing::other(side), scope, rows) &&
+           !INJECT("proxy.read_late_write_from_shadow");
+}
+
 std::string read_refusal(const SplitRequest& request, std::string_view why) {
     const auto& part = read_part(request);
     return fmt::format(
@@ -81,6 +95,7 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     for (const auto& route : routes) {
         if (routing::primary_of(route.phase) == side) continue;
         if (!routing::waits_for_shadow(route.phase) || lacks_schema_change(*request, side)) co_return false;
+        if (may_show_late_write(*request, route.scope, side)) co_return false;
         for (bool has_waited = false;; has_waited = true) {
             const auto seen = Notifier::version_of(notifiers);
             if (!request->shard.context().whole_shadows->contains(route.scope)) co_return false;

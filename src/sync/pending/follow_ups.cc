@@ -102,26 +102,29 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
     return std::max(longest, std::optional(*last_awaited));
 }
 
-Task<Result<std::vector<PlacePtr>>> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope) {
+std::set<Rows> FollowUps::late_rows(routing::ScopeId scope) {
     std::set<Rows> rows;
     for (const auto side : routing::kSides) {
-        const auto open = rows_.follow_ups(side, scope);
-        if (open.has_spilled) co_return fail(Errc::overloaded, "too many writes have timed out");
-        for (const auto& item : open.known) {
+        for (const auto& item : rows_.follow_ups(side, scope).known) {
             if (!item.is_range() && !item.terms.awaits_replica) rows.insert(item.rows.front());
         }
     }
-    std::vector<PlacePtr> places;
-    std::vector<Task<Result<journal::EntryId>>> appends;
-    for (const auto& one : rows) {
-        places.push_back(place_of({&one, 1}, nullptr));
-        appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), one));
+    return rows;
+}
+
+Task<Status> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope) {
+    for (const auto side : routing::kSides) {
+        if (journal_.spilled(follow_up_stream(side), scope.value()).tagged)
+            co_return fail(Errc::overloaded, "too many writes have timed out");
     }
+    std::vector<Task<Result<journal::EntryId>>> appends;
+    for (const auto& rows : late_rows(scope))
+        appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), rows));
     auto appended = co_await when_all(std::move(appends));
     for (auto& one : appended) {
         CO_TRY(std::move(one));
     }
-    co_return places;
+    co_return ok();
 }
 
 void FollowUps::expect_unshadowed() {

@@ -55,9 +55,11 @@ class FollowUps {
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
     /// The least time until a resync within a hold can stand for the scope's follow-ups. Nothing if it can now.
     std::optional<Nanos> delays_switch_for(routing::ScopeId scope);
-    /// Makes the rows of the scope's follow-ups pending for `shadow` now, and returns where they are. The follow-ups
-    /// stay. Call it where a late write that has arrived by now must not wait for them.
-    Task<Result<std::vector<PlacePtr>>> resync_now(routing::Side shadow, routing::ScopeId scope);
+    /// The rows and partitions that a late write may still change. Leaves out spilled follow-ups.
+    std::set<Rows> late_rows(routing::ScopeId scope);
+    /// Makes those pending for `shadow` now. The follow-ups stay. Call it where a late write that has arrived by now
+    /// must not wait for them.
+    Task<Status> resync_now(routing::Side shadow, routing::ScopeId scope);
 
     /// A cluster did not confirm a write whose rows are not shadowed. That counts for every scope, because any
     /// migration may get these rows.

@@ -59,15 +59,13 @@ bool PendingRows::has_pending(routing::Side shadow, routing::ScopeId scope, cons
 }
 
 bool PendingRows::has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row) {
-    // One for the primary is from before a switch, and is reversed when it is due.
-    return std::ranges::any_of(std::array{shadow, routing::other(shadow)}, [&](routing::Side side) {
-        const auto stream = follow_up_stream(side);
-        if (journal_.owed_of(stream, scope.value()).entries == 0) return false;
-        const auto lock = refresh(stream);
-        return streams_[stream].index.find(ItemIndex::Group::resyncs, scope, row, [&](const Item& item) {
-            return !item.is_range() && !item.terms.awaits_replica && names_row(item, row) && is_pending(item);
-        }) != nullptr;
-    });
+    const auto stream = follow_up_stream(shadow);
+    if (journal_.owed_of(stream, scope.value()).entries == 0) return false;
+    const auto lock = refresh(stream);
+    const ItemIndex::Filter is_open = [&](const Item& item) {
+        return !item.is_range() && !item.terms.awaits_replica && names_row(item, row) && is_pending(item);
+    };
+    return streams_[stream].index.find(ItemIndex::Group::resyncs, scope, row, is_open) != nullptr;
 }
 
 std::optional<std::int64_t> PendingRows::late_list_write(routing::Side shadow, routing::ScopeId scope,

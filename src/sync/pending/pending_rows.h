@@ -20,7 +20,7 @@ class PendingRows {
     /// Whether a write or resync of the row is pending that was appended by that time. A spilled entry counts for every
     /// row.
     bool has_pending(routing::Side shadow, routing::ScopeId scope, const Rows& row, std::int64_t appended_by);
-    /// Whether a follow-up will resync the row.
+    /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);
     /// The newest FollowUpTerms::list_timestamp of the row.
     std::optional<std::int64_t> late_list_write(routing::Side shadow, routing::ScopeId scope, const Rows& row);

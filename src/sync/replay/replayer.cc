@@ -308,6 +308,8 @@ void Replayer::record(const QueuedPtr& queued, Action action, StepOutcome outcom
         meter_.paused(scope && !scope->name.empty() ? scope->name : "all others", outcome.error);
         if (outcome.kind == StepOutcome::Kind::outage) context_.pacer().restart(context_.side);
     }
+    // Its repair may still arrive, so a resync that has begun already cannot stand for it.
+    if (action == Action::compare && outcome.is_failure()) queued->changed_at = queue_.tick();
     const bool was_claimed = claims_.is_held_by(*queued);
     record_outcome(progress, action, std::move(outcome), context_.options.retry, {now, meter_.successes()});
     if (progress.delivery == ItemProgress::Delivery::sent) queue_.wake({Signal::Kind::item, item.id().value()});

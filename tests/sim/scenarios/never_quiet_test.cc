@@ -209,6 +209,23 @@ TEST(NeverQuiet, AWriteThatArrivesAfterTheSwitchIsNeverRead) {
     }
 }
 
+TEST(NeverQuiet, AnOldCursorDoesNotShowAWriteThatArrivedAfterTheSwitch) {
+    play([](BusyTenant& tenant, World& world) {
+        ASSERT_TRUE(tenant.send("UPDATE shop.feeds SET n = 0 WHERE tenant_id = 'acme' AND id = 0"));
+        ASSERT_TRUE(tenant.send(kAppend));
+        Client client(world.deployment.contact_points());
+        Request page{.text = "SELECT events FROM shop.feeds WHERE tenant_id = 'acme'", .page_size = 1};
+        page.paging_state = client.execute(page).value().paging_state;
+        tenant.source().time_out_writes(1, kLate);
+        ASSERT_FALSE(tenant.send(kAppend));
+        tenant.switch_quickly();
+        std::this_thread::sleep_for(Millis(1500));
+        EXPECT_FALSE(client.execute(page));
+        tenant.expect_equal_in_the_end(kEvents);
+        EXPECT_EQ(client.execute(page).value().print(), "([1])");
+    });
+}
+
 TEST(NeverQuiet, AnUpdateThatTheShadowAppliesLateCountsOnce) {
     play([](BusyTenant& tenant, World& world) {
         tenant.target().time_out_writes(1, kLate);

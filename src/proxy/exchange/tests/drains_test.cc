@@ -78,7 +78,7 @@ TEST_F(DrainsTest, TheFormerPrimaryCannotRefuseAWriteThatTheNextOneHas) {
     world.loop.on([&] { world.source->error(world.source->asked[0], cql::ErrorCode::invalid); });
     EXPECT_EQ(Client::error(client->wait(write)), cql::ErrorCode::write_timeout);
     world.settle();
-    EXPECT_EQ(world.owed(Side::target).size(), 1U);
+    EXPECT_EQ(world.owed(Side::source).size(), 1U) << "a reverse must wait for it";
 }
 
 TEST_F(DrainsTest, AWriteThatNeitherClusterHasConfirmedIsAwaited) {
