@@ -96,7 +96,6 @@ void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side s
         return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
     };
     options.has_pending = std::bind_front(&OwedWrites::has_pending, &owed, shadow, scope);
-    options.resync_later = std::bind_front(&OwedWrites::resync_later, &owed, shadow, scope);
     options.has_follow_up = std::bind_front(&OwedWrites::has_follow_up, &owed, shadow, scope);
     options.replayed = &owed.changed();
 }
@@ -128,6 +127,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         auto options = work;
         options.late_list_write =
             std::bind_front(&OwedWrites::late_list_write, &owed, routing::other(primary), order.migration.id);
+        options.resync_later =
+            std::bind_front(&OwedWrites::resync_later, &owed, routing::other(primary), order.migration.id);
         auto scan = scan_options;
         scan.helpers = std::move(helpers);
         scan.checkpoint = order.checkpoint;

@@ -136,7 +136,7 @@ TEST(NeverQuiet, AResyncWaitsOnlyForTheWritesOfItsRow) {
 
         // This resync finds the row equal, and requires no hold.
         tenant.source().time_out_writes(1, std::nullopt);
-        ASSERT_FALSE(tenant.send("UPDATE shop.feeds SET n = 2 WHERE tenant_id = 'acme' AND id = 2 IF n = 77"));
+        ASSERT_FALSE(tenant.send("UPDATE shop.feeds SET n = 2 WHERE tenant_id = 'acme' AND id = 2 IF n > 0"));
         std::this_thread::sleep_for(Millis(200));
         EXPECT_EQ(tenant.pending(), 1);
         tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
