@@ -118,10 +118,14 @@ void Membership::decline_lead() {
 Task<void> Membership::hand_over(MemberId successor) {
     member_.hand_over(successor, lease_clock());
     input_done();
+    if (!member_.is_handing_over()) co_return;
     told_ = part();
     auto told = proxy_.take_part(*told_);
     co_await std::move(told);
-    const auto drained = co_await drain(Deadline::in(control_.clock(), fleet::kLongestHold));
+    // The rest of the hold is for the journal entries of the writes that time out.
+    auto ending = proxy_.end_leased_requests(moving_scopes(), fleet::kLongestHold * 3 / 4,
+                                             Deadline::in(control_.clock(), fleet::kLongestHold));
+    const auto drained = co_await std::move(ending);
     const auto is_ready = [&] {
         const auto peers = links_->peers();
         if (peers.contains(successor) && peers.at(successor).protocol != fleet::Protocol::v1) return true;
@@ -346,17 +350,18 @@ Task<Status> Membership::settle_all() {
     routed_ = known->term;
     tell_shards();
     changed_.notify();
-    done = co_await drain(Deadline::in(control_.clock(), kSettle));
+    auto settling = proxy_.settle_all(moving_scopes(), Deadline::in(control_.clock(), kSettle));
+    done = co_await std::move(settling);
     co_return done;
 }
 
-Task<Status> Membership::drain(Deadline by) {
+std::vector<ScopeId> Membership::moving_scopes() const {
     // What was under way when a migration was made runs under the default scope.
     std::vector<ScopeId> scopes{routing::kDefaultScope};
     for (const auto& [id, scope] : member_.record().scopes) {
         if (scope.forwarded) scopes.push_back(id);
     }
-    return proxy_.settle_all(std::move(scopes), by);
+    return scopes;
 }
 
 void Membership::carry_out(const fleet::HangUp& /*hang_up*/) {

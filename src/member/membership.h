@@ -126,7 +126,7 @@ class Membership final : public control::Others {
     Task<void> hang_up();
     Task<void> settle();
     Task<Status> settle_all();
-    Task<Status> drain(Deadline by);
+    std::vector<routing::ScopeId> moving_scopes() const;
     Task<Result<std::string>> carry_out_call(std::string body);
 
     const MembershipOptions options_;

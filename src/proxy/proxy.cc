@@ -205,6 +205,11 @@ Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by
     return await_shards([scopes, by](ProxyShard* proxy) { return proxy->drains().settle_all(scopes, by); });
 }
 
+Task<Status> Proxy::end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by) {
+    return await_shards(
+        [=](ProxyShard* proxy) { return proxy->drains().end_leased_requests(scopes, longest_write, by); });
+}
+
 Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
     return await_shards(
         [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); });

@@ -57,6 +57,9 @@ class Proxy final : public DataPlane {
     Task<std::set<routing::ScopeId>> sweep_writes();
     /// Waits for all requests of the scopes that are in flight, reads too.
     Task<Status> settle_all(std::vector<routing::ScopeId> scopes, Deadline by);
+    /// For a leader that takes no more requests. Its reads in flight go to the next leader, and a write times out once
+    /// it has taken `longest_write`.
+    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by);
     /// Closes every client's connection; drivers connect anew.
     Task<void> hang_up();
 

@@ -131,6 +131,36 @@ void Drains::restart_reads(ScopeId scope, const std::vector<sync::PlacePtr>& pla
     });
 }
 
+Task<Status> Drains::end_leased_requests(std::vector<ScopeId> scopes, Nanos longest_write, Deadline by) {
+    const auto& clock = Shard::here().clock();
+    const RequestFilter is_leased = [](const Exchange& exchange) { return exchange.request().flags.needs_lease; };
+    const auto restart_read = [&](Exchange& exchange) {
+        if (is_leased(exchange) && exchange.request().is_read()) exchange.restart_read();
+    };
+    for (const auto scope : scopes) for_each(scope, restart_read);
+    auto last_due = clock.now();
+    const auto time_out = [](Exchange& exchange) {
+        for (const auto side : routing::kSides) exchange.abandon(side);
+    };
+    const auto have_ended = [&] {
+        bool has_any = false;
+        const auto end = [&](Exchange& exchange) {
+            if (!is_leased(exchange)) return;
+            const auto due = exchange.request().arrived_at(shard_.options().request_timeout) + longest_write;
+            last_due = std::max(last_due, due);
+            has_any = true;
+            if (clock.now() >= due && !INJECT("proxy.hand_over_awaits_slow_writes")) time_out(exchange);
+        };
+        for (const auto scope : scopes) for_each(scope, end);
+        return !has_any;
+    };
+    // The second wait looks once more when every write is due.
+    if (!have_ended()) co_await shard_.progress().wait_until(by.or_sooner(Deadline{last_due}), have_ended);
+    co_await shard_.progress().wait_until(by, have_ended);
+    for (const auto scope : scopes) AWAIT_OK(drain_gate(&shard_.gate(scope), is_leased, by));
+    co_return ok();
+}
+
 Task<Status> Drains::pause(std::vector<ScopeId> scopes, routing::Side lost, Nanos grace) {
     for (const auto scope : scopes) shard_.gate(scope).pause();
     const auto restart_read = [](Exchange& exchange) {

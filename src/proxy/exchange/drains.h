@@ -24,6 +24,7 @@ class Drains {
 
     Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by);
     void restart_reads(routing::ScopeId scope, const std::vector<sync::PlacePtr>& places);
+    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by);
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
 
   private:

@@ -257,6 +257,23 @@ TEST(NeverQuiet, AWriteThatOutlivesACancelLeavesNothingPending) {
     });
 }
 
+TEST(NeverQuiet, ALeaderThatStopsKeepsTheProof) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        auto& former = scenario.leader();
+        scenario.avoid(former);
+        tenant.source().delay_reads_with(" AS report ", kSlow);
+        tenant.source().time_out_writes_with("[1]", std::nullopt);
+        tenant.keep_starting(kAppend);
+        tenant.start(kReport);
+        ASSERT_TRUE(scenario.deployment().stop(former));
+        tenant.join();
+        EXPECT_NE(&scenario.leader(), &former);
+        succeed(scenario.world(), {"switch", "acme", "--to", "target_primary"});
+        tenant.expect_equal_in_the_end(kEvents);
+    });
+}
+
 TEST(NeverQuiet, ACounterThatTimesOutInACopyIsResynced) {
     for (const auto applied_after : {std::optional<Nanos>(), std::optional<Nanos>(kLate)}) {
         Scenario::play({}, [applied_after](Scenario& scenario) {
