@@ -16,6 +16,8 @@ namespace {
 constexpr std::size_t kFewest = 3;
 /// Rows that may come for one that is wanted.
 constexpr std::size_t kMostBetween = 4;
+/// The largest page of a scan. A guardrail that allows the copy therefore allows this read.
+constexpr std::size_t kMostRows = 500;
 
 using Images = std::vector<std::optional<RowImage>>;
 
@@ -72,7 +74,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
                       std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into,
                       Density* density) {
     auto question = from_first_to_last(*shape, times, run);
-    const auto most = static_cast<std::int32_t>(run.size() * kMostBetween);
+    const auto most = static_cast<std::int32_t>(std::min(run.size() * kMostBetween, kMostRows));
     auto read = co_await from->read_page(std::move(question.text), std::move(question.values), {}, most, level);
     const bool too_much = !read && (replicas_fail(read.error()) || is_late(read.error()));
     if (!read && !too_much) co_return fail(std::move(read.error()).in("reading rows of " + shape->cql_name()));
