@@ -35,7 +35,7 @@ class ReplayLink final : public sync::ReplayControl {
     }
     bool was_emptied_on(routing::Side side, const sync::Rows& table, std::int64_t since) const override {
         return was_emptied_since(table, since) &&
-               !changes_.awaits_name_removal(side, {table.keyspace, table.table}, since);
+               !changes_.awaits_column_drop(side, {table.keyspace, table.table}, since);
     }
     std::shared_ptr<void> delay_removals(const sync::Rows& table, std::int64_t written_at) const override {
         return changes_.delay_removals({table.keyspace, table.table}, written_at);

@@ -209,12 +209,12 @@ bool OwedSchema::awaits_change(routing::Side to, const SchemaObject& table, std:
     return false;
 }
 
-bool OwedSchema::awaits_name_removal(routing::Side to, const SchemaObject& table, std::int64_t since) const {
+bool OwedSchema::awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const {
     if (count_ == 0) return false;
     return std::ranges::any_of(list(to), [&](const OwedSchemaChange& change) {
         const auto statement = cql::parse(change.statement);
-        return change.at >= since && cql::ddl::removes_names(statement) &&
-               subject_of(statement, change.keyspace, nullptr).meets(table);
+        return change.at >= since && cql::ddl::removes_names(statement) && cql::ddl::removes_data(statement) &&
+               object_of(statement, change.keyspace).meets(table);
     });
 }
 
@@ -310,7 +310,7 @@ std::optional<Removal> OwedSchema::note_removal(const cql::Statement& statement,
                                                 std::int64_t at) {
     // A server drops no type that a table uses.
     const bool is_of_type = statement.schema && statement.schema->object == cql::SchemaStatement::Object::type;
-    if (!cql::ddl::removes_names(statement) && (is_of_type || !cql::ddl::removes_data(statement))) return std::nullopt;
+    if (is_of_type || !cql::ddl::removes_data(statement)) return std::nullopt;
     auto object = subject_of(statement, keyspace, nullptr);
     if (object.keyspace.empty()) return std::nullopt;  // The server refuses it.
     emptied_.note(object.keyspace, object.name, at);

@@ -50,7 +50,7 @@ struct SeenTable {
     std::string identity;  ///< empty: it is gone
 };
 
-/// A statement that removes data or names of a table or keyspace: see EmptiedTables.
+/// A statement that removes data of a table or keyspace: see EmptiedTables.
 struct Removal {
     SchemaObject object;
     std::int64_t at = 0;
@@ -121,8 +121,8 @@ class OwedSchema {
     bool concerns(routing::Side to, std::string_view keyspace, std::string_view table) const;
     /// Whether `to` is about to get a change of the table from before that time.
     bool awaits_change(routing::Side to, const SchemaObject& table, std::int64_t before) const;
-    /// Whether `to` still has a column or field of the table that the primary dropped or renamed at or after that time.
-    bool awaits_name_removal(routing::Side to, const SchemaObject& table, std::int64_t since) const;
+    /// Whether `to` has yet to drop a column of the table that the primary dropped at or after that time.
+    bool awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const;
     /// Notified when a change has ended or has a new state.
     const Notifier& changed() const { return changed_; }
     /// A sentence for each that concerns tables of the scope.
@@ -132,7 +132,7 @@ class OwedSchema {
     std::vector<routing::ClosedTable> closed_tables() const;
     /// Whether a client's change of this table or of its keyspace is in flight.
     bool is_changing(std::string_view keyspace, std::string_view table) const;
-    /// Whether a TRUNCATE or a change that removes data or names of the table began at or after that time.
+    /// Whether a TRUNCATE or a change that removes data of the table began at or after that time.
     bool was_emptied_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const;
     /// Makes such a statement wait until the result is destroyed. A replay to a primary calls this before
     /// was_emptied_since(), so that its write cannot arrive after the statement.

@@ -65,16 +65,16 @@ TEST_F(PendingChanges, OnlyADroppedColumnCountsAsAColumnDrop) {
     add("ALTER TABLE a DROP v", 100);
     add("ALTER TABLE b ADD v text", 110);
     add("TRUNCATE b", 120);
-    EXPECT_TRUE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 100));
-    EXPECT_FALSE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 101));
-    EXPECT_FALSE(changes_.awaits_name_removal(kTo, {"ks", "b"}, 0));
+    EXPECT_TRUE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 100));
+    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 101));
+    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "b"}, 0));
 }
 
-TEST_F(PendingChanges, ARenamedFieldOvertakesTheWritesOfItsKeyspace) {
+TEST_F(PendingChanges, ARenameIsNoRemoval) {
     add("ALTER TYPE address RENAME street TO road", 100);
-    EXPECT_TRUE(changes_.was_emptied_since("ks", "a", 100));
-    EXPECT_TRUE(changes_.awaits_name_removal(kTo, {"ks", "a"}, 100));
-    EXPECT_FALSE(changes_.was_emptied_since("other", "a", 100));
+    add("ALTER TABLE a RENAME id TO code", 110);
+    EXPECT_FALSE(changes_.was_emptied_since("ks", "a", 0));
+    EXPECT_FALSE(changes_.awaits_column_drop(kTo, {"ks", "a"}, 0)) << "that would hide a TRUNCATE";
 }
 
 TEST_F(PendingChanges, AnAdoptedRemovalReplacesOnlyAnOlderOne) {

@@ -78,7 +78,7 @@ struct ItemFacts {
     Nanos age{0};
     Nanos late_window{0};        ///< see FollowUps
     bool is_too_old = false;     ///< A later deletion of its rows may have lost its tombstone.
-    bool is_overtaken = false;   ///< Its table was truncated or dropped, or has lost a name, since.
+    bool is_overtaken = false;   ///< Its table was truncated or dropped, or has lost a column, since.
     bool is_recovered = false;   ///< It is from before a restart, so it may have been replayed already.
     bool awaits_schema = false;  ///< The cluster is about to get an older schema change of its table.
 

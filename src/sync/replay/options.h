@@ -33,9 +33,9 @@ class ReplayControl {
     virtual bool is_changing(routing::Side side, const Rows& table) const = 0;
     /// Whether the cluster is about to get a change of the table from before that wall time.
     virtual bool awaits_change(routing::Side side, const Rows& table, std::int64_t before) const = 0;
-    /// Whether the table was truncated or dropped, or has lost a name of a column or field, since that wall time.
+    /// Whether the table was truncated or dropped, or has lost a column, since that wall time.
     virtual bool was_emptied_since(const Rows& table, std::int64_t since) const = 0;
-    /// The same, unless the cluster still has that name.
+    /// The same, unless that is the drop of a column which is still pending for the cluster.
     virtual bool was_emptied_on(routing::Side side, const Rows& table, std::int64_t since) const = 0;
     /// Makes such a statement wait until the result is destroyed.
     virtual std::shared_ptr<void> delay_removals(const Rows& table, std::int64_t written_at) const = 0;

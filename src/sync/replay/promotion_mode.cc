@@ -190,8 +190,7 @@ std::string PromotionMode::age_doubt(const std::vector<Rows>& rows, std::int64_t
         if (table != nullptr && age >= Seconds(table->gc_grace_seconds))
             return "applied after gc_grace_seconds: it may have restored deleted data";
         if (context_.control.was_emptied_on(context_.side, row, written_at))
-            return "applied after a TRUNCATE or DROP: it may have restored deleted data, or used a name that has "
-                   "changed";
+            return "applied after a TRUNCATE or DROP: it may have restored deleted data";
     }
     return {};
 }
