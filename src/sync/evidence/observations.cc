@@ -1,6 +1,5 @@
 #include "sync/evidence/observations.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/capacities.h"
@@ -31,19 +30,9 @@ void Observations::add(Observation observation, std::int64_t now) {
         seen_.contains(observation))
         return put(std::move(observation), now);
     count_exceeded(Capacity::observations_per_kind);
-    if (kind == Kind::unmergeable_read) {
-        // This kind sorts first.
-        const auto end = seen_.lower_bound({Kind::collection_ttl, {}, {}});
-        const auto age = [](const auto& one) { return std::pair(!is_detailed(one.first), one.second); };
-        const auto oldest = seen_.extract(std::ranges::min_element(seen_.begin(), end, {}, age));
-        --detailed_[kind];
-        put({kind, oldest.key().keyspace, oldest.key().table}, oldest.mapped());
-        return put(std::move(observation), now);
-    }
     const bool is_ttl = kind == Kind::unknown_ttl_on_source || kind == Kind::unknown_ttl_on_target;
     if (is_ttl) put(Observation::overflow_of(kind, observation.scope), now);
-    observation.scope = routing::kDefaultScope;
-    put(std::move(observation), now);
+    put({kind, std::move(observation.keyspace), std::move(observation.table)}, now);
 }
 
 void Observations::put(Observation observation, std::int64_t now) {

@@ -54,8 +54,8 @@ class Observations {
     using Seen = std::map<Observation, std::int64_t>;
     static constexpr std::int64_t kResolution = 3'600'000'000;
 
-    /// Past Capacities::observations_per_kind nothing is lost but detail. The oldest statement loses its shape.
-    /// Another observation moves to the default scope, and an unknown TTL also leaves an Observation::overflow_of().
+    /// Past Capacities::observations_per_kind nothing is lost but detail. A new observation names only its table,
+    /// and an unknown TTL also leaves an Observation::overflow_of().
     void add(Observation observation, std::int64_t now);
     bool contains(const Observation& observation) const;
     void erase_if(const std::function<bool(const Observation&)>& matches);

@@ -239,10 +239,13 @@ TEST(Gates, AReadPastTheCapacityStillClosesTheGateOfItsTable) {
     sync::Observations seen;
     set_capacities({.observations_per_kind = 1});
     seen.add({sync::Observation::Kind::unmergeable_read, "shop", "carts", "select sum(a)"}, 1);
-    for (const auto* shape : {"select sum(b)", "select sum(c)"})
-        seen.add({sync::Observation::Kind::unmergeable_read, "shop", "orders", shape}, 2);
+    seen.add({sync::Observation::Kind::unmergeable_read, "shop", "orders", "select sum(b)"}, 2);
+    const auto version = seen.version();
+    seen.add({sync::Observation::Kind::unmergeable_read, "shop", "orders", "select sum(c)"}, 2);
     set_capacities({});
-    EXPECT_EQ(seen.all().size(), 3U);
+    EXPECT_EQ(seen.version(), version) << "a further shape causes no write to the store";
+    const cql::Table orders{"shop", "orders"};
+    EXPECT_FALSE(reads_gate({&orders}, seen.all(), UnmergeableReads::gate, 3).passed);
     EXPECT_FALSE(reads_gate({&carts}, seen.all(), UnmergeableReads::gate, 3).passed);
 }
 
