@@ -18,8 +18,8 @@ struct Capacities {
     /// Statement shapes that the gates keep. A text counts once more for each 512 bytes, so one count takes at most
     /// 1 KiB. Past it the oldest ones are tried on both clusters, and the harmless ones are dropped. At least 1.
     std::size_t statement_shapes = 32'768;
-    /// Further shapes, which wait for that check or have failed it. Past it the table with the most unchecked shapes
-    /// loses them, and gets a proxy::UsageGap.
+    /// Further shapes, which wait for that check or have failed it. Past it the table with the most shapes
+    /// loses them all, and gets a proxy::UsageGap.
     std::size_t unchecked_statements = 98'304;
     /// Statement shapes that the shadow refused or executed differently, at most 2.3 KiB each. Past it the table gets a
     /// gap.

@@ -32,6 +32,12 @@ void Usage::touch(Sighting& entry, SteadyTime at) {
     entry.seen_at = std::max(entry.seen_at, at);
 }
 
+void Usage::touch(TableEntry& table, Sighting& entry, SteadyTime at) {
+    touch(entry, at);
+    table.version = entry.version;
+    table.news_version = std::max(table.news_version, entry.news_version);
+}
+
 void Usage::announce(Sighting& entry) {
     news_version_ = entry.news_version = entry.version;
     news_.notify();
@@ -55,20 +61,18 @@ bool Usage::sweep(SteadyTime now) {
     return true;
 }
 
-void Usage::drop_most_unchecked() {
-    const auto is_unchecked = [](const auto& one) { return !one.second.is_harmful; };
-    const auto most = std::ranges::max_element(
-        tables_, {}, [&](const auto& one) { return std::ranges::count_if(one.second.statements, is_unchecked); });
-    if (most == tables_.end()) return;
+void Usage::drop_largest_table() {
+    const auto most =
+        std::ranges::max_element(tables_, {}, [](const auto& one) { return one.second.statements.size(); });
+    if (most == tables_.end() || most->second.statements.empty()) return;
     auto seen_at = SteadyTime::min();
-    for (const auto& one : most->second.statements) {
-        if (!is_unchecked(one)) continue;
+    for (const auto& [shape, entry] : most->second.statements) {
         count_exceeded(Capacity::unchecked_statements);
-        statement_count_ -= count_of(*one.second.statement);
-        seen_at = std::max(seen_at, one.second.seen_at);
+        statement_count_ -= count_of(*entry.statement);
+        seen_at = std::max(seen_at, entry.seen_at);
     }
-    if (std::erase_if(most->second.statements, is_unchecked) > 0)
-        add_gap({UsageGap::Kind::statements, most->first, seen_at});
+    most->second.statements.clear();
+    add_gap({UsageGap::Kind::statements, most->first, seen_at});
 }
 
 void Usage::add_gap(UsageGap gap) {
@@ -95,7 +99,7 @@ bool Usage::see_statement(const UsedTable& table, std::uint64_t shape, SteadyTim
     auto& used = found->second;
     const auto entry = used.statements.find(shape);
     if (entry == used.statements.end()) return false;
-    touch(entry->second, now);
+    touch(used, entry->second, now);
     if (entry->second.is_conditional && now >= used.conditional_at) {
         used.last_conditional = shape;
         used.conditional_at = now;
@@ -111,14 +115,14 @@ void Usage::add_statement(std::uint64_t shape, UsedStatement statement, SteadyTi
     const auto limit = capacities().statement_shapes + capacities().unchecked_statements;
     const auto is_full = [&] { return statement_count_ + count > limit + restored_count_; };
     const std::lock_guard lock(mutex_);
-    if (is_full() && sweep(now) && is_full()) drop_most_unchecked();
+    if (is_full() && sweep(now) && is_full()) drop_largest_table();
     if (is_full() || statement.text.size() > kMaxText) {
         count_exceeded(Capacity::unchecked_statements);
         return add_gap({UsageGap::Kind::statements, std::move(statement.table), now});
     }
     auto& used = tables_[statement.table];
     auto& entry = used.statements[shape];
-    touch(entry, now);
+    touch(used, entry, now);
     if (entry.statement) return;
     entry.statement = std::make_shared<const UsedStatement>(std::move(statement));
     entry.is_conditional = is_conditional;
@@ -173,7 +177,8 @@ void Usage::add_permission(const std::string& user, const UsedPermission& permis
         return add_gap({UsageGap::Kind::permissions, permission.table, now});
     }
     if (is_new) ++permission_count_;
-    touch(tables_[permission.table].permissions[std::move(key)], now);
+    auto& used = tables_[permission.table];
+    touch(used, used.permissions[std::move(key)], now);
 }
 
 void Usage::merge(const UsageRecord& record) {
@@ -247,7 +252,7 @@ bool Usage::has_conditional_write(const UsedTable& table, SteadyTime since) cons
 }
 
 UsageRecord Usage::changes_after(std::uint64_t version, Changes which) const {
-    const auto has_changed = [&](const Sighting& entry) {
+    const auto has_changed = [&](const Versions& entry) {
         return (which == Changes::all ? entry.version : entry.news_version) > version;
     };
     UsageRecord record;
@@ -256,6 +261,7 @@ UsageRecord Usage::changes_after(std::uint64_t version, Changes which) const {
     if (version == version_) return record;
     std::map<std::string_view, UsageRecord::User> users;
     for (const auto& [name, table] : tables_) {
+        if (!has_changed(table)) continue;
         for (const auto& [shape, entry] : table.statements) {
             if (has_changed(entry)) record.statements.push_back({shape, entry.statement, entry.seen_at});
         }
@@ -299,20 +305,22 @@ bool Usage::has_surplus() const {
 std::vector<UsageRecord::Statement> Usage::surplus(SteadyTime now) const {
     std::vector<UsageRecord::Statement> due;
     std::size_t count = 0;
-    {
+    // Request shards take the lock too, so it is released after each table.
+    for (std::optional<UsedTable> last;;) {
         const std::lock_guard lock(mutex_);
         count = statement_count_;
-        if (count <= capacities().statement_shapes) return due;
-        for (const auto& [name, table] : tables_) {
-            for (const auto& [shape, entry] : table.statements) {
-                if (entry.check_at <= now && shape != table.last_conditional)
-                    due.push_back({shape, entry.statement, entry.seen_at});
-            }
+        const auto table = last ? tables_.upper_bound(*last) : tables_.begin();
+        if (table == tables_.end() || count <= capacities().statement_shapes) break;
+        last = table->first;
+        for (const auto& [shape, entry] : table->second.statements) {
+            if (entry.check_at <= now && shape != table->second.last_conditional)
+                due.push_back({shape, entry.statement, entry.seen_at});
         }
     }
     std::ranges::sort(due, {}, &UsageRecord::Statement::seen_at);
     auto end = due.begin();
-    for (; end != due.end() && count > capacities().statement_shapes; ++end) count -= count_of(*end->statement);
+    for (; end != due.end() && count > capacities().statement_shapes; ++end)
+        count -= std::min(count, count_of(*end->statement));
     due.erase(end, due.end());
     return due;
 }
@@ -327,7 +335,6 @@ void Usage::settle(const UsageRecord::Statement& statement, Verdict verdict, Ste
     if (found == statements.end() || statement.shape == table->second.last_conditional) return;
     auto& entry = found->second;
     if (verdict != Verdict::harmless) {
-        entry.is_harmful |= verdict == Verdict::harmful;
         entry.check_at = now + (verdict == Verdict::harmful ? kAfterHarmful : kAfterUnknown);
         return;
     }

@@ -172,16 +172,17 @@ class Usage {
     void settle(const UsageRecord::Statement& statement, Verdict verdict, SteadyTime now);
 
   private:
-    struct Sighting {
-        SteadyTime seen_at = SteadyTime::min();
+    struct Versions {
         std::uint64_t version = 0;
         std::uint64_t news_version = 0;
+    };
+    struct Sighting : Versions {
+        SteadyTime seen_at = SteadyTime::min();
     };
     struct StatementEntry : Sighting {
         UsedStatementPtr statement;
         SteadyTime check_at = SteadyTime::min();
         bool is_conditional = false;
-        bool is_harmful = false;
     };
     struct LoginEntry : Sighting {
         Logins logins;
@@ -194,7 +195,8 @@ class Usage {
     };
     /// The user, the permission and its function.
     using PermissionKey = std::tuple<std::string, Permission, std::pair<std::string, std::string>>;
-    struct TableEntry {
+    /// It has the latest versions of its entries.
+    struct TableEntry : Versions {
         std::unordered_map<std::uint64_t, StatementEntry> statements;  ///< by shape
         std::map<PermissionKey, Sighting> permissions;
         std::uint64_t last_conditional = 0;  ///< a shape
@@ -202,10 +204,11 @@ class Usage {
     };
 
     void touch(Sighting& entry, SteadyTime at);
+    void touch(TableEntry& table, Sighting& entry, SteadyTime at);
     void announce(Sighting& entry);
     /// Drops what is older than the window. Returns false, and does nothing, within a second of the last sweep.
     bool sweep(SteadyTime now);
-    void drop_most_unchecked();
+    void drop_largest_table();
     void add_gap(UsageGap gap);
 
     mutable std::mutex mutex_;

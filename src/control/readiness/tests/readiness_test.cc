@@ -209,6 +209,27 @@ TEST_F(ReadinessGates, AFloodOfUncheckedStatementsClosesOnlyTheGateOfItsTable) {
     EXPECT_EQ(usage.of({{"shop", "logs"}}, now).gaps.size(), 1U);
 }
 
+TEST_F(ReadinessGates, AFloodOfRefusedStatementsClosesOnlyTheGateOfItsTable) {
+    set_capacities({.statement_shapes = 0, .unchecked_statements = 4});
+    const auto now = shard.clock().now();
+    for (std::uint64_t i = 1; i <= 4; ++i) usage.add_statement(i, {{"shop", "logs"}, "SELECT * FROM shop.logs"}, now);
+    for (const auto& one : usage.surplus(now)) usage.settle(one, proxy::Usage::Verdict::harmful, now);
+    sends("SELECT * FROM shop.orders");
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    EXPECT_EQ(usage.of({{"shop", "logs"}}, now).gaps.size(), 1U);
+}
+
+TEST_F(ReadinessGates, ChangesIncludeEachTableThatWasUsedSince) {
+    sends("SELECT * FROM shop.orders");
+    const auto version = usage.changes_after(0).version;
+    writes("app", "logs");
+    sends("SELECT * FROM shop.orders");
+    EXPECT_EQ(usage.changes_after(version).statements.size(), 1U);
+    const auto news = usage.changes_after(version, proxy::Usage::Changes::news);
+    EXPECT_TRUE(news.statements.empty());
+    EXPECT_EQ(news.users.size(), 1U);
+}
+
 TEST_F(ReadinessGates, AGapClosesItsGateUntilTheWindowHasPassed) {
     set_capacities({.incidents = 0, .users = 1});
     writes("one", "orders", Seconds(120));
