@@ -30,12 +30,17 @@ Task<void> UsageKeeper::stop() {
 
 Task<void> UsageKeeper::run() {
     constexpr Nanos kGather = Millis(500);
+    constexpr std::size_t kMaxNotes = 8192;
     const auto can_append = [this] { return !is_failing_ && usage_.has_news_after(saved_version_); };
     for (;;) {
         co_await usage_.news().wait_until(Deadline{rewrite_at_}, can_append, &stop_);
         co_await sleep(kGather, &stop_);
         if (stop_.requested()) break;
-        const bool is_due = is_failing_ || Shard::here().clock().now() >= rewrite_at_;
+        const auto now = Shard::here().clock().now();
+        const bool is_full = appended_.notes >= kMaxNotes;
+        // Forced rewrites exceed the budget, and their sum must not defer later ones.
+        if (is_full) budget_spent_until_ = std::min(budget_spent_until_, now);
+        const bool is_due = is_failing_ || is_full || now >= rewrite_at_;
         co_await save(is_due ? Save::rewrite : Save::append);
     }
     // A store that does not answer must not delay the next leader.
@@ -81,11 +86,10 @@ Result<std::size_t> UsageKeeper::write(StateStore& store, Save how, const Clock&
 }
 
 UsageKeeper::Notes UsageKeeper::appended_notes(const Clock& clock) {
-    constexpr std::size_t kMaxNotes = 8192;
     auto record = usage_.changes_after(saved_version_, proxy::Usage::Changes::news);
     saved_version_ = record.version;
     record.logins.clear();
-    if (appended_.notes >= kMaxNotes || appended_.bytes >= kUsageNotes / 2 * capacities().stored_usage_bytes) {
+    if (appended_.bytes >= kUsageNotes / 2 * capacities().stored_usage_bytes) {
         // The gap also stands for later entries. A time in the future is read as the time of the restart.
         const auto far_future = clock.now() + std::chrono::days(365);
         proxy::UsageRecord only_gaps;

@@ -17,7 +17,7 @@ namespace penumbra::control {
 /// Keeps the users and statement shapes of a Usage in the state store, without passwords. Control shard.
 ///
 /// New entries are appended as further notes within a second. A rewrite of the whole record replaces these notes every
-/// ten minutes, or as seldom as the budget for writes requires.
+/// ten minutes, or as seldom as the budget for writes requires. Too many notes force a rewrite.
 class UsageKeeper {
   public:
     UsageKeeper(proxy::Usage& usage, Book& book) : usage_(usage), book_(book) {}
