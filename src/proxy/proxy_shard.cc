@@ -66,6 +66,7 @@ Task<void> ProxyShard::drain(Deadline by) {
     }
     exchanges_.shadow_reads().stop();
     co_await exchanges_.await_idle(by);
+    co_await sleep(Nanos(0));  // The last response is written at the end of this turn of the loop.
     for (auto* client : std::vector(clients_.begin(), clients_.end())) {
         if (!client->tells_of_fleet()) client->close();
     }

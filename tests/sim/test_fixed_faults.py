@@ -253,7 +253,7 @@ ROUNDS = {
         "create_first:263924 run:701406 complete:751986",
     ),
     "a_sampled_write_is_not_blamed_for_a_crash": (
-        1,
+        2,
         "distance uuid_tenants statics conditions cursors concurrent_clients",
         "create_first:882973 follow_advice:472983 follow_advice:531328 run:589581 switch:973541 run:220107 "
         "proxy_killed:928789 job_pause:174505 job_resume:229689 cancel:194327",

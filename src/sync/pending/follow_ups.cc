@@ -8,6 +8,17 @@
 
 namespace penumbra::sync {
 
+namespace {
+
+/// Whether the replay will complete a logged batch with these rows. A resync before that would undo the shadow's part,
+/// at timestamps that the batch cannot beat.
+bool awaits_batch(PendingRows& pending, const Item& follow_up) {
+    return follow_up.scope() != routing::kDefaultScope && !INJECT("sync.resync_before_batch") &&
+           pending.has_pending(routing::Side::target, routing::kDefaultScope, follow_up.rows.front(), INT64_MAX);
+}
+
+}  // namespace
+
 FollowUpTerms FollowUps::terms(Nanos longer) const {
     const auto in = [now = Shard::here().clock().wall_micros()](Nanos time) {
         return now + std::chrono::duration_cast<Micros>(time).count();
@@ -89,7 +100,8 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
             if (item.terms.awaits_replica) continue;
             const auto left = std::max(item.due - now, Nanos(0));
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
-            if (item.is_range() || item.terms.is_refused || INJECT("sync.switch_awaits_follow_ups")) {
+            if (item.is_range() || item.terms.is_refused || awaits_batch(rows_, item) ||
+                INJECT("sync.switch_awaits_follow_ups")) {
                 longest = std::max(longest, std::optional(left));
             } else {
                 others.push_back(left);
@@ -106,7 +118,8 @@ std::set<Rows> FollowUps::late_rows(routing::ScopeId scope) {
     std::set<Rows> rows;
     for (const auto side : routing::kSides) {
         for (const auto& item : rows_.follow_ups(side, scope).known) {
-            if (!item.is_range() && !item.terms.awaits_replica) rows.insert(item.rows.front());
+            if (!item.is_range() && !item.terms.awaits_replica && !awaits_batch(rows_, item))
+                rows.insert(item.rows.front());
         }
     }
     return rows;

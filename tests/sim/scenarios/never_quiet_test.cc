@@ -128,8 +128,9 @@ TEST(NeverQuiet, AFailoverRunsASlowReadAgain) {
 
 TEST(NeverQuiet, AResyncWaitsOnlyForTheWritesOfItsRow) {
     play([](BusyTenant& tenant, World& /*world*/) {
-        tenant.source().delay_responses_to_writes_with("n = 77", kSlow);
+        tenant.source().delay_responses_to_writes_with("n = 77", Millis(3900));
         tenant.start("UPDATE shop.feeds SET n = 77 WHERE tenant_id = 'acme' AND id = 2");
+        tenant.target().time_out_writes(1, std::nullopt);  // The repair of a list requires a hold.
         ASSERT_TRUE(tenant.send(kAppend));
         std::this_thread::sleep_for(Millis(200));
         EXPECT_EQ(tenant.pending(), 0);
@@ -140,6 +141,16 @@ TEST(NeverQuiet, AResyncWaitsOnlyForTheWritesOfItsRow) {
         std::this_thread::sleep_for(Millis(200));
         EXPECT_EQ(tenant.pending(), 1);
         tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+    });
+}
+
+TEST(NeverQuiet, AReadOfTheShadowGivesWayToAResyncOfItsTable) {
+    play([](BusyTenant& tenant, World& /*world*/) {
+        tenant.switch_quickly();
+        ASSERT_TRUE(tenant.send(kAppend));
+        const auto began = elapsed();
+        EXPECT_TRUE(tenant.send("SELECT sum(n) FROM shop.feeds"));
+        EXPECT_LT(elapsed() - began, Millis(200));
     });
 }
 
