@@ -170,7 +170,7 @@ ROUNDS = {
     "a_failover_to_a_cluster_without_a_table_leaves_a_way_back": (
         972065,
         "",
-        "create_first:121916 rollout:772673 follow_advice:970131 rollout:264085 link_outage:118339 "
+        "create_first:121916 rollout:772673 follow_advice:970131 link_outage:118339 "
         "drop_where_unused:178964 link_outage:720239 truncate:865492 create_table:8292 link_outage:748396 "
         "failover:644607",
     ),
