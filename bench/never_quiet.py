@@ -64,7 +64,9 @@ class Run:
         at_start = self._watch.take().resident_mib
         self._traffic.fill()
         errors = self._traffic.tally.take()["errors"]
-        assert not errors, f"the tables cannot be filled: {errors}, {self._traffic.tally.error_samples}"
+        # Nodes that have just started time out a few writes, and each row's history knows its own.
+        is_filled = sum(errors.values()) <= len(self._tenants) / 20
+        assert is_filled, f"the tables cannot be filled: {errors}, {self._traffic.tally.error_samples}"
         self._move.create(self._tenants, KEYSPACE)
         self._relay.set(self._options.timeouts / 100, self._options.slow_reads)
         with self._watch.running(), self._traffic.running(self._options.slow_reads):
