@@ -40,11 +40,11 @@ void add_column(World& world, Dice& /*dice*/, AppTable& table) {
 
 /// Removes the values of a column.
 void replace_column(World& world, Dice& /*dice*/, AppTable& table) {
-    // A node dates the DROP by its own clock, so even one cluster misjudges the writes within its drift.
-    constexpr Millis kDrift{500};
-    if (world.has_drifted_node) std::this_thread::sleep_for(kDrift);
+    // A node dates the DROP by its own clock, so even one cluster misjudges the writes within its drift, or a client's.
+    const Millis drift(world.features.has(Feature::skewed_clocks) ? 2500 : world.has_drifted_node ? 500 : 0);
+    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
     if (!world.session.change_schema(table, fmt::format("ALTER TABLE {} DROP item", table.full_name()))) return;
-    if (world.has_drifted_node) std::this_thread::sleep_for(kDrift);
+    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
     table.is_in_use =
         world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD item text", table.full_name()));
 }

@@ -127,7 +127,8 @@ World::World(const Features& chosen, Dice& dice, History& notes)
     }
     create_side_tables();
     if (features.has(Feature::logins)) create_users();
-    if (features.has(Feature::small_capacities)) history.note("small capacities:" + draw_capacities(Dice(dice.next())));
+    if (features.has(Feature::small_capacities))
+        history.note("small capacities:" + draw_capacities(features, Dice(dice.next())));
     if (features.has(Feature::skewed_clocks)) {
         for (auto& offset : application.clock_offsets | std::views::drop(1))
             offset = dice.between(Seconds(-2), Seconds(2));

@@ -8,25 +8,29 @@
 
 namespace penumbra::sim::rounds {
 
-std::string draw_capacities(Dice dice) {
+std::string draw_capacities(const Features& features, Dice dice) {
     Capacities values;
     std::string drawn;
     // Most capacities keep their value, so that one small capacity does not hide the code behind another.
-    const auto draw = [&](std::string_view name, auto& capacity, int low, int high) {
+    const auto draw = [&](std::string_view name, auto& capacity, int low, int high, bool may_be_small = true) {
         if (!dice.percent(30)) return;
-        capacity = static_cast<std::size_t>(dice.between(low, high));
+        const auto small = static_cast<std::size_t>(dice.between(low, high));
+        if (!may_be_small) return;
+        capacity = small;
         drawn += fmt::format(" {}={}", name, capacity);
     };
     draw("statement_shapes", values.statement_shapes, 2, 8);
     draw("user_permissions", values.user_permissions, 1, 2);
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
-    draw("pending_window", values.pending_window, 1, 4);
+    // A switch waits while follow-ups are spilled, and steady timeouts would keep them so.
+    draw("pending_window", values.pending_window, 1, 4, !features.has(Feature::steady_timeouts));
     draw("remembered_resyncs", values.remembered_resyncs, 1, 4);
     draw("pending_entries", values.pending_entries, 4, 32);
     draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);
     draw("row_marker_expiries", values.row_marker_expiries, 1, 2);
-    draw("undo_bytes", values.undo_bytes, 73728, 106496);
+    // One large value would not fit, and the operator cannot raise a capacity.
+    draw("undo_bytes", values.undo_bytes, 73728, 106496, !features.has(Feature::small_quota));
     draw("scan_rows_per_partition", values.scan_rows_per_partition, 1, 5);
     draw("scan_sample_keys", values.scan_sample_keys, 1, 4);
     draw("senders", values.senders, 1, 2);

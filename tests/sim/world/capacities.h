@@ -3,11 +3,12 @@
 #include <string>
 
 #include "sim/world/dice.h"
+#include "sim/world/features.h"
 
 namespace penumbra::sim::rounds {
 
 /// Gives some of Penumbra's capacities values that a round exceeds, and returns their names and values. Penumbra must
 /// not run yet.
-std::string draw_capacities(Dice dice);
+std::string draw_capacities(const Features& features, Dice dice);
 
 }  // namespace penumbra::sim::rounds
