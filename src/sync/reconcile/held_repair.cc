@@ -89,6 +89,8 @@ Task<void> HeldRepair::leave_to_replay(ShapePtr shape, Suspects suspects, bool i
     const auto appended = co_await all_succeed(std::move(appends));
     if (!appended) co_return;  // The report keeps the unknown outcome.
     work_.report.unknown_fate = 0;
+    std::erase_if(work_.report.samples,
+                  [](const Difference& one) { return one.kind == DifferenceKind::value && one.column.empty(); });
     for (const auto& suspect : *suspects) {
         if (is_last_attempt && !rows_.differences_of(*shape, suspect).empty())
             work_.report.repaired += suspect.reported;
