@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
@@ -265,6 +266,22 @@ TEST(NeverQuiet, AWriteThatOutlivesACancelLeavesNothingPending) {
         tenant.join();
         EXPECT_EQ(tenant.successes, 1);
         EXPECT_EQ(tenant.pending(), 0);
+    });
+}
+
+TEST(NeverQuiet, AWriteThatAResyncHasHalfCopiedIsAtRisk) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        tenant.source().time_out_writes(1, Nanos(0));
+        tenant.target().time_out_writes_with("events + ", std::nullopt);
+        ASSERT_FALSE(
+            tenant.send("UPDATE shop.feeds SET n = 5, events = events + [1] WHERE tenant_id = 'acme' AND id = 1"));
+        std::this_thread::sleep_for(Millis(500));
+        ASSERT_EQ(tenant.target().read("SELECT n, events FROM shop.feeds").value().print(), "(5, null)");
+        scenario.set_links(Side::source, network::cut);
+        std::this_thread::sleep_for(Seconds(40));
+        scenario.world().command({"failover", "acme", "--to", "target"});
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 1);
     });
 }
 
