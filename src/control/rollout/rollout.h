@@ -57,7 +57,7 @@ struct RolloutEvent {
 struct RolloutTiming {
     Nanos soak_sample = Millis(50);  ///< of the request counters
     Nanos gate_retry = Millis(250);  ///< the gates ask the clusters
-    Nanos patience = Seconds(60);  ///< for a gate that opens by itself, and for any gate after a restart
+    Nanos patience = Seconds(60);    ///< for a gate that opens by itself, and for any gate after a restart
     Nanos soak_gates = Seconds(5);
     Nanos retry = Seconds(1);  ///< of the store and the webhook
 };

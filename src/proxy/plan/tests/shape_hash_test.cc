@@ -22,12 +22,11 @@ TEST(ShapeHash, IgnoresValuesAndLengthsOfLists) {
 
 TEST(ShapeHash, TellsApartWhatAServerMayRefuse) {
     std::set<std::uint64_t> shapes;
-    for (const auto* text :
-         {"SELECT a FROM t", "SELECT a FROM u", "SELECT b FROM t", "SELECT dateOf(a) FROM t", "SELECT toDate(a) FROM t",
-          "SELECT a FROM t BYPASS CACHE", "SELECT a FROM t WHERE k = 1", "SELECT a FROM t WHERE k > 1",
-          "SELECT a FROM t WHERE k = 1 + 1", "SELECT a FROM t GROUP BY k", "INSERT INTO t JSON ?",
-          "INSERT INTO t JSON ? IF NOT EXISTS", "UPDATE t SET a = [1]", "UPDATE t SET a = [dateOf(now())]",
-          "SELECT a AS cast FROM t"})
+    for (const auto* text : {"SELECT a FROM t", "SELECT a FROM u", "SELECT b FROM t", "SELECT dateOf(a) FROM t",
+                             "SELECT toDate(a) FROM t", "SELECT a FROM t BYPASS CACHE", "SELECT a FROM t WHERE k = 1",
+                             "SELECT a FROM t WHERE k > 1", "SELECT a FROM t WHERE k = 1 + 1",
+                             "SELECT a FROM t GROUP BY k", "INSERT INTO t JSON ?", "INSERT INTO t JSON ? IF NOT EXISTS",
+                             "UPDATE t SET a = [1]", "UPDATE t SET a = [dateOf(now())]", "SELECT a AS cast FROM t"})
         EXPECT_TRUE(shapes.insert(shape_of(text)).second) << text;
 }
 
