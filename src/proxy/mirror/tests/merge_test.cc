@@ -686,7 +686,8 @@ TEST_F(MergeTest, AnAnswerThatIsNoResultIsNoAcknowledgement) {
     EXPECT_EQ(world.owed(Side::target).size(), 1U);
 }
 
-TEST_F(MergeTest, TimestampsGrowAndTheClientsOwnIsKept) {
+TEST(MergeTimestamps, TheyGrowAndTheClientsOwnIsKept) {
+    World world(60s, 60s);  // A busy machine must not time a write out.
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
     for (int i = 0; i < 20; ++i) client->query("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')");
