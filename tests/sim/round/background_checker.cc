@@ -38,20 +38,25 @@ void BackgroundChecker::check_jobs() {
     const auto newest = JobView::last_id(world_.deployment).value_or(last_job_);
     last_job_ = std::min(last_job_, newest);  // A restored state repeats numbers.
     while (last_job_ < newest) running_jobs_.insert(++last_job_);
+    for (const auto* partition : world_.application.tables.partitions()) {
+        auto& created_at = created_at_job_.try_emplace(partition, newest).first->second;
+        created_at = std::min(created_at, newest);
+    }
     std::set<std::string> copied_later;
     for (const auto id : std::vector(running_jobs_.rbegin(), running_jobs_.rend())) {
         const auto job = JobView::fetch(world_.deployment, id);
         if (!job || !job->is_running) running_jobs_.erase(id);
         if (job && job->kind == "copy") copied_later.insert(job->migration);
-        if (job && job->kind == "verify" && !copied_later.contains(job->migration)) check_differences(*job);
+        if (job && job->kind == "verify" && !copied_later.contains(job->migration)) check_differences(id, *job);
     }
 }
 
-void BackgroundChecker::check_differences(const JobView& job) {
+void BackgroundChecker::check_differences(std::uint64_t id, const JobView& job) {
     const auto* const migration = world_.view.find(job.migration);
     if (!migration || job.differences.empty()) return;
     world_.history.count("verifies with differences judged");
     for (const auto* partition : world_.partitions_of(job.migration)) {
+        if (id <= created_at_job_.at(partition)) continue;
         const bool was_copied = migration->is_copied || copied_.contains(partition);
         if (!was_copied || migration->rejected > 0 || world_.may_differ.contains(partition)) continue;
         for (const auto& [table, key, whole_row, text] : job.differences) {

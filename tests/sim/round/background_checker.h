@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -18,13 +19,15 @@ class BackgroundChecker {
 
   private:
     void check_jobs();
-    void check_differences(const JobView& job);
+    void check_differences(std::uint64_t id, const JobView& job);
     void update_explanations();
     void check_scans();
 
     World& world_;
     std::uint64_t last_job_ = 0;
     std::set<std::uint64_t> running_jobs_;
+    /// The newest job when a partition was first seen. Jobs up to it may have read a dropped table of the same name.
+    std::map<const Partition*, std::uint64_t> created_at_job_;
     std::set<const Partition*> shadowed_;  ///< at some time, so the target may have their rows
     std::set<const Partition*> copied_;    ///< at the previous check
     Nanos allowed_at_{};                   ///< World::scans_allowed_at at the previous check
