@@ -275,6 +275,7 @@ TEST_F(MergeTest, ManyThatAreLateAtOnceAreAllOwed) {
         auto client = world.client();
         const auto before = world.owed(Side::target).size();
         std::vector<std::int16_t> sent;
+        sent.reserve(kMany);
         for (std::size_t i = 0; i < kMany; ++i)
             sent.push_back(client->query("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')"));
         for (const auto stream : sent) EXPECT_TRUE(Client::is_result(client->wait(stream)));
