@@ -183,6 +183,7 @@ Task<Status> Workflow::start() {
             return work_->sampler->check(scopes, size, by);
         });
     };
+    surroundings.answer_times = context_.answer_times;
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
     surroundings.alter_schema = [this](routing::Side side, std::string statement) {

@@ -289,6 +289,7 @@ Task<void> Coordinator::watch(Coordinator* self) {
         co_await self->health_.poll();
         co_await self->failover_.poll();
         co_await self->lifecycle_.poll();
+        co_await self->history_.poll();
         self->state_watch_.see_pending();
         self->state_watch_.see_lost_ttls();
         self->state_watch_.see_journal_demand();

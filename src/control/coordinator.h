@@ -18,6 +18,7 @@
 #include "control/commands/phase_changer.h"
 #include "control/commands/scope_service.h"
 #include "control/coordinator_options.h"
+#include "control/history.h"
 #include "control/state_watch.h"
 #include "control/table_closer.h"
 #include "control/tenants/tenant_discovery.h"
@@ -106,6 +107,7 @@ class Coordinator {
     journal::Owed owed(const Migration& migration) const;
     Book& book() { return book_; }
     const HealthMonitor& health() const { return health_; }
+    const History& history() const { return history_; }
     const StateWatch& state_watch() const { return state_watch_; }
     void watch_soaks(HealthMonitor::SoakOf soak_of) { health_.watch_soaks(std::move(soak_of)); }
     SchemaAdjuster& schema_adjuster() { return adjuster_; }
@@ -189,6 +191,7 @@ class Coordinator {
     RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};
     Takeovers takeovers_{book_};
     HealthMonitor health_{book_, jobs_, replay_scopes_, tables_, takeovers_, surroundings_, options_.default_phase};
+    History history_{book_, jobs_, health_, surroundings_};
     StateWatch state_watch_{options_, surroundings_, book_, restarts_, health_};
     Failover failover_{book_,
                        jobs_,

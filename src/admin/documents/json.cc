@@ -169,9 +169,18 @@ static json::value divergence_json(const sync::Divergence& found, routing::Side 
                         {"changed", found.changed}};
 }
 
+json::object to_json(const control::FailoverOutlook& outlook, routing::Side to) {
+    return {{"to", routing::to_string(to)},
+            {"verdict", control::to_string(outlook.verdict)},
+            {"detail", outlook.detail},
+            {"ready", outlook.is_ready()},
+            {"since", control::to_iso(outlook.since)}};
+}
+
 json::object to_json(const control::Health& health, const control::Migration& migration) {
     const control::Takeover none;
     const auto& takeover = health.takeover ? *health.takeover : none;
+    const auto shadow = routing::other(routing::primary_of(migration.phase));
     return {{"served", health.is_served},
             {"sync", control::to_string(health.sync)},
             {"unknown_reason", text_or_null(health.unknown_reason)},
@@ -189,6 +198,7 @@ json::object to_json(const control::Health& health, const control::Migration& mi
             {"ready", health.takeover ? json::value(takeover.is_ready()) : nullptr},
             {"obstacles", to_json(takeover.obstacles)},
             {"notes", json::array(takeover.notes.begin(), takeover.notes.end())},
+            {"failover", health.failover ? json::value(to_json(*health.failover, shadow)) : nullptr},
             {"armed", health.why_not_armed.empty()},
             {"why_not_armed", text_or_null(health.why_not_armed)},
             {"failed_over_at", optional_time(migration.sync.failed_over_at)},

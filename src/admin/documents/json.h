@@ -24,6 +24,7 @@ boost::json::object to_json(const control::Health& health, const control::Migrat
 boost::json::object to_json(const control::ChangeReport& report);
 boost::json::object to_json(const control::FinishReport& report);
 boost::json::array to_json(const std::vector<control::Remaining>& left);
+boost::json::object to_json(const control::FailoverOutlook& outlook, routing::Side to);
 boost::json::object to_json(const control::AuditEntry& entry);
 boost::json::object to_json(const control::ClusterStatus& cluster);
 /// The answer to a dry run: the members that the command would answer with, and a sentence for people.

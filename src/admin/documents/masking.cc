@@ -43,6 +43,9 @@ void mask_member(boost::json::value& value, std::string_view name) {
         for (auto& element : *array) mask_member(element, name);
     } else if (auto* text = value.if_string(); text && !text->empty()) {
         if (std::ranges::find(kValues, name) != kValues.end()) *text = kMask;
+        // The name of a cell has its map key or set element.
+        if (const auto at = text->find('['); name == "column" && at != boost::json::string::npos)
+            text->replace(at + 1, boost::json::string::npos, std::string(kMask) + "]");
         // A server's refusal may quote a value.
         if (name == "reason" || name == "error") *text = without_values({text->data(), text->size()});
     }

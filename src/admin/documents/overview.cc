@@ -127,7 +127,7 @@ std::string exposure_text(const Service& service) {
     if (service.without_shadow > 0)
         parts.push_back(fmt::format("{} on one cluster only", plural(service.without_shadow, "migration")));
     if (service.unproven > 0)
-        parts.push_back(fmt::format("{} with an unproven shadow", plural(service.unproven, "migration")));
+        parts.push_back(fmt::format("{} with an unverified shadow", plural(service.unproven, "migration")));
     if (service.at_risk > 0) parts.push_back(fmt::format("{} at risk", plural(service.at_risk, "write")));
     return fmt::to_string(fmt::join(parts, "; "));
 }
@@ -172,14 +172,18 @@ Result<OverviewQuery> OverviewQuery::parse(const http::Query& query) {
         } else if (parameter == "names") {
             TRY(const int chosen, parse_choice<int>(parameter, text, kBooleanNames));
             out.wants_names = chosen != 0;
+        } else if (parameter == "failed_over") {
+            TRY(const int chosen, parse_choice<int>(parameter, text, kBooleanNames));
+            out.has_failed_over = chosen != 0;
         } else if (parameter == "offset") {
             TRY(out.offset, parse_count(parameter, text));
         } else if (parameter == "limit") {
             TRY(out.limit, parse_count(parameter, text));
         } else {
-            return fail(Errc::invalid_argument, fmt::format("unknown parameter '{}'; valid parameters: q, migration, "
-                                                            "phase, severity, rollout, sort, names, limit, offset",
-                                                            parameter));
+            return fail(Errc::invalid_argument,
+                        fmt::format("unknown parameter '{}'; valid parameters: q, migration, "
+                                    "phase, severity, failed_over, rollout, sort, names, limit, offset",
+                                    parameter));
         }
     }
     if (out.limit == 0 || out.limit > kLargestPage)
@@ -193,6 +197,7 @@ std::vector<const RatedMigration*> OverviewQuery::select(const std::vector<Rated
         if (name && one.migration->name != *name) continue;
         if (phase && one.migration->phase != *phase) continue;
         if (severity && one.health.severity != *severity) continue;
+        if (has_failed_over && one.migration->sync.failed_over_at.has_value() != *has_failed_over) continue;
         if (std::ranges::all_of(words, [&](const std::string& word) { return mentions(one, word); }))
             found.push_back(&one);
     }

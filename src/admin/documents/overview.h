@@ -33,6 +33,7 @@ struct OverviewQuery {
     std::optional<std::string> name;
     std::optional<routing::Phase> phase;
     std::optional<control::Severity> severity;
+    std::optional<bool> has_failed_over;
     std::optional<std::uint64_t> rollout;  ///< the caller applies it
     Sort sort = Sort::severity;
     bool wants_names = false;

@@ -16,6 +16,8 @@ std::string remedy_of(const control::GateResult& closed, const std::string& migr
             return fmt::format("penumbra copy {}", migration);
         case control::Remedy::repair:
             return fmt::format("penumbra verify {} --repair", migration);
+        case control::Remedy::remove_cause:
+            return fmt::format("remove what has stopped the repair, then run `penumbra verify {} --repair`", migration);
         case control::Remedy::discard_newer:
             return fmt::format("penumbra verify {} --discard-newer", migration);
         case control::Remedy::fail_over_to_source:

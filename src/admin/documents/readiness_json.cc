@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <limits>
 #include <map>
 #include <string>
 #include <utility>
@@ -10,6 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "admin/documents/json.h"
 #include "base/plural.h"
 
 namespace penumbra::admin {
@@ -45,6 +47,37 @@ class TextTally {
     Texts texts_;
 };
 
+/// What `penumbra failover --all` would do with the migrations that each cluster shadows: the worst verdict counts.
+boost::json::array shadows_json(const std::vector<RatedMigration>& all) {
+    boost::json::array out;
+    for (const auto to : routing::kSides) {
+        const RatedMigration* worst = nullptr;
+        std::size_t migrations = 0, standbys = 0, failed_over = 0, unready = 0;
+        control::WallMicros last_ready = 0, first_unready = std::numeric_limits<control::WallMicros>::max();
+        for (const auto& one : all) {
+            const auto& outlook = one.health.failover;
+            if (!outlook || routing::primary_of(one.migration->phase) == to) continue;
+            if (!worst || outlook->verdict > worst->health.failover->verdict) worst = &one;
+            ++migrations;
+            standbys += one.migration->purpose == control::Purpose::standby ? 1 : 0;
+            failed_over += one.migration->sync.failed_over_at ? 1 : 0;
+            unready += outlook->is_ready() ? 0 : 1;
+            if (outlook->is_ready()) last_ready = std::max(last_ready, outlook->since);
+            if (!outlook->is_ready()) first_unready = std::min(first_unready, outlook->since);
+        }
+        if (!worst) continue;
+        auto outlook = *worst->health.failover;
+        outlook.since = unready > 0 ? first_unready : last_ready;
+        out.push_back(boost::json::object{{"failover", to_json(outlook, to)},
+                                          {"migration", worst->migration->name},
+                                          {"migrations", migrations},
+                                          {"not_ready", unready},
+                                          {"standbys", standbys},
+                                          {"failed_over", failed_over}});
+    }
+    return out;
+}
+
 }  // namespace
 
 void add_readiness(const std::vector<RatedMigration>& all, const control::FailoverPolicy& policy,
@@ -66,6 +99,7 @@ void add_readiness(const std::vector<RatedMigration>& all, const control::Failov
         for (const auto& one : health.takeover->obstacles) obstacles.add(one.gate + ": " + one.detail, *migration);
         for (const auto& note : health.takeover->notes) notes.add(note, *migration);
     }
+    serving["shadows"] = shadows_json(all);
     serving["would_break"] = boost::json::value_from(obstacles.lines(kShown));
     serving["notes"] = boost::json::value_from(notes.lines(kShown));
     auto& automatic = serving["automatic_failover"];

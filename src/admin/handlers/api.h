@@ -70,6 +70,7 @@ class Api {
     Task<Result<http::Response>> status();
     /// api_overview.cc
     Task<Result<http::Response>> overview(http::Query query, Role role);
+    Result<http::Response> history(const http::Query& query) const;
     /// Status, all migrations and jobs in one, again and again.
     Task<Result<http::Response>> events(Role role);
     Task<Result<boost::json::array>> jobs_json();

@@ -1,8 +1,9 @@
-// GET /v1/overview: what the dashboard shows.
+// GET /v1/overview and /v1/history: what the dashboard shows.
 #include <unordered_set>
 
 #include <boost/json.hpp>
 
+#include "admin/documents/history_json.h"
 #include "admin/documents/overview.h"
 #include "admin/documents/readiness_json.h"
 #include "admin/handlers/api.h"
@@ -35,6 +36,11 @@ boost::json::object Api::serving_of(const std::vector<RatedMigration>& all) cons
         serving_json(all, rest, {health.state_of(routing::Side::source), health.state_of(routing::Side::target)});
     add_readiness(all, health.failover_policy(), out);
     return out;
+}
+
+Result<http::Response> Api::history(const http::Query& query) const {
+    TRY(const auto document, history_json(coordinator_.history(), query, Shard::here().clock().wall_micros()));
+    return http::json_response(document);
 }
 
 Task<Result<http::Response>> Api::overview(http::Query query, Role role) {

@@ -53,6 +53,7 @@ std::span<const Route> routes() {
         {"GET", "/v1/status", [](const Call& c) { return c.api.status(); }},
         {"GET", "/v1/events", [](const Call& c) { return c.api.events(c.role); }},
         {"GET", "/v1/overview", [](const Call& c) { return c.api.overview(c.request.query, c.role); }},
+        {"GET", "/v1/history", [](const Call& c) { return at_once(c.api.history(c.request.query)); }},
         {"GET", "/v1/settings", [](const Call& c) { return at_once(c.api.settings()); }, Part::settings},
         {"GET", "/v1/audit", [](const Call& c) { return c.api.audit(std::nullopt, c.request.query); }},
         {"GET", "/v1/journal", [](const Call& c) { return c.api.journal(); }},

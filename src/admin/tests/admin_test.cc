@@ -864,6 +864,13 @@ TEST_F(AdminTest, StatusSaysWhichClusterServesAndWhatIsExposed) {
     EXPECT_THAT(std::string(serving("summary").as_string()),
                 ::testing::MatchesRegex("Failed over at ..:.. UTC; all tenants are served by the target"));
     EXPECT_EQ(serving("exposure"), "1 migration on one cluster only");
+    const auto shadow = serving("shadows").at(0);
+    EXPECT_EQ(shadow.at("failed_over"), 1);
+    EXPECT_EQ(shadow.at("failover").at("detail"), "the source is down");
+    EXPECT_EQ(ask("GET", "/v1/overview?failed_over=true").json.at("total"), 1);
+    EXPECT_EQ(ask("GET", "/v1/overview?failed_over=false").json.at("total"), 0);
+    EXPECT_EQ(ask("GET", "/v1/history?seconds=18446744073709551615").status, 200u);
+    EXPECT_EQ(ask("GET", "/v1/history?minutes=5").status, 400u);
 }
 
 }  // namespace

@@ -35,6 +35,24 @@ std::string command_for_outage(const std::vector<const json::value*>& down) {
     return "penumbra failover --all" + command.substr(to);
 }
 
+/// Empty for moves whose primary is up: their shadow is not expected to be ready.
+std::string readiness_line(const json::value& status, const json::value& shadow) {
+    const auto to = text(shadow, "failover/to");
+    const bool is_ready = truth(shadow, "failover/ready");
+    auto why = "; " + text(shadow, "failover/detail");
+    if (!is_ready && count(shadow, "migrations") > 1)
+        why = fmt::format(" for {} of {}; {}: {}", grouped(count(shadow, "not_ready")),
+                          grouped(count(shadow, "migrations")), text(shadow, "migration"), why.substr(2));
+    // The lines that follow have the closed gates.
+    if (const auto at = why.find(" is not ready: "); at != std::string::npos)
+        why.replace(at, why.size(), " has closed gates");
+    if (text(status, to == "source" ? "clusters/target/state" : "clusters/source/state") != "up")
+        return fmt::format("A failover to the {} now: {}{}", to, with_spaces(text(shadow, "failover/verdict")), why);
+    if (count(shadow, "standbys") == 0) return {};
+    const auto since = text(shadow, "failover/since");
+    return is_ready ? "The standby is ready since " + since : "The standby is NOT READY since " + since + why;
+}
+
 }  // namespace
 
 Severity severity_of(const json::value& migration) {
@@ -67,6 +85,13 @@ std::string next_command(const json::value& migration) {
     return text_or_empty(migration, "health/next_command");
 }
 
+std::string next_advice(const json::value& migration) {
+    const auto command = next_command(migration);
+    return text(migration, "health/next_action") == "wait"
+               ? fmt::format("wait for Penumbra's own verify; `{}` shows what it waits for", command)
+               : command;
+}
+
 std::string other_way(const json::value& migration) {
     const auto command = text_or_empty(migration, "health/other_command");
     if (command.empty()) return {};
@@ -77,6 +102,7 @@ std::string other_way(const json::value& migration) {
 std::string next_step(const json::value& migration) {
     auto command = next_command(migration);
     if (command.empty()) return "-";
+    if (text(migration, "health/next_action") == "wait") return "wait";
     command = command.substr(command.find(' ') + 1) + " ";
     const auto name = " " + text(migration, "name");
     if (const auto at = command.find(name + " "); at != std::string::npos) command.erase(at, name.size());
@@ -136,8 +162,14 @@ void add_health(Table& table, const json::value& migration) {
     table.add({"at risk", at_risk});
     if (const auto exposed = count(migration, "health/exposed"); exposed > 0)
         table.add(
-            {"exposed", counted(exposed, "write") + " would be lost with the site of the primary and this proxy"});
+            {"site loss", counted(exposed, "write") + " would be lost with the site of the primary and this proxy"});
     if (const auto why = text_or_empty(migration, "health/overdue_expiry"); !why.empty()) table.add({"expiry", why});
+    if (const auto to = text_or_empty(migration, "health/failover/to"); !to.empty()) {
+        table.add({"failover", fmt::format("{}; the {} is {}ready since {}",
+                                           with_spaces(text(migration, "health/failover/verdict")), to,
+                                           truth(migration, "health/failover/ready") ? "" : "not ",
+                                           text(migration, "health/failover/since"))});
+    }
     for (const auto& line : obstacles_of(*find(migration, "health"))) table.add({"would break", line});
     for (const auto& note : list(migration, "health/notes")) table.add({"note", text(note, "")});
     if (const auto* ready = find(migration, "health/ready"); ready && ready->is_bool()) {
@@ -156,7 +188,10 @@ std::vector<std::string> serving_of(const json::value& status) {
     std::vector<std::string> lines;
     if (const auto summary = text_or_empty(status, "serving/summary"); !summary.empty()) lines.push_back(summary);
     if (const auto exposure = text_or_empty(status, "serving/exposure"); !exposure.empty())
-        lines.push_back("Exposed: " + exposure);
+        lines.push_back("Warning: " + exposure);
+    for (const auto& shadow : list(status, "serving/shadows")) {
+        if (auto line = readiness_line(status, shadow); !line.empty()) lines.push_back(std::move(line));
+    }
     for (const auto& line : list(status, "serving/would_break"))
         lines.push_back("If the primary died now: " + text(line, ""));
     for (const auto& note : list(status, "serving/notes")) lines.push_back("Note: " + text(note, ""));

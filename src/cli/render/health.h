@@ -25,6 +25,8 @@ std::string summary_of(const boost::json::value& migration);
 std::string summary_or_next(const boost::json::value& migration);
 /// The command line that the server suggests, or empty.
 std::string next_command(const boost::json::value& migration);
+/// The same, in a sentence if the next step is to wait.
+std::string next_advice(const boost::json::value& migration);
 /// The command that an operator may choose instead, with what it costs. Usually empty.
 std::string other_way(const boost::json::value& migration);
 /// The same for a column, without `penumbra` and the migration's name.
@@ -41,7 +43,7 @@ std::vector<std::string> obstacles_of(const boost::json::value& owner);
 void add_health(Table& table, const boost::json::value& migration);
 
 bool is_retired(const boost::json::value& cluster);
-/// Which cluster serves the tenants, and what is exposed: at most two lines.
+/// Which cluster serves the tenants, and what a failover would do.
 std::vector<std::string> serving_of(const boost::json::value& status);
 /// The first lines of `status` and `top`: tenants without a database, replaced clusters, and the fleet's problems.
 std::vector<std::string> alarms_of(const boost::json::value& status);

@@ -10,6 +10,7 @@
 #include "control/store/state_store.h"
 #include "proxy/data_plane.h"
 #include "proxy/shard/whole_shadows.h"
+#include "proxy/stats/answer_times.h"
 #include "schema/owed_schema.h"
 #include "schema/schema_turns.h"
 #include "sync/replay/replay_scope.h"
@@ -54,6 +55,7 @@ struct Surroundings {
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
 
+    std::shared_ptr<const proxy::AnswerTimes> answer_times = std::make_shared<proxy::AnswerTimes>();
     Sessions sessions = {};  ///< may be null
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }

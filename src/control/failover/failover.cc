@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <fnmatch.h>
 
-#include "base/enum_names.h"
 #include "control/model/refusals.h"
 #include "control/model/workflow.h"
 #include "control/readiness/rights_check.h"
@@ -47,11 +46,6 @@ Takeover with_new_rights(const TakeoverPtr& assessed, const routing::Scope& scop
 }
 
 }  // namespace
-
-ENUM_NAMES(FailoverReport::Verdict, safe, pending, at_risk, unknown, not_copied, already);
-std::string_view to_string(FailoverReport::Verdict verdict) {
-    return enum_name(verdict);
-}
 
 Task<Status> Failover::load() {
     AWAIT_VALUE(auto record, book_.on_store(&StateStore::failover));
@@ -119,7 +113,7 @@ Result<Failover::Scopes> Failover::select(const std::vector<std::string>& names)
 }
 
 FailoverReport::Item Failover::assess(const Migration& migration, Side to, const std::vector<NewRight>& gained) const {
-    using enum FailoverReport::Verdict;
+    using enum FailoverVerdict;
     const auto health = health_.of(migration);
     const auto survivor = routing::to_string(to);
     Takeover takeover;
@@ -140,23 +134,10 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to, const
                                     health_.state_of(routing::other(to)) != ClusterState::up;
     if (routing::primary_of(migration.phase) == to && !needs_confirmation)
         return item(already, fmt::format("the {} is already its primary", survivor));
-    if (health.sync == SyncState::none || health.sync == SyncState::not_copied)
-        return item(not_copied, fmt::format("the {} does not have all its rows, so it stays on the {}", survivor,
-                                            routing::to_string(routing::other(to))));
-    if (routing::primary_of(migration.phase) != to)
+    if (routing::primary_of(migration.phase) != to && health.is_copied)
         takeover = with_new_rights(health.takeover, migration.scope, gained);
-    const auto unready = fmt::format("the {} is not ready: {}", survivor, takeover.details());
-    if (!health.is_whole) {
-        return item(unknown, fmt::format("the {} may lack writes: {}{}", survivor, health.unknown_reason,
-                                         takeover.is_ready() ? "" : ". Also, " + unready));
-    }
-    if (!takeover.is_ready()) return item(unknown, unready);
-    if (health.awaits_roles)
-        return item(unknown,
-                    fmt::format("a role change is pending for the {}; see `penumbra schema report`", survivor));
-    if (health.at_risk > 0) return item(at_risk, "some pending writes cannot be applied exactly");
-    if (health.pending > 0) return item(pending, "its pending writes are applied before requests resume");
-    return item(safe, fmt::format("the {} has every acknowledged write", survivor));
+    auto outlook = failover_outlook(health, takeover, to);
+    return item(outlook.verdict, std::move(outlook.detail));
 }
 
 Task<void> Failover::sample(const FailoverOrder* order) {

@@ -19,7 +19,7 @@ struct FailoverOrder {
 };
 
 struct FailoverReport {
-    enum class Verdict : std::uint8_t { safe, pending, at_risk, unknown, not_copied, already };
+    using Verdict = FailoverVerdict;
     struct Item {
         Migration before;
         Verdict verdict = Verdict::safe;
@@ -37,8 +37,6 @@ struct FailoverReport {
     std::vector<Item> items;
     Nanos took{0};
 };
-
-std::string_view to_string(FailoverReport::Verdict verdict);
 
 /// Changes the primary of many migrations without the current one. Lives on the control shard.
 ///

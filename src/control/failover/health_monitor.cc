@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "control/model/lifetimes.h"
 #include "sync/pending/at_risk_log.h"
 
@@ -77,7 +79,33 @@ Health HealthMonitor::of(const Migration& migration) const {
     auto health = health_of(migration, facts);
     const bool is_shadow_up = observed(routing::other(routing::primary_of(migration.phase))) == ClusterState::up;
     health.why_not_armed = why_not_armed(migration, health, is_shadow_up, policy_);
+    if (routing::is_shadowed(migration.phase)) health.failover = outlook_of(migration, health);
     return health;
+}
+
+FailoverOutlook HealthMonitor::outlook_of(const Migration& migration, const Health& health) const {
+    const auto shadow = routing::other(routing::primary_of(migration.phase));
+    auto outlook = failover_outlook(health, health.takeover ? *health.takeover : Takeover(), shadow);
+    if (const auto state = observed(shadow); state != ClusterState::up)
+        outlook = {std::max(outlook.verdict, FailoverVerdict::unknown),
+                   fmt::format("the {} is {}", routing::to_string(shadow), to_string(state))};
+    const auto spell = spells_.find(migration.id);
+    const bool lasts =
+        spell != spells_.end() && spell->second.shadow == shadow && spell->second.is_ready == outlook.is_ready();
+    outlook.since = lasts ? spell->second.since : Shard::here().clock().wall_micros();
+    // A doubt is stored, so its time survives a restart.
+    if (!health.is_whole) outlook.since = std::min(outlook.since, health.unknown_since.value_or(outlook.since));
+    return outlook;
+}
+
+void HealthMonitor::sample_outlooks() {
+    std::map<routing::ScopeId, Spell> spells;
+    for (const auto& [id, migration] : book_.all()) {
+        if (!routing::is_shadowed(migration.phase)) continue;
+        const auto outlook = outlook_of(migration, health_of(migration, facts_of(migration)));
+        spells[id] = {routing::other(routing::primary_of(migration.phase)), outlook.is_ready(), outlook.since};
+    }
+    spells_ = std::move(spells);
 }
 
 Task<void> HealthMonitor::poll() {
@@ -87,6 +115,7 @@ Task<void> HealthMonitor::poll() {
         sampled_at_ = Shard::here().now();
         history_.push_back(failures_);
         if (history_.size() > kSamples) history_.pop_front();
+        sample_outlooks();
     }
     failures_ = co_await with_.data_plane.failures();
 }

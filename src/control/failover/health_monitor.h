@@ -38,14 +38,22 @@ class HealthMonitor {
     /// Health::sync alone, without the search through the rollouts.
     SyncState sync_of(const Migration& migration) const { return health_of(migration, facts_of(migration)).sync; }
     ClusterState state_of(routing::Side side) const;
-    /// Samples the clients' errors.
+    /// Samples the clients' errors, and whether each shadow is ready.
     Task<void> poll();
     void collect(metrics::MetricWriter& out) const;
 
   private:
     using Failures = std::map<routing::ScopeId, proxy::ScopeErrors>;
 
+    struct Spell {
+        routing::Side shadow = routing::Side::target;
+        bool is_ready = false;
+        WallMicros since = 0;
+    };
+
     HealthFacts facts_of(const Migration& migration) const;
+    FailoverOutlook outlook_of(const Migration& migration, const Health& health) const;
+    void sample_outlooks();
     /// As state_of(), without a pass over all migrations.
     ClusterState observed(routing::Side side) const;
 
@@ -59,7 +67,8 @@ class HealthMonitor {
     FailoverPolicy policy_;
     SoakOf soak_of_;
     Failures failures_;
-    std::deque<Failures> history_;  ///< of the last minute, oldest first
+    std::deque<Failures> history_;              ///< of the last minute, oldest first
+    std::map<routing::ScopeId, Spell> spells_;  ///< of the shadowed migrations, at the last sample
     SteadyTime sampled_at_{};
 };
 

@@ -78,7 +78,7 @@ void judge_cleanup(CleanupPlan& plan, const Migration& migration, const routing:
                    const cql::Schema& left) {
     if (migration.sync.has_only_copy && !INJECT("control.clean_only_copy")) {
         plan.obstacles.push_back(fmt::format(
-            "the {} was not proven whole when the migration left the {}, which may have the only copy of some rows",
+            "the {} was not verified when the migration left the {}, which may have the only copy of some rows",
             routing::to_string(routing::other(plan.cluster)), routing::to_string(plan.cluster)));
     }
     for (const auto* view : left.tables()) {

@@ -74,6 +74,12 @@ class Assessment {
         health_.next_command = fmt::format("penumbra {} {}{}", verb, migration_.name, flags);
     }
     void advise_verify(std::string_view action, std::string flags) {
+        // Penumbra's own verify waits for the replay, or for other verifies. An operator's would compete with both.
+        if (health_.starts_next_job) {
+            health_.next_action = "wait";
+            health_.next_command = health_.pending > 0 ? "penumbra journal status" : "penumbra jobs";
+            return;
+        }
         const auto is_everything = [](const Doubt& doubt) { return doubt.rows.is_all(); };
         if (may_skip_proven_rows(migration_) && std::ranges::none_of(sync_.doubts, is_everything))
             flags += " --in-doubt";
@@ -120,6 +126,7 @@ void Assessment::assess_shadow() {
     health_.is_in_doubt = sync_.is_in_doubt() || facts_.awaits_journal;
     health_.is_primary_suspect = sync_.is_primary_suspect();
     health_.has_newer_values = sync_.has_newer_values && migration_.verify.state == VerifyState::differences;
+    health_.has_repair_failed = sync_.repair_has_run && migration_.verify.state == VerifyState::differences;
     health_.at_risk =
         std::min(pending.entries, pending.tagged(sync::tag::kAtRisk) + pending.set_aside) + facts_.lost_ttls;
     if (state_of(shadow_) == ClusterState::replaced) {
@@ -312,7 +319,7 @@ void Assessment::report_state() {
     if (facts_.soaking_rollout != 0)
         return say(Severity::busy, fmt::format("in the soak of rollout {}", facts_.soaking_rollout));
     if (is_standing_by() && health_.sync == SyncState::in_step)
-        say(Severity::ok, fmt::format("the {} stands by", routing::to_string(shadow_)));
+        say(Severity::ok, fmt::format("the {} is its standby", routing::to_string(shadow_)));
 }
 
 }  // namespace

@@ -69,18 +69,20 @@ struct Health {
     std::uint64_t client_errors = 0;
     std::string overdue_expiry;  ///< why copied rows may outlive their TTL on the primary; empty if none do
 
-    std::uint64_t reordered = 0;  ///< of `at_risk`: the shadow has them, but a list may have another order
-    TakeoverPtr takeover;         ///< null unless it is shadowed
-    std::string why_not_armed;    ///< see control::why_not_armed(); set by HealthMonitor
-    bool awaits_roles = false;    ///< as in HealthFacts
+    std::uint64_t reordered = 0;              ///< of `at_risk`: the shadow has them, but a list may have another order
+    TakeoverPtr takeover;                     ///< null unless it is shadowed
+    std::string why_not_armed;                ///< see control::why_not_armed(); set by HealthMonitor
+    std::optional<FailoverOutlook> failover;  ///< empty unless it is shadowed; set by HealthMonitor
+    bool awaits_roles = false;                ///< as in HealthFacts
     bool is_ready() const { return !takeover || takeover->is_ready(); }
 
     bool is_copied = false;    ///< the shadow has got the rows of every table
     bool is_verified = false;  ///< see control::is_verified()
     bool is_in_doubt = false;  ///< the clusters may differ, if only by a write that was not acknowledged
     bool is_primary_suspect = false;
-    sync::Divergence divergence;    ///< not zero if the primary lacks writes that the whole shadow has
-    bool has_newer_values = false;  ///< a plain repair would leave the known differences
+    sync::Divergence divergence;     ///< not zero if the primary lacks writes that the whole shadow has
+    bool has_newer_values = false;   ///< a plain repair would leave the known differences
+    bool has_repair_failed = false;  ///< the last verify was a repair, and has left differences
     NextJob next_job = NextJob::none;
     std::optional<double> verify_seconds_left;  ///< by the running verify's own estimate
     bool starts_next_job = false;               ///< Penumbra does that by itself now

@@ -237,8 +237,7 @@ class Transition {
         sync_.is_partial = sync_.is_rebuilt = false;
         sync_.has_only_copy = true;
         doubt(Cause::unknown,
-              fmt::format("the {} became the primary without proof that it is whole", routing::to_string(primary())),
-              rows);
+              fmt::format("the {} was not verified when it became the primary", routing::to_string(primary())), rows);
     }
 
     /// The shadow is not whole from now on, because the repair changes it. What it alone has goes to the undo log.
@@ -415,7 +414,7 @@ void derive_proof(Migration& migration) {
                verify.started_at >= migration.copy.finished_at) {
         sync.proven_at = verify.finished_at.value_or(0);
     } else if (sync.doubts.empty()) {
-        sync.doubts.add({.why = "no verify has proven the shadow whole", .since = migration.shadow_since.value_or(0)});
+        sync.doubts.add({.why = "no verify has found the clusters equal", .since = migration.shadow_since.value_or(0)});
     }
     assert_invariants(migration);
 }

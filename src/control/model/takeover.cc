@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/enum_names.h"
 #include "base/inject.h"
 #include "base/plural.h"
 #include "control/model/workflow.h"
@@ -39,6 +40,30 @@ TakeoverPtr takeover_of(const Migration& migration, const TakeoverPtr& last) {
 
 bool is_outdated(const TakeoverPtr& last, const Migration& migration) {
     return !last || last->phase != migration.phase || last->is_copied == migration.sync.is_partial;
+}
+
+ENUM_NAMES(FailoverVerdict, safe, pending, at_risk, unknown, not_copied, already);
+std::string_view to_string(FailoverVerdict verdict) {
+    return enum_name(verdict);
+}
+
+FailoverOutlook failover_outlook(const Health& health, const Takeover& takeover, routing::Side to) {
+    using enum FailoverVerdict;
+    const auto survivor = routing::to_string(to);
+    if (health.sync == SyncState::none || health.sync == SyncState::not_copied)
+        return {not_copied, fmt::format("the {} does not have all its rows, so it stays on the {}", survivor,
+                                        routing::to_string(routing::other(to)))};
+    const auto unready = fmt::format("the {} is not ready: {}", survivor, takeover.details());
+    if (!health.is_whole) {
+        return {unknown, fmt::format("the {} may lack writes: {}{}", survivor, health.unknown_reason,
+                                     takeover.is_ready() ? "" : ". Also, " + unready)};
+    }
+    if (!takeover.is_ready()) return {unknown, unready};
+    if (health.awaits_roles)
+        return {unknown, fmt::format("a role change is pending for the {}; see `penumbra schema report`", survivor)};
+    if (health.at_risk > 0) return {at_risk, "some pending writes cannot be applied exactly"};
+    if (health.pending > 0) return {pending, "its pending writes are applied before requests resume"};
+    return {safe, fmt::format("the {} has every acknowledged write", survivor)};
 }
 
 std::string why_not_armed(const Migration& migration, const Health& health, bool is_shadow_up,

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <compare>
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "control/model/migration.h"
@@ -39,6 +41,21 @@ using TakeoverPtr = std::shared_ptr<const Takeover>;
 TakeoverPtr takeover_of(const Migration& migration, const TakeoverPtr& last);
 /// Whether `last` is null, or from before a change of the phase or the end of the copy.
 bool is_outdated(const TakeoverPtr& last, const Migration& migration);
+
+/// The best first.
+enum class FailoverVerdict : std::uint8_t { safe, pending, at_risk, unknown, not_copied, already };
+std::string_view to_string(FailoverVerdict verdict);
+
+/// What a failover would do now.
+struct FailoverOutlook {
+    FailoverVerdict verdict = FailoverVerdict::safe;
+    std::string detail;
+    WallMicros since = 0;  ///< of the present value of is_ready(); set by HealthMonitor
+
+    bool is_ready() const { return verdict <= FailoverVerdict::pending; }
+};
+/// `to` must be up.
+FailoverOutlook failover_outlook(const Health& health, const Takeover& takeover, routing::Side to);
 
 /// The settings failover.after and failover.accept-reordering.
 struct FailoverPolicy {

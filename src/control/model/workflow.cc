@@ -139,6 +139,11 @@ GateResult newer_values(MoveGate gate, const Facts& facts) {
                   Remedy::discard_newer);
 }
 
+GateResult failed_repair(MoveGate gate, const Facts& facts) {
+    return result(gate, false, "the last repair has left differences: " + facts.health.unknown_reason,
+                  Remedy::remove_cause);
+}
+
 GateResult lost_writes(MoveGate gate, const Move& move, const Facts& facts) {
     const auto primary = routing::primary_of(move.from);
     return result(
@@ -185,6 +190,8 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
                       Remedy::copy);
     if (facts.health.divergence.total() > 0) return lost_writes(MoveGate::in_step, move, facts);
     if (facts.health.has_newer_values && is_back) return newer_values(MoveGate::in_step, facts);
+    if (facts.health.has_repair_failed && !facts.health.has_newer_values && facts.health.sync == SyncState::unknown)
+        return failed_repair(MoveGate::in_step, facts);
     const auto repair = facts.health.has_newer_values ? Remedy::discard_newer : Remedy::repair;
     if (facts.health.next_job == NextJob::verify && facts.health.is_in_doubt)
         return result(
@@ -206,7 +213,10 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
                       fmt::format("the sample of the rows is incomplete: {}. Try again. If that lasts, set "
                                   "verify.sample-period to 0s, which turns the samples off",
                                   facts.sample_problem));
-    return result(MoveGate::in_step, true, fmt::format("the journal has tracked all writes for the {}", cluster));
+    if (!facts.health.is_whole)
+        return result(MoveGate::in_step, true, fmt::format("not checked, because the {} is not verified", cluster));
+    return result(MoveGate::in_step, true,
+                  fmt::format("the {} has every acknowledged write, apart from pending ones", cluster));
 }
 
 GateResult check_verify(const Facts& facts) {
@@ -221,6 +231,7 @@ GateResult check_verify(const Facts& facts) {
             return result(MoveGate::verified, false, fmt::format("the verify that ended at {} failed", when));
         case VerifyState::differences:
             if (facts.health.has_newer_values) return newer_values(MoveGate::verified, facts);
+            if (facts.health.has_repair_failed) return failed_repair(MoveGate::verified, facts);
             return result(MoveGate::verified, false,
                           fmt::format("{} differences found at {}; `penumbra verify --repair` fixes them",
                                       verify.differences, when),
@@ -340,7 +351,13 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
 
 std::vector<GateResult> check_all(const Move& move, const Facts& facts) {
     std::vector<GateResult> results;
-    for (const auto gate : gates_of(move)) results.push_back(check(gate, move, facts));
+    const bool is_unreachable = !facts.source_problem.empty() || !facts.target_problem.empty();
+    for (const auto gate : gates_of(move)) {
+        // Each move with clocks_agree also has clusters_reachable, which names the cause.
+        results.push_back(gate == MoveGate::clocks_agree && is_unreachable
+                              ? result(gate, true, "not checked, because a cluster is unreachable")
+                              : check(gate, move, facts));
+    }
     return results;
 }
 

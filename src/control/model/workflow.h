@@ -74,6 +74,7 @@ enum class Remedy : std::uint8_t {
     await_job,
     copy,
     repair,
+    remove_cause,
     discard_newer,
     fail_over_to_source,
     fail_over_to_target,

@@ -193,7 +193,7 @@ TEST(Coordinator, GatesSeeTheWorld) {
         w.target.down = true;
         report = co_await w.coordinator->change(dry);
         EXPECT_FALSE(gate(report, MoveGate::clusters_reachable)->passed);
-        EXPECT_FALSE(gate(report, MoveGate::clocks_agree)->passed);
+        EXPECT_THAT(gate(report, MoveGate::clocks_agree)->detail, HasSubstr("not checked"));
         w.target.down = false;
         w.source.ahead = 3s;
         report = co_await w.coordinator->change(dry);

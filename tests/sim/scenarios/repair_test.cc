@@ -112,6 +112,8 @@ TEST(Repair, TheStatusNamesTheRemedyOfARefusedRepair) {
         const auto tomorrow = fmt::format("USING TIMESTAMP {}", (kEpoch + std::chrono::hours(24)) / Micros(1));
         EXPECT_THAT(world.command({"migration", "show", "acme"}).output, HasSubstr(tomorrow));
         EXPECT_EQ(scenario.migration("acme").next_command, "penumbra verify acme --repair --in-doubt");
+        const auto gates = world.command({"switch", "acme", "--to", "target_primary", "--dry-run"}).output;
+        EXPECT_THAT(gates, ::testing::AllOf(HasSubstr(tomorrow), ::testing::Not(HasSubstr("fixes them"))));
 
         acknowledge(world, scenario.partition("acme"),
                     {fmt::format("DELETE n FROM shop.orders {} WHERE tenant_id = ? AND id = {}", tomorrow, kRows)});

@@ -9,6 +9,12 @@
 namespace penumbra::admin {
 namespace {
 
+TEST(Masking, ADifferenceShowsNoElementOfACollection) {
+    auto response = http::json_response({{"column", "tags[secret]"}, {"kind", "missing"}});
+    mask_values({"v1", "jobs", "1"}, response);
+    EXPECT_THAT(response.body, ::testing::HasSubstr(R"("tags[***]")"));
+}
+
 TEST(Masking, NoAnswerShowsTheErrorOfAJob) {
     const std::string error = "the source cannot read shop.orders id=4711: too many tombstones after 4711";
     control::Migration migration;
