@@ -24,6 +24,21 @@ std::string cause_of(const YAML::Exception& error, std::string_view text, std::s
     return fmt::format("{}:{}:{}: not YAML: {}", file_name, line, error.mark.column + 1, error.msg);
 }
 
+/// The parser also begins a second document where a slip has made plain text of the first one.
+std::string cause_of_second(const YAML::Node& second, std::string_view text, std::string_view file_name) {
+    const int begins = second.Mark().line + 1;
+    for (int line = 1; line <= begins; ++line) {
+        if (line > 1 && line_of(text, line).starts_with("---"))
+            return fmt::format("{}:{}: `---` begins a second document, which would be ignored: remove it", file_name,
+                               line);
+    }
+    for (int line = 1; line <= begins; ++line) {
+        if (const auto slip = find_yaml_slip(text, line))
+            return fmt::format("{}:{}:{}: {}", file_name, slip->line, slip->column, slip->what);
+    }
+    return fmt::format("{}:{}: this line begins a second document, which would be ignored", file_name, begins);
+}
+
 /// Flattens the tree and collects what is wrong with it.
 class Flattener {
   public:
@@ -115,10 +130,7 @@ Result<std::vector<FileEntry>> read_entries(std::string_view bytes, std::string_
     Flattener flat(file_name);
     try {
         const auto documents = YAML::LoadAll(text);
-        if (documents.size() > 1)
-            return fail(
-                Errc::invalid_argument,
-                fmt::format("{}: `---` begins a second document, which would be ignored: remove it", file_name));
+        if (documents.size() > 1) return fail(Errc::invalid_argument, cause_of_second(documents[1], text, file_name));
         if (documents.empty() || documents[0].IsNull()) return flat.entries;
         if (!documents[0].IsMap())
             return fail(Errc::invalid_argument,

@@ -157,7 +157,7 @@ def test_the_readme_keeps_a_standby(old_cluster, server, connect) -> None:
     shop.run(fail_over)
     shop.assert_whole(connect(server, auth_provider=APPLICATION))
     status = server.cli("status")
-    headline = r"Failed over at \S+ UTC; all tenants are served by the target\nExposed: 1 migration on one"
+    headline = r"Failed over at \S+ UTC; all tenants are served by the target\nWarning: 1 migration on one"
     assert re.match(headline, status)
     old_cluster.do("resume")
     eventually(is_in_step, "the source has caught up", within=120)

@@ -102,6 +102,13 @@ bool is_discovery_header(std::string_view line) {
     return cells.size() > 3 && cells[0] == "TENANT" && cells[1] == "TABLES" && cells[2] == "ROWS";
 }
 
+bool is_sum_label(const std::string& cell) {
+    constexpr auto kLabels = std::to_array<std::string_view>({"total", "totals", "grandtotal", "subtotal", "sum"});
+    auto key = heading_key(cell);
+    if (key.ends_with(':')) key.pop_back();
+    return std::ranges::count(kLabels, key) > 0;
+}
+
 std::vector<std::string> cqlsh_cells(std::string_view line) {
     std::vector<std::string> cells;
     for (std::size_t at = 0; at <= line.size();) {
@@ -216,6 +223,7 @@ Result<std::vector<ListedTenant>> TenantsFile::from_discovery() const {
 Result<std::vector<ListedTenant>> TenantsFile::from_columns(std::size_t header, char separator, std::size_t columns,
                                                             std::size_t chosen) const {
     std::vector<ListedTenant> tenants;
+    bool ends_with_sum = false;
     for (std::size_t next = header; next < all_lines_.size();) {
         auto row = all_lines_[next++];
         if (row.text.empty() || row.text.starts_with('#')) continue;
@@ -231,6 +239,12 @@ Result<std::vector<ListedTenant>> TenantsFile::from_columns(std::size_t header, 
                                                          fields.size(), columns)));
         }
         tenants.push_back({fields[chosen], row.number});
+        ends_with_sum = is_sum_label(fields[chosen]) || is_sum_label(fields.front());
+    }
+    if (ends_with_sum) {
+        return fail(error_at(tenants.back().line,
+                             "the last row looks like a spreadsheet's total. Delete it, or move "
+                             "it up if it is a tenant"));
     }
     return tenants;
 }

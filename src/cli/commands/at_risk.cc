@@ -1,4 +1,5 @@
 #include <ostream>
+#include <sstream>
 
 #include <fmt/format.h>
 
@@ -26,10 +27,15 @@ Exit drop_at_risk(Session& session) {
 /// The key is never cut, because the operator needs it to find the row.
 std::string at_risk_lines(const json::value& entry) {
     const auto key = text(entry, "key");
-    const auto cql = text(entry, "cql");
+    // A batch has a line for each statement.
+    std::string cql;
+    if (const auto* script = find(entry, "cql"); script && script->is_string()) {
+        std::istringstream lines(std::string(script->get_string()));
+        for (std::string line; std::getline(lines, line);) cql += "        " + printable(line) + "\n";
+    }
     return fmt::format("{:>6}  {}  {}  {}  {}\n        on the {}: {}\n{}", count(entry, "entry"), text(entry, "at"),
                        text(entry, "migration"), text(entry, "table"), key == "-" ? "all rows" : key,
-                       text(entry, "cluster"), text(entry, "reason"), cql == "-" ? "" : "        " + cql + "\n");
+                       text(entry, "cluster"), text(entry, "reason"), cql);
 }
 
 }  // namespace

@@ -25,9 +25,9 @@ Request cluster_request(const Command& command) {
 std::string cluster_report(const Command& command, const boost::json::value& report) {
     constexpr std::size_t kNamesShown = 20;
     const auto& migrations = list(report, "migrations");
-    auto out = fmt::format(
-        "The {} {} {}. This affects {}", command.cluster, truth(report, "dry_run") ? "would be" : "is",
-        command.verb == Verb::cluster_adopt ? "adopted" : "retired", counted(migrations.size(), "migration"));
+    auto out = fmt::format("The {} {} {}", command.cluster, truth(report, "dry_run") ? "would be" : "is",
+                           command.verb == Verb::cluster_adopt ? "adopted" : "retired");
+    if (!migrations.empty()) out += ". This affects " + counted(migrations.size(), "migration");
     for (std::size_t i = 0; i < std::min(migrations.size(), kNamesShown); ++i)
         out += (i == 0 ? ": " : ", ") + text(migrations[i], "");
     if (migrations.size() > kNamesShown) out += fmt::format(" and {} more", grouped(migrations.size() - kNamesShown));

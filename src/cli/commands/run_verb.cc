@@ -115,6 +115,7 @@ class RolloutRun {
     /// The exit status stays that of the phase. The dry run of a failover checks the gates anew.
     void warn_of_obstacles() {
         std::map<std::string, std::vector<std::string>> by_problem;
+        std::uint64_t pending = 0, at_risk = 0;
         for (const auto* shadow : {"target", "source"}) {
             json::array names;
             for (const auto& [name, phase] : standbys_) {
@@ -130,9 +131,19 @@ class RolloutRun {
                 continue;
             }
             for (const auto& one : list(reply.value().document, "migrations")) {
-                for (const auto& problem : obstacles_of(one)) by_problem[problem].push_back(text(one, "name"));
+                auto problems = obstacles_of(one);
+                const auto verdict = text(one, "verdict");
+                if (problems.empty() && (verdict == "at_risk" || verdict == "unknown" || verdict == "not_copied"))
+                    problems.push_back(text(one, "detail"));
+                for (const auto& problem : problems) by_problem[problem].push_back(text(one, "name"));
+                pending += count(one, "pending");
+                at_risk += count(one, "at_risk");
             }
         }
+        if (pending > 0)
+            self_.tell(
+                fmt::format("Pending for the standby: {}, of which {} at risk. `penumbra status` shows the RPO.\n",
+                            counted(pending, "write"), grouped(at_risk)));
         for (const auto& [problem, names] : by_problem)
             self_.err() << fmt::format("penumbra: warning: NOT READY for a failover: {}: {}\n", some_of(names),
                                        problem);
@@ -372,7 +383,7 @@ class RolloutRun {
         }
         if (!is_done()) return self_.refuse("cancelled", "the rollout was " + text(rollout_, "summary"), "");
         REPLY_OR_EXIT(auto migration, self_.ask({Method::get, migration_path(names_.front())}));
-        const auto step = next_command(migration.document);
+        const auto step = next_advice(migration.document);
         const auto phase = text(migration.document, "phase");
         const bool has_stayed = command_.to.empty() && !standbys_.empty() && phase == "shadow_sync";
         self_.print(migration, fmt::format("{} is in {}{}{}\n", names_.front(), phase,

@@ -119,7 +119,7 @@ const VerbRow kVerbs[] = {
      shows("/v1/schema/changes", render_schema_report, has_missing_change), "schema report", "",
      "List the applications' schema changes and their outcome on the other cluster",
      "Prints the latest 256 since the server started, oldest first. Exit status 1 if one has not reached the other\n"
-     "cluster. Penumbra retries a change that is `owed` (pending). Apply a `refused` one yourself; Penumbra detects "
+     "cluster. Penumbra retries a change that is `pending`. Apply a `refused` one yourself; Penumbra detects "
      "that.\n\n"
      "Examples:\n"
      "  penumbra schema report\n"

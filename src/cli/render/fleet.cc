@@ -27,7 +27,7 @@ std::string proxy_table(const json::value& fleet, const Terminal& terminal) {
         table.add({text(proxy, "address") + (truth(proxy, "self") ? " *" : ""), text(proxy, "role"),
                    text(proxy, "version"), text(proxy, "datacenter"), text(proxy, "admin"),
                    first_names(list(proxy, "clusters_down"))});
-        if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red();
+        if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red(1);
     }
     const auto& workers = list(fleet, "workers");
     return table.str() + "* served this request\n" +

@@ -8,6 +8,7 @@
 #include "cli/render/health.h"
 #include "cli/render/progress.h"
 #include "cli/render/render_reads.h"
+#include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -90,7 +91,7 @@ std::string render_samples(const json::value& job) {
         std::vector<std::string> row;
         for (const std::string_view key : {"table", "key", "column", "kind", "source", "target"}) {
             const auto value = text(samples[i], key);
-            row.push_back(key == "key" ? cut_middle(value, kValueWidth) : cut(value, kValueWidth));
+            row.push_back(key == "key" ? cut_middle(value, kValueWidth) : readable_cell(value, kValueWidth));
             if (key == "kind" && truth(samples[i], "newer_on_shadow")) row.back() += ", newer on shadow";
         }
         table.add(std::move(row));
@@ -170,7 +171,7 @@ std::string render_worst(const json::array& migrations, const Terminal& terminal
     auto out = table.str();
     if (migrations.size() > shown.size())
         out += fmt::format("and {} more: penumbra migration list\n", grouped(migrations.size() - shown.size()));
-    if (const auto next = next_command(*shown.front());
+    if (const auto next = next_advice(*shown.front());
         !next.empty() && severity_of(*shown.front()) == Severity::trouble)
         out += fmt::format("Next: {}\n", next);
     if (const auto other = other_way(*shown.front()); !other.empty()) {
@@ -207,6 +208,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
                       fmt::format("{} of {}", count(*cluster, "nodes_up"), count(*cluster, "nodes")),
                       state == "up" ? "" : state});
         if (is_retired(*cluster)) continue;
+        if (terminal.colours && !state.empty() && state != "up") clusters.make_last_red();
         for (const auto& one : list(*cluster, "down"))
             down += fmt::format("{} {} is down: {}\n", side, text(one, "node"), text(one, "why"));
         for (const auto& one : list(*cluster, "other_clients/connected")) {
@@ -312,7 +314,7 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
         table.add({"last switch", fmt::format("{} {} {}, {}{}", text(*last, "from"), glyphs.arrow, text(*last, "to"),
                                               hold_text(*last), since(*last, "at"))});
     }
-    const auto next = next_command(migration);
+    const auto next = next_advice(migration);
     table.add({"next", next.empty() ? "-" : next});
     if (const auto other = other_way(migration); !other.empty()) table.add({"or", other});
     return table.str();

@@ -49,8 +49,9 @@ std::string render_schema_report(const json::value& document) {
     if (changes.empty()) return "No schema change has passed through Penumbra since the server started.\n";
     std::string out;
     for (const auto& one : changes) {
-        out += fmt::format("{}  {} on the {}\n  {}\n{}", text(one, "at"), text(one, "outcome"), text(one, "cluster"),
-                           text(one, "statement"), details(one));
+        const auto outcome = text(one, "outcome");
+        out += fmt::format("{}  {} on the {}\n  {}\n{}", text(one, "at"), outcome == "owed" ? "pending" : outcome,
+                           text(one, "cluster"), text(one, "statement"), details(one));
     }
     const auto total = count(document, "total");
     if (total > changes.size()) out += fmt::format("{} before these\n", counted(total - changes.size(), "change"));

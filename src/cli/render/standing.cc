@@ -6,10 +6,12 @@
 #include <chrono>
 #include <cmath>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "cli/render/progress.h"
 #include "cli/text/json_view.h"
+#include "cli/text/table.h"
 
 namespace penumbra::cli {
 
@@ -20,7 +22,28 @@ namespace {
 constexpr std::array<std::string_view, 5> kPhases = {"source_only", "shadow_async", "shadow_sync", "target_primary",
                                                      "target_only"};
 
+/// Removes `word` and a number from the end of `text`, and returns that time as a date.
+std::string take_time(std::string_view& text, std::string_view word, std::int64_t per_second) {
+    constexpr std::int64_t kYear10000 = 253'402'300'800;
+    const auto at = text.rfind(word);
+    if (at == std::string_view::npos) return {};
+    std::int64_t ticks = 0;
+    const auto* end = text.data() + text.size();
+    const auto parsed = std::from_chars(text.data() + at + word.size(), end, ticks);
+    // A client may use any number as a timestamp.
+    if (parsed.ec != std::errc() || parsed.ptr != end || ticks < 0 || ticks / per_second >= kYear10000) return {};
+    text = text.substr(0, at);
+    return fmt::format("{}{:%Y-%m-%d %H:%M:%S}{} UTC", word, fmt::gmtime(static_cast<std::time_t>(ticks / per_second)),
+                       per_second > 1 ? fmt::format(".{:06}", ticks % per_second) : "");
+}
+
 }  // namespace
+
+std::string readable_cell(std::string_view cell, std::size_t width) {
+    const auto expires = take_time(cell, " expires ", 1);
+    const auto written = take_time(cell, " written ", 1'000'000);
+    return cut(cell, width) + written + expires;
+}
 
 std::ptrdiff_t place_of(std::string_view phase) {
     return std::ranges::find(kPhases, phase) - kPhases.begin();

@@ -27,5 +27,8 @@ double copied_share(const boost::json::value& migration);
 std::optional<std::int64_t> seconds_of(std::string_view iso);
 /// "45 s", "12 min", "3 h", "5 d": for a narrow column.
 std::string short_age(double seconds);
+/// A cell of a difference, with dates in place of the server's "VALUE written MICROSECONDS expires SECONDS". `width`
+/// limits the value alone, unless it is 0.
+std::string readable_cell(std::string_view cell, std::size_t width = 0);
 
 }  // namespace penumbra::cli

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 
@@ -71,20 +71,6 @@ Finding finding_of(const json::value& report) {
                 fmt::format("Penumbra compared {} and found {}.{}", rows, counted(found, "difference"), repairs)};
     return {"The comparison is incomplete",
             fmt::format("Penumbra compared {}, but could not compare all. This proves nothing.{}", rows, repairs)};
-}
-
-/// The server ends a value with " written MICROSECONDS".
-std::string with_readable_time(const std::string& value) {
-    constexpr std::string_view kWritten = " written ";
-    constexpr std::int64_t kSecond = 1'000'000;
-    const auto at = value.rfind(kWritten);
-    if (at == std::string::npos) return value;
-    std::int64_t micros = 0;
-    const auto* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data() + at + kWritten.size(), end, micros);
-    if (parsed.ec != std::errc() || parsed.ptr != end || micros < 0) return value;
-    return fmt::format("{}{}{:%Y-%m-%d %H:%M:%S}.{:06} UTC", value.substr(0, at), kWritten,
-                       fmt::gmtime(static_cast<std::time_t>(micros / kSecond)), micros % kSecond);
 }
 
 /// How much of the token ring the table's ranges cover. A range is "(START,END]".
@@ -168,7 +154,7 @@ std::string verify_report_page(const json::value& report) {
     for (const auto& sample : list(report, "result/samples")) {
         auto& row = samples.emplace_back();
         for (const auto* name : {"table", "key", "column", "kind"}) row.push_back(text(sample, name));
-        for (const auto* name : {"source", "target"}) row.push_back(with_readable_time(text(sample, name)));
+        for (const auto* name : {"source", "target"}) row.push_back(readable_cell(text(sample, name)));
     }
     const auto finding = finding_of(report);
     return fmt::format(R"(<!doctype html>
@@ -200,9 +186,9 @@ JSON file beside this page has the exact token ranges.</p>
 </html>
 )",
                        escape_html(text(report, "migration")), escape_html(text(report, "verdict")), finding.title,
-                       escape_html(finding.sentence), html_section("Summary", summary_rows(report)),
+                       escape_html(finding.sentence), html_section("First differences", samples),
                        html_section("Differences by kind", kinds), html_section("Tables", tables),
-                       html_section("First differences", samples));
+                       html_section("Summary", summary_rows(report)));
 }
 
 }  // namespace penumbra::cli

@@ -61,12 +61,13 @@ std::string Table::str(std::string_view indent) const {
             widths[i] = std::max(widths[i], display_width(row[i]));
     }
     std::string out;
-    const auto line_of = [&](const std::vector<std::string>& row) {
+    const auto line_of = [&](const std::vector<std::string>& row, std::size_t number) {
         std::string line(indent);
         for (std::size_t i = 0; i < row.size() && i < columns_.size(); ++i) {
             const std::string padding(widths[i] - display_width(row[i]), ' ');
             if (i > 0) line += "  ";
-            line += columns_[i].align == Align::right ? padding + row[i] : row[i] + padding;
+            const auto cell = red_cells_.contains({number, i}) ? red(row[i]) : row[i];
+            line += columns_[i].align == Align::right ? padding + cell : cell + padding;
         }
         line.erase(line.find_last_not_of(' ') + 1);
         return line;
@@ -74,10 +75,9 @@ std::string Table::str(std::string_view indent) const {
     if (std::any_of(columns_.begin(), columns_.end(), [](const Column& column) { return !column.title.empty(); })) {
         std::vector<std::string> titles;
         for (const auto& column : columns_) titles.push_back(column.title);
-        out += line_of(titles) + "\n";
+        out += line_of(titles, rows_.size()) + "\n";
     }
-    for (std::size_t i = 0; i < rows_.size(); ++i)
-        out += (red_rows_.contains(i) ? red(line_of(rows_[i])) : line_of(rows_[i])) + "\n";
+    for (std::size_t i = 0; i < rows_.size(); ++i) out += line_of(rows_[i], i) + "\n";
     return out;
 }
 

@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 /// Words and numbers laid out for people.
@@ -20,8 +22,10 @@ class Table {
   public:
     explicit Table(std::vector<Column> columns) : columns_(std::move(columns)) {}
     void add(std::vector<std::string> row) { rows_.push_back(std::move(row)); }
-    /// For a terminal with colours only.
-    void make_last_red() { red_rows_.insert(rows_.size() - 1); }
+    /// Colours the cell of the last row that names a cause, by default its last one. For a terminal with colours only.
+    void make_last_red(std::optional<std::size_t> column = std::nullopt) {
+        red_cells_.emplace(rows_.size() - 1, column.value_or(columns_.size() - 1));
+    }
     bool empty() const { return rows_.empty(); }
     /// Every line begins with `indent` and ends with a line feed.
     std::string str(std::string_view indent = "") const;
@@ -29,7 +33,7 @@ class Table {
   private:
     std::vector<Column> columns_;
     std::vector<std::vector<std::string>> rows_;
-    std::set<std::size_t> red_rows_;
+    std::set<std::pair<std::size_t, std::size_t>> red_cells_;  ///< row and column
 };
 
 /// Wraps `text` in the escape sequences for red.

@@ -43,6 +43,17 @@ void add_lines(Lines& lines, std::string_view text, Tone tone = Tone::plain) {
     }
 }
 
+/// Breaks `text` between words. The third line has the rest.
+void add_wrapped(Lines& lines, std::string_view text, std::size_t width, Tone tone) {
+    for (int breaks = 0; breaks < 2 && display_width(text) > width; ++breaks) {
+        const auto space = text.rfind(' ', width);
+        if (space == std::string_view::npos) break;
+        lines.push_back({std::string(text.substr(0, space)), tone});
+        text.remove_prefix(space + 1);
+    }
+    lines.push_back({std::string(text), tone});
+}
+
 TopLine headline(const TopData& data) {
     if (!data.trouble.empty()) {
         return {fmt::format("NO RESPONSE for {}, retrying: {}", duration(data.silent_for), data.trouble),
@@ -65,7 +76,7 @@ std::string latency(const json::value& cluster, std::string_view which) {
 }
 
 /// Both clusters, their latency side by side.
-Lines clusters(const TopData& data) {
+Lines clusters(const TopData& data, std::size_t width) {
     Lines lines{{fmt::format("{:<8}{:>8}{:>12}{:>12}  {}", "CLUSTER", "UP", "P50", "P99", "SERVER"), Tone::faint}};
     for (const auto* side : {"source", "target"}) {
         const auto* cluster = find(data.status, fmt::format("clusters/{}", side));
@@ -75,14 +86,17 @@ Lines clusters(const TopData& data) {
             continue;
         }
         const auto nodes = count(*cluster, "nodes"), up = count(*cluster, "nodes_up");
+        const auto& down = list(*cluster, "down");
+        const auto start = fmt::format("{:<8}{:>8}", side, fmt::format("{}/{}", up, nodes));
+        if (up == 0) {
+            const auto why = down.empty() ? "" : ": " + text(down.front(), "why");
+            add_wrapped(lines, start + "  DOWN" + why, width, Tone::trouble);
+            continue;
+        }
         auto server = server_of(*cluster);
-        for (const auto& one : list(*cluster, "down"))
-            server += fmt::format("; {}: {}", text(one, "node"), text(one, "why"));
-        lines.push_back({fmt::format("{:<8}{:>8}{:>12}{:>12}  {}", side, fmt::format("{}/{}", up, nodes),
-                                     latency(*cluster, "p50"), latency(*cluster, "p99"), server),
-                         up > 0                           ? Tone::plain
-                         : alarms_of(data.status).empty() ? Tone::busy
-                                                          : Tone::trouble});
+        for (const auto& one : down) server += fmt::format("; {}: {}", text(one, "node"), text(one, "why"));
+        lines.push_back(
+            {fmt::format("{}{:>12}{:>12}  {}", start, latency(*cluster, "p50"), latency(*cluster, "p99"), server)});
     }
     return lines;
 }
@@ -210,7 +224,7 @@ TopLine footnote(const TopData& data, const TopView& view, std::size_t width) {
     if (rows.empty()) return {""};
     const auto at = view.selected(rows);
     const auto& one = *rows[at];
-    auto next = next_command(one);
+    auto next = next_advice(one);
     if (const auto other = other_way(one); !other.empty()) next += "; or: " + other;
     const auto summary = summary_of(one);
     auto line =
@@ -260,7 +274,7 @@ std::vector<TopLine> render_top(const TopData& data, const TopView& view, std::s
     };
     for (auto& alarm : alarms_of(data.status)) add({TopLine{std::move(alarm), Tone::trouble}});
     for (auto& line : serving_of(data.status)) add({TopLine{std::move(line), Tone::title}});
-    add(clusters(data));
+    add(clusters(data, width));
     add({pending(data)});
     if (view.page() == TopView::Page::migrations) add(phases(data));
     if (fits(1)) lines.push_back({""});

@@ -62,7 +62,9 @@ TEST(SettingsFile, WhatWouldBeMisreadIsRefusedWithItsCause) {
     EXPECT_THAT(read("a: 1\xC2\xA0\n"), HasSubstr("no-break space"));
     EXPECT_THAT(read("\xC2\xA0 a: 1\n"), HasSubstr("no-break space"));
     EXPECT_THAT(read("source:1.2.3.4\nb: 1\n"), HasSubstr("p.yaml:1:8: a space is missing after the colon"));
-    EXPECT_THAT(read("a: 1\n---\nb: 2\n"), HasSubstr("second document"));
+    EXPECT_THAT(read("a: 1\n---\nb: 2\n"), HasSubstr("p.yaml:2: `---` begins a second document"));
+    EXPECT_THAT(read("# settings\na:\xC2\xA0x\n# more\nb: 2\n"),
+                ::testing::AllOf(HasSubstr("p.yaml:2:"), HasSubstr("no-break space")));
     EXPECT_THAT(read("a = 1\n"), HasSubstr("p.yaml:1:1: expected lines of `name: value`"));
     EXPECT_THAT(read("\xFF\xFE\x00\xD8"s), HasSubstr("starts with a UTF-16 byte order mark"));
 }

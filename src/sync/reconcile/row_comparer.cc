@@ -15,9 +15,7 @@ namespace penumbra::sync {
 namespace {
 
 std::string whole_text(const TableShape& shape, const WholeImage* whole) {
-    if (whole == nullptr) return "";
-    auto text = cql::to_text(*shape.column(whole->column).type, BytesView(whole->value));
-    return text.size() > 200 ? text.substr(0, 200) + "…" : text;
+    return whole == nullptr ? "" : value_text(*shape.column(whole->column).type, whole->value);
 }
 
 }  // namespace

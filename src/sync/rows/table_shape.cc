@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/utf8.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
 #include "cql/types/value.h"
@@ -490,21 +491,29 @@ std::string TableShape::cell_name(const CellImage& cell) const {
     return fmt::format("{}[{}]", column.name, cql::to_text(*type.elements[0], BytesView(cell.element)));
 }
 
+std::string value_text(const cql::DataType& type, BytesView value) {
+    // A megabyte of blob helps nobody.
+    constexpr std::size_t kLongest = 200;
+    auto literal = cql::to_literal(type, value);
+    auto text = literal ? std::move(literal).value() : cql::to_text(type, value);
+    std::size_t end = 0;
+    while (end < std::min(text.size(), kLongest)) end += code_point_at(text, end).length;
+    return end < text.size() ? text.substr(0, end) + "…" : text;
+}
+
 std::string TableShape::cell_text(const CellImage& cell) const {
     const auto& type = *columns_[cell.column].type;
     std::string out;
     if (!cell.is_element) {
-        out = cql::to_text(type, BytesView(cell.value));
+        out = value_text(type, cell.value);
     } else if (type.kind == cql::TypeKind::map) {
-        out = cql::to_text(*type.elements[1], BytesView(cell.value));
+        out = value_text(*type.elements[1], cell.value);
     } else if (type.kind == cql::TypeKind::udt) {
-        out = cql::to_text(*type.elements[static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()))],
-                           BytesView(cell.value));
+        out = value_text(*type.elements[static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()))],
+                         cell.value);
     } else {
         out = "present";
     }
-    // A megabyte of blob helps nobody.
-    if (out.size() > 200) out = out.substr(0, 200) + "…";
     if (cell.written) out += fmt::format(" written {}", *cell.written);
     if (cell.expires != 0) out += fmt::format(" expires {}", cell.expires);
     return out;

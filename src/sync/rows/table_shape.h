@@ -160,4 +160,7 @@ class TableShape {
 };
 using ShapePtr = std::shared_ptr<const TableShape>;
 
+/// The start of the value's CQL literal, for a report.
+std::string value_text(const cql::DataType& type, BytesView value);
+
 }  // namespace penumbra::sync

@@ -42,6 +42,12 @@ TEST(TenantsFile, IsReadAsPeopleSaveIt) {
     EXPECT_EQ(listed_in("\xFE\xFF\0\xFC\xD8\x3D\xDE\x00"sv), "|ü😀|");
 }
 
+TEST(TenantsFile, ASpreadsheetsTotalIsNoTenant) {
+    for (const auto bytes : {"tenant_id,GB\nglobex,3\nTotal,3\n,\n"sv, "name,tenant_id\nGlobex,7\nGrand Total:,1\n"sv})
+        EXPECT_THAT(listed_in(bytes), HasSubstr("t.txt:3: the last row looks like a spreadsheet's total")) << bytes;
+    EXPECT_EQ(listed_in("tenant_id,GB\ntotal,3\nglobex,3\n"), "|total|globex|");
+}
+
 TEST(TenantsFile, KeepsNamesWhole) {
     EXPECT_EQ(listed_in("Acme, Inc.\nShop #1\n't Hoekje\n"), "|Acme, Inc.|Shop #1|'t Hoekje|");
     EXPECT_EQ(listed_in("\"Acme, Inc.\"\n\"a # b\"\n", "t.csv"), "|Acme, Inc.|a # b|");

@@ -84,12 +84,12 @@ TEST(Failover, TheShellCompletesMigrationsAndClusters) {
 
 TEST(AtRisk, ListsEveryPageAndEscapesKeys) {
     FakeServer server(in_turn({{200, R"({"at_risk": [{"entry": 4, "table": "ks.t", "key": "id='\u001b'"}]})"},
-                               {200, R"({"at_risk": [{"entry": 9, "table": "ks.u", "key": ""}]})"},
+                               {200, R"({"at_risk": [{"entry": 9, "table": "ks.u", "key": "", "cql": "A;\nB;\n"}]})"},
                                {200, R"({"at_risk": []})"}}));
     const auto ran = run_at(server, {"at-risk", "list", "a&b"});
     EXPECT_THAT(ran.out, HasSubstr("ks.t  id='\\x1b'\n"));
     EXPECT_THAT(ran.out, HasSubstr("ks.u  all rows\n"));
-    EXPECT_THAT(ran.out, HasSubstr("2 writes may be missing"));
+    EXPECT_THAT(ran.out, HasSubstr("\n        A;\n        B;\n\n2 writes may be missing"));
     EXPECT_EQ(lines_of(server).at(2), "GET /v1/at-risk?after=9&migration=a%26b");
     EXPECT_EQ(run_at(server, {"at-risk", "list", "-o", "json"}).out, "{\"at_risk\":[]}\n");
 }

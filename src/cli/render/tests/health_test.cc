@@ -26,8 +26,19 @@ TEST(Health, TenantsWithoutADatabaseStandFirst) {
     EXPECT_THAT(plain, StartsWith("NO DATABASE for 2 of 3 migrations; next: penumbra failover --all --to source\n"));
     EXPECT_THAT(plain, HasSubstr("STATE\na          -      behind   <1 s        0        2   1,500  no database\n"));
     EXPECT_THAT(plain, Not(HasSubstr("\x1b")));
-    EXPECT_THAT(render_status(status, {.colours = true}), HasSubstr("STATE\n\x1b[1;31ma "));
-    EXPECT_THAT(render_migrations(status, {.colours = true}), HasSubstr("STATE\n\x1b[1;31ma "));
+    EXPECT_THAT(render_status(status, {.colours = true}), HasSubstr("  \x1b[1;31mno database\x1b[0m\n"));
+    EXPECT_THAT(render_migrations(status, {.colours = true}), HasSubstr("  \x1b[1;31mno database\x1b[0m\n"));
+}
+
+TEST(Health, AnOutageShowsTheVerdictOfItsFailover) {
+    auto status = json::parse(R"({"clusters": {"source": {"state": "up"}}, "serving": {"shadows": [
+        {"migration": "a", "migrations": 3, "not_ready": 1, "failover": {"to": "target", "verdict": "at_risk",
+         "detail": "why", "ready": false, "since": "T"}}]}})");
+    EXPECT_THAT(serving_of(status), ::testing::IsEmpty()) << "a move in its ordinary course";
+    status.at_pointer("/serving/shadows/0").as_object()["standbys"] = 3;
+    EXPECT_THAT(serving_of(status), ::testing::ElementsAre("The standby is NOT READY since T for 1 of 3; a: why"));
+    status.at_pointer("/clusters/source/state") = "down";
+    EXPECT_THAT(serving_of(status), ::testing::ElementsAre("A failover to the target now: at risk for 1 of 3; a: why"));
 }
 
 TEST(Health, ARetiredClusterRaisesNoAlarm) {

@@ -290,6 +290,16 @@ TEST(Words, AgesForANarrowColumn) {
     EXPECT_EQ(seconds_of("-"), std::nullopt);
 }
 
+TEST(Top, TheCauseOfAnOutageIsRedAndWhole) {
+    auto lost = data();
+    lost.status.at_pointer("/clusters/target/nodes_up") = 0;
+    lost.status.at_pointer("/clusters/target/down/0/why") =
+        "the node has refused the login of the user penumbra: the password is incorrect";
+    const auto lines = render_top(lost, {}, 80, 24, Glyphs::of(false));
+    EXPECT_THAT(lines[3].text + " " + lines[4].text, HasSubstr("user penumbra: the password is incorrect"));
+    EXPECT_EQ(lines[3].tone, Tone::trouble);
+}
+
 TEST(Top, AnOutageAndItsCommandAreNeverCut) {
     auto lost = data();
     const std::string name = "5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10";
