@@ -43,6 +43,10 @@ int replace_file(const std::filesystem::path& path, std::string_view text, mode_
 }  // namespace
 
 Status write_output(const std::filesystem::path& path, std::string_view text, mode_t mode) {
+    if (path == "-") {
+        const int error = write_and_close(::dup(STDOUT_FILENO), text);
+        return error == 0 ? ok() : Status(fail(system_error("write", "the standard output", error)));
+    }
     struct stat known = {};
     const bool exists = ::lstat(path.c_str(), &known) == 0;
     const bool is_special = exists && !S_ISREG(known.st_mode);

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <fstream>
 #include <map>
 #include <optional>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "base/input_file.h"
 #include "cli/args/completion.h"
 #include "cli/args/man_page.h"
 #include "cli/args/verbs.h"
@@ -77,7 +77,7 @@ std::string overview(std::span<const VerbRow> verbs, const Surroundings& around)
         "  -h, --help             Print this help, or that of a verb\n"
         "  --version              Print the version\n\n"
         "NAME is a migration, a tenant that it moves, or a pattern such as 'shop-*', and can be repeated.\n"
-        "--all and --tenants-file FILE select migrations too.\n\n"
+        "--all and --tenants-file FILE select migrations too. The FILE - is the standard input or output.\n\n"
         "Exit status: 0 done; 1 refused, failed, or differences left; 2 wrong usage; 3 the admin API is unreachable\n",
         kDefaultAdmin);
     return out;
@@ -149,9 +149,9 @@ class Parser {
         }
         if (const auto wrong = settle_selection(); !wrong.empty()) return complain(wrong);
         if (!command_.password_file.empty()) {
-            std::ifstream file(command_.password_file);
-            if (!std::getline(file, command_.password)) return complain("--password-file: the file is empty or cannot "
-                                                                        "be read");
+            const auto text = read_input(command_.password_file);
+            if (!text || text.value().empty()) return complain("--password-file: the file is empty or cannot be read");
+            command_.password = text.value().substr(0, text.value().find('\n'));
             if (command_.password.ends_with('\r')) command_.password.pop_back();
         }
         if (command_.verb == Verb::run) {

@@ -2,18 +2,16 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstdint>
-#include <fstream>
 #include <optional>
 #include <set>
 #include <span>
-#include <system_error>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
+#include "base/input_file.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -122,16 +120,7 @@ std::vector<std::string> cqlsh_cells(std::string_view line) {
 }  // namespace
 
 Result<TenantsFile> TenantsFile::read(const std::string& path) {
-    errno = 0;
-    std::ifstream file(path, std::ios::binary);
-    std::string bytes;
-    std::array<char, 4096> piece{};
-    while (file.read(piece.data(), piece.size()) || file.gcount() > 0)
-        bytes.append(piece.data(), static_cast<std::size_t>(file.gcount()));
-    if (!file.is_open() || file.bad()) {
-        return fail(Errc::invalid_argument,
-                    fmt::format("cannot read {}: {}", path, std::generic_category().message(errno)));
-    }
+    TRY(const auto bytes, read_input(path));
     return of(path, bytes);
 }
 

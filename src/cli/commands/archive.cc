@@ -9,6 +9,7 @@
 #include <zlib.h>
 
 #include "base/assert.h"
+#include "base/output_file.h"
 
 namespace penumbra::cli {
 
@@ -64,6 +65,7 @@ void Archive::add(std::string_view name, std::string_view text) {
 
 Status Archive::write(const std::string& path) const {
     TRY(const auto packed, gzipped(tar_ + std::string(2 * kBlock, '\0')));
+    if (path == "-") return write_output(path, packed);
     const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0) return fail(system_error("create", path, errno));
     std::string_view left = packed;

@@ -13,7 +13,7 @@ class Archive {
     /// All files are in a folder of this name, and of this time (seconds since 1970).
     Archive(std::string folder, std::int64_t time) : folder_(std::move(folder)), time_(time) {}
     void add(std::string_view name, std::string_view text);
-    /// Readable by its owner alone. Does not replace a file.
+    /// Readable by its owner alone. Does not replace a file. "-" is the standard output.
     Status write(const std::string& path) const;
 
   private:

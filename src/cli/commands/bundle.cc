@@ -4,6 +4,7 @@
 #include <array>
 #include <cctype>
 #include <fstream>
+#include <iostream>
 #include <sstream>
 #include <thread>
 
@@ -193,12 +194,12 @@ std::string machine_facts() {
 
 std::string last_lines(const std::string& path, std::size_t bytes) {
     std::ifstream file(path, std::ios::binary | std::ios::ate);
-    if (!file) return "";
-    const auto size = static_cast<std::size_t>(std::max<std::streamoff>(file.tellg(), 0));
+    auto size = static_cast<std::size_t>(std::max<std::streamoff>(file.tellg(), 0));
     file.seekg(static_cast<std::streamoff>(size - std::min(size, bytes)));
     std::ostringstream text;
-    text << file.rdbuf();
-    auto out = text.str();
+    text << (path == "-" ? std::cin.rdbuf() : file.rdbuf());
+    size = std::max(size, text.view().size());
+    std::string out(text.view().substr(text.view().size() - std::min(text.view().size(), bytes)));
     // The first line is a part of one.
     if (size > bytes) out.erase(0, std::min(out.find('\n'), out.size() - 1) + 1);
     return out;

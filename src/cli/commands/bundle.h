@@ -40,7 +40,7 @@ class Redactor {
 /// What of this machine matters to a server's speed and limits, one fact a line.
 std::string machine_facts();
 
-/// The last lines of a file, at most so many bytes. Empty where it cannot be read.
+/// The last lines of a file or of "-", at most so many bytes. Empty where it cannot be read.
 std::string last_lines(const std::string& path, std::size_t bytes);
 
 }  // namespace penumbra::cli

@@ -33,7 +33,7 @@ constexpr Part kDocuments[] = {{"status.json", "/v1/status"},     {"settings.jso
 
 Exit run_debug_bundle(Session& session) {
     const auto& command = session.command();
-    if (!command.log.empty() && !std::ifstream(command.log))
+    if (!command.log.empty() && command.log != "-" && !std::ifstream(command.log))
         return session.refuse("not_found", fmt::format("cannot read {}", printable(command.log)), "");
     // The names of tenants are needed first: they stand in all the others.
     const auto asked = session.client().send({Method::get, "/v1/migrations"});
@@ -86,13 +86,13 @@ Exit run_debug_bundle(Session& session) {
     if (const auto written = archive.write(command.file); !written)
         return session.refuse(to_string(written.error().code), written.error().what,
                               written.error().detail == EEXIST ? "Give a file that does not exist yet." : "");
+    auto& out = command.file == "-" ? session.err() : session.out();
     if (command.format == Format::json) {
-        session.out() << json::serialize(json::object{{"file", command.file}, {"complete", missing.empty()}})
-                      << std::endl;
+        out << json::serialize(json::object{{"file", command.file}, {"complete", missing.empty()}}) << std::endl;
     } else {
-        session.out() << fmt::format("{} is written{}\n", printable(command.file),
-                                     missing.empty() ? "" : "; about.txt lists what could not be collected")
-                      << std::flush;
+        out << fmt::format("{} is written{}\n", command.file == "-" ? "the archive" : printable(command.file),
+                           missing.empty() ? "" : "; about.txt lists what could not be collected")
+            << std::flush;
     }
     return missing.empty() ? Exit::done : Exit::refused;
 }

@@ -61,7 +61,10 @@ Exit run_copy_or_verify(Session& session) {
     REPLY_OR_EXIT(const auto status, session.ask({Method::get, "/v1/status"}));
     const auto report = verify_report(job.document, migration.document, status.document);
     const auto written = write_report_files(command.report_file, report, session.err());
-    return written ? follower.ended(job) : unwritable(written.error());
+    if (!written) return unwritable(written.error());
+    if (command.report_file != "-") return follower.ended(job);
+    Session beside_report(command, session.client().address(), session.around(), session.err(), session.err());
+    return JobFollower(beside_report).ended(job);
 }
 
 Exit run_job_order(Session& session) {

@@ -65,15 +65,19 @@ class Rehearsal {
   public:
     explicit Rehearsal(Session& session) : self_(session), command_(session.command()), around_(session.around()) {}
 
-    Exit go() {
-        REPLY_OR_EXIT(auto asked, self_.ask({Method::get, "/v1/status"}));
-        const auto status = std::move(asked).document;
+    /// Logs in and reads the system tables. Returns an exit status if that fails.
+    std::optional<Exit> connect(const json::value& status) {
         if (!around_.rehearse) return self_.refuse("unsupported", "this program cannot generate load", "");
         tenant_ = around_.rehearse(place(status));
-        if (const auto connected = tenant_->connect(); !connected) {
-            return self_.refuse("unavailable", fmt::format("cannot send requests: {}", connected.error().what),
-                                "--cql, --user, --password-file and --cql-ca say where applications connect, and how.");
-        }
+        const auto connected = tenant_->connect();
+        if (connected) return std::nullopt;
+        return self_.refuse("unavailable", fmt::format("cannot send requests: {}", connected.error().what),
+                            "--cql, --user, --password-file and --cql-ca say where applications connect, and how.");
+    }
+
+    Exit go() {
+        REPLY_OR_EXIT(const auto asked, self_.ask({Method::get, "/v1/status"}));
+        if (const auto end = connect(asked.document)) return *end;
         const auto before = self_.client().send({Method::get, path()});
         if (!before) return self_.unreachable(before.error(), Method::get);
         if (command_.clean) return clean();
@@ -297,6 +301,7 @@ class Rehearsal {
 
 Exit run_rehearsal(Session& session) {
     if (session.command().dry_run) {
+        if (const auto end = session.command().cql.empty() ? std::nullopt : Rehearsal(session).connect({})) return *end;
         return tell_preview(
             session, true,
             fmt::format("the keyspace penumbra_rehearsal and its migration would be {}removed",

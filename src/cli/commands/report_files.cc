@@ -32,6 +32,7 @@ auto cannot_write_report(const std::filesystem::path& path, int error) {
 }  // namespace
 
 Status check_report_path(const std::filesystem::path& path) {
+    if (path == "-") return ok();
     for (const auto& file : report_paths(path)) {
         std::error_code unknown;
         if (std::filesystem::is_directory(file, unknown)) return cannot_write_report(file, EISDIR);
@@ -44,6 +45,7 @@ Status check_report_path(const std::filesystem::path& path) {
 Status write_report_files(const std::filesystem::path& path, const boost::json::value& report, std::ostream& notes) {
     const auto [data, page] = report_paths(path);
     TRY(write_output(data, boost::json::serialize(report) + "\n", 0600));
+    if (path == "-") return ok();
     TRY(write_output(page, verify_report_page(report), 0600));
     notes << fmt::format("penumbra: wrote {} and {}\n", printable(data.string()), printable(page.string()));
     return ok();

@@ -13,6 +13,7 @@ namespace penumbra::cli {
 Status check_report_path(const std::filesystem::path& path);
 /// Writes the JSON to `path`, and the page beside it with the extension .html. If `path` has that extension, the JSON
 /// gets .json. The files contain values of rows, so only their owner may read them.
+/// "-" prints only the JSON.
 Status write_report_files(const std::filesystem::path& path, const boost::json::value& report, std::ostream& notes);
 
 }  // namespace penumbra::cli

@@ -82,6 +82,7 @@ const VerbRow kVerbs[] = {
      "Examples:\n"
      "  penumbra rehearse\n"
      "  penumbra rehearse --rate 2000 --max-wait 150ms -o json | jq .rto_ms\n"
+     "  penumbra rehearse --dry-run --cql 10.0.0.1      only log in and read the schema\n"
      "  penumbra rehearse --clean      remove what a killed rehearsal left",
      {{"--cql HOST:PORT", &Command::cql, "Where applications connect (default: the proxy's `listen`)"},
       {"--user NAME", &Command::user, "A user who may create a keyspace, if the cluster requires a login"},
@@ -461,7 +462,7 @@ const VerbRow kVerbs[] = {
      "  penumbra debug bundle penumbra.tar.gz\n"
      "  penumbra debug bundle penumbra.tar.gz --log /var/log/penumbra.log",
      {{"FILE", &Command::file, "The archive to write, such as penumbra.tar.gz"},
-      {"--log FILE", &Command::log, "The server's log, if it is a file; its end is included"}}},
+      {"--log FILE", &Command::log, "The server's log; its end is included"}}},
     {Verb::completion, Topic::tools, Takes::nothing, nullptr, "completion", "SHELL",
      "Print the completion script for bash, zsh or fish",
      "The package installs it. It completes migration names if the server is reachable.\n\n"

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/input_file.h"
+#include "base/output_file.h"
 #include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
 #include "control/store/job_store.h"
@@ -162,10 +164,23 @@ Status check_restorable(const StatePlace& place, const Rows& stored, const Routi
 }
 
 Result<Rows> read_backup(const std::filesystem::path& file) {
-    TRY(const auto bytes, storage::read_whole(file));
+    TRY(const auto bytes, read_input(file));
     auto rows = unpack_rows(kBackupKind, bytes);
     if (!rows) return fail(std::move(rows).error().in(file.string()));
     return rows;
+}
+
+Status write_backup(const std::filesystem::path& file, std::string_view bytes) {
+    if (file == "-") return write_output(file, bytes);
+    std::error_code unknown;
+    if (std::filesystem::exists(file, unknown) && (!std::filesystem::is_regular_file(file, unknown) ||
+                                                   (!std::filesystem::is_empty(file, unknown) && !read_backup(file))))
+        return fail(Errc::conflict, fmt::format("{} exists and is not a backup; name another file", file.string()));
+    // A backup must be durable, which write_output() does not promise. A link keeps pointing to it.
+    const auto linked = std::filesystem::canonical(file, unknown);
+    if (unknown && std::filesystem::is_symlink(file, unknown))
+        return fail(Errc::conflict, fmt::format("{} is a link to nothing; name another file", file.string()));
+    return storage::write_whole(linked.empty() ? std::filesystem::absolute(file) : linked, bytes);
 }
 
 Result<RoutingState> rebuild_etcd(const etcd::Options& etcd, const RoutingState& state, WallMicros now) {
@@ -180,20 +195,12 @@ Result<RoutingState> rebuild_etcd(const etcd::Options& etcd, const RoutingState&
 }  // namespace
 
 Result<RoutingState> back_up_state(const StatePlace& place, const std::filesystem::path& file) {
-    std::error_code unknown;
-    if (std::filesystem::exists(file, unknown) && (!std::filesystem::is_regular_file(file, unknown) ||
-                                                   (!std::filesystem::is_empty(file, unknown) && !read_backup(file))))
-        return fail(Errc::conflict, fmt::format("{} exists and is not a backup; name another file", file.string()));
     TRY(const auto rows, snapshot_of(place));
     TRY(check_present(rows, to_string(place)));
     if (!rows.contains(kEpochNote))
         return fail(Errc::not_found, fmt::format("there is no state in {}", to_string(place)));
     TRY(auto state, routing_state_in(rows));
-    // A backup must be durable, which write_output() does not promise. A link keeps pointing to it.
-    const auto linked = std::filesystem::canonical(file, unknown);
-    if (unknown && std::filesystem::is_symlink(file, unknown))
-        return fail(Errc::conflict, fmt::format("{} is a link to nothing; name another file", file.string()));
-    TRY(storage::write_whole(linked.empty() ? std::filesystem::absolute(file) : linked, pack_rows(kBackupKind, rows)));
+    TRY(write_backup(file, pack_rows(kBackupKind, rows)));
     return state;
 }
 

@@ -6,6 +6,7 @@ namespace penumbra::control {
 
 /// Writes a consistent backup, also beside a running server. For a place in etcd, `place.directory` may be empty here
 /// and in restore_state(). All three functions return the state that they saved or stored.
+/// The file "-" is the standard output or input.
 Result<RoutingState> back_up_state(const StatePlace& place, const std::filesystem::path& file);
 
 struct RestoreOptions {
