@@ -22,6 +22,7 @@ std::vector<FleetStatus::Proxy> proxies_of(Membership& membership, const StoreLi
     for (const auto& [id, address] : store.view().addresses) {
         FleetStatus::Proxy proxy{fmt::format("{:08x}", id.value()), to_string(address.cql), address.admin,
                                  address.version, address.datacenter};
+        proxy.host = address.host;
         proxy.is_self = id == member.self();
         if (address.is_worker) continue;
         const bool leads = id == member.record().leader;
@@ -59,7 +60,9 @@ FleetStatus fleet_status(Membership& membership, const StoreLink& store, const s
     const auto& view = store.view();
     FleetStatus status{record.term.value(), proxies_of(membership, store, own_down), {}, store.status()};
     for (const auto& [id, address] : view.addresses) {
-        if (address.is_worker) status.workers.push_back(to_string(address.cql));
+        if (!address.is_worker) continue;
+        status.workers.push_back(to_string(address.cql));
+        status.worker_hosts.push_back(address.host);
     }
     for (const auto& [term, journal] : record.journals) {
         const auto address = view.addresses.find(journal.member);

@@ -16,7 +16,6 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr Seconds kPresenceTtl{5};
 /// A rebuilt etcd counts from a lower revision, so the generation forms the high bits of a fleet::Revision.
 constexpr int kGenerationShift = 48;
 
@@ -129,7 +128,8 @@ Status FleetStore::announce(fleet::MemberId self, const Address& address) {
                             {"version", address.version},
                             {"datacenter", address.datacenter},
                             {"lease_protocol", std::to_string(address.lease_protocol)},
-                            {"worker", address.is_worker}};
+                            {"worker", address.is_worker},
+                            {"host", address.host}};
     TRY(client_.commit({.then = {etcd::Put{key(fmt::format("proxies/{}", self.value())), json::serialize(told),
                                            address.is_worker ? lease : 0},
                                  etcd::Put{key(fmt::format("present/{}", self.value())), "", lease}}}));
@@ -149,10 +149,10 @@ Result<Addresses> FleetStore::addresses() {
             return fail(Errc::corrupt, fmt::format("{}: the key {} does not have a valid Penumbra value",
                                                    to_string(options_), entry.key));
         TRY(const auto endpoint, Endpoint::parse(cql, 9042));
-        found.emplace(member_of(entry),
-                      Address{endpoint, etcd::text(told, "admin"), etcd::text(told, "seat"),
-                              etcd::text(told, "version"), etcd::text(told, "datacenter"),
-                              static_cast<int>(etcd::number(told, "lease_protocol")), etcd::flag(told, "worker")});
+        found.emplace(member_of(entry), Address{endpoint, etcd::text(told, "admin"), etcd::text(told, "seat"),
+                                                etcd::text(told, "version"), etcd::text(told, "datacenter"),
+                                                static_cast<int>(etcd::number(told, "lease_protocol")),
+                                                etcd::flag(told, "worker"), false, etcd::text(told, "host")});
     }
     TRY(const auto present, client_.range(key("present/")));
     for (const auto& entry : present) {

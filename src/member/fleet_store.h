@@ -11,6 +11,8 @@
 
 namespace penumbra::member {
 
+inline constexpr Seconds kPresenceTtl{5};
+
 /// What a proxy tells the others about itself. Protocol 1 has only the two addresses.
 struct Address {
     Endpoint cql;
@@ -21,6 +23,7 @@ struct Address {
     int lease_protocol = 0;   ///< see kLeaseProtocol
     bool is_worker = false;   ///< it only takes leases, and is no member
     bool is_present = false;  ///< it has renewed its etcd lease lately
+    std::string host = {};
 };
 using Addresses = std::map<fleet::MemberId, Address>;
 

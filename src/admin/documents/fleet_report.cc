@@ -8,6 +8,7 @@
 
 #include "admin/documents/json.h"
 #include "base/enum_names.h"
+#include "base/host_name.h"
 
 namespace penumbra::control {
 ENUM_NAMES(FleetStatus::Proxy::Role, leader, follower, lost);
@@ -77,13 +78,10 @@ json::array problems_of(const FleetStatus& fleet) {
 json::object proxy_json(const FleetStatus::Proxy& proxy) {
     json::array down;
     for (const auto side : proxy.clusters_down) down.emplace_back(std::string(routing::to_string(side)));
-    return {{"id", text_or_null(proxy.id)},
-            {"address", proxy.address},
-            {"admin", text_or_null(proxy.admin)},
-            {"version", text_or_null(proxy.version)},
-            {"datacenter", text_or_null(proxy.datacenter)},
-            {"role", enum_name(proxy.role)},
-            {"self", proxy.is_self},
+    return {{"id", text_or_null(proxy.id)},           {"address", proxy.address},
+            {"host", text_or_null(proxy.host)},       {"admin", text_or_null(proxy.admin)},
+            {"version", text_or_null(proxy.version)}, {"datacenter", text_or_null(proxy.datacenter)},
+            {"role", enum_name(proxy.role)},          {"self", proxy.is_self},
             {"clusters_down", std::move(down)}};
 }
 
@@ -108,6 +106,7 @@ json::object fleet_json(const FleetStatus& fleet) {
             {"leader", leader ? json::value(leader->address) : json::value()},
             {"proxies", std::move(proxies)},
             {"workers", json::array(fleet.workers.begin(), fleet.workers.end())},
+            {"worker_hosts", json::array(fleet.worker_hosts.begin(), fleet.worker_hosts.end())},
             {"journals", std::move(journals)},
             {"etcd", std::move(etcd)},
             {"problems", problems_of(fleet)}};
@@ -120,7 +119,8 @@ json::object single_process_json(std::string address, std::string admin, std::st
                              .admin = std::move(admin),
                              .version = std::move(version),
                              .role = ProxyRole::leader,
-                             .is_self = true});
+                             .is_self = true,
+                             .host = host_name()});
     auto out = fleet_json(alone);
     out["etcd"] = nullptr;
     return out;

@@ -22,14 +22,17 @@ std::string first_names(const json::array& names) {
 }
 
 std::string proxy_table(const json::value& fleet, const Terminal& terminal) {
-    Table table({{"PROXY"}, {"ROLE"}, {"VERSION"}, {"DATACENTER"}, {"ADMIN"}, {"CANNOT REACH"}});
+    Table table({{"PROXY"}, {"ROLE"}, {"VERSION"}, {"DATACENTER"}, {"ADMIN"}, {"HOST"}, {"CANNOT REACH"}});
     for (const auto& proxy : list(fleet, "proxies")) {
         table.add({text(proxy, "address") + (truth(proxy, "self") ? " *" : ""), text(proxy, "role"),
-                   text(proxy, "version"), text(proxy, "datacenter"), text(proxy, "admin"),
+                   text(proxy, "version"), text(proxy, "datacenter"), text(proxy, "admin"), text(proxy, "host"),
                    first_names(list(proxy, "clusters_down"))});
         if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red(1);
     }
-    const auto& workers = list(fleet, "workers");
+    auto workers = list(fleet, "workers");
+    const auto& hosts = list(fleet, "worker_hosts");
+    for (std::size_t i = 0; i < std::min(workers.size(), hosts.size()); ++i)
+        workers[i] = fmt::format("{} ({})", text(workers[i], ""), text(hosts[i], ""));
     return table.str() + "* served this request\n" +
            (workers.empty() ? "" : fmt::format("Workers: {}\n", first_names(workers)));
 }

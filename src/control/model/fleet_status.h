@@ -23,6 +23,7 @@ struct FleetStatus {
         Role role = Role::lost;
         bool is_self = false;
         std::vector<routing::Side> clusters_down = {};
+        std::string host = {};  ///< the name of its machine or pod, if the proxy reports it
     };
     /// The journal of a former leader that the present leader does not have.
     struct Journal {
@@ -45,7 +46,8 @@ struct FleetStatus {
     std::vector<Proxy> proxies = {};  ///< none has the role `leader` while no leader is heard
     std::vector<Journal> journals = {};
     Etcd etcd = {};
-    std::vector<std::string> workers = {};  ///< their addresses
+    std::vector<std::string> workers = {};       ///< their addresses
+    std::vector<std::string> worker_hosts = {};  ///< in the same order
 };
 
 }  // namespace penumbra::control

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/host_name.h"
 #include "etcd/json_fields.h"
 
 namespace penumbra::control {
@@ -13,11 +14,6 @@ namespace penumbra::control {
 namespace json = boost::json;
 
 namespace {
-
-std::string host_name() {
-    std::array<char, 256> name{};
-    return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "an unknown host";
-}
 
 std::string fresh_id() {
     std::random_device random;

@@ -14,7 +14,7 @@ using ::testing::StartsWith;
 
 constexpr const char* kTroubledFleet = R"({"term": 7, "leader": "a:9042",
  "proxies": [{"address": "a:9042", "admin": "a:8080", "version": "0.1.0", "datacenter": "dc1", "role": "leader",
-              "self": true, "clusters_down": ["target"]},
+              "host": "pod-0", "self": true, "clusters_down": ["target"]},
              {"address": "b:9042", "admin": null, "version": null, "datacenter": null, "role": "lost"}],
  "journals": [{"proxy": "b:9042", "term": 6, "state": "missing", "migrations": ["a", "b", "c", "d", "e", "f", "g"]}],
  "etcd": {"state": "ok", "address": "e:2379", "error": null, "bytes": 3145728},
@@ -45,9 +45,9 @@ TEST(Fleet, ShowsProblemsProxiesAndJournals) {
               "proxy b:9042 is lost: start it\n\n"
               "leader  a:9042, term 7\n"
               "etcd    ok at e:2379, 3.0 MiB\n\n"
-              "PROXY     ROLE    VERSION  DATACENTER  ADMIN   CANNOT REACH\n"
-              "a:9042 *  leader  0.1.0    dc1         a:8080  target\n"
-              "b:9042    lost    -        -           -       -\n"
+              "PROXY     ROLE    VERSION  DATACENTER  ADMIN   HOST   CANNOT REACH\n"
+              "a:9042 *  leader  0.1.0    dc1         a:8080  pod-0  target\n"
+              "b:9042    lost    -        -           -       -      -\n"
               "* served this request\n\n"
               "JOURNAL OF  TERM  STATE    MIGRATIONS\n"
               "b:9042         6  missing  a, b, c, d, e and 2 more\n");
