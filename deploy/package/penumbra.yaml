@@ -488,6 +488,10 @@ state: /var/lib/penumbra
 # always work.
 #admin-names: []
 
+# YAML file of live settings, which override all others. With it, changes of the settings, admin-tokens,
+# login-map and the password files apply within seconds, without SIGHUP.
+#live-config: ''
+
 # Start although --phase leaves rows behind on the source, the journal of a state in etcd is lost, or all
 # recorded members of the fleet are down. It also confirms that nothing had moved when the state began empty.
 # Requires a reason.

@@ -1,10 +1,10 @@
 #include "app/fleet_node.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
+#include "base/host_name.h"
 #include "control/checks/first_look.h"
 #include "member/abandoned_write_call.h"
 #include "member/closure_call.h"
@@ -16,13 +16,6 @@
 namespace penumbra::app {
 
 namespace {
-
-/// Of the directory: the same after a restart.
-fleet::MemberId member_id(const std::string& directory_id) {
-    std::uint32_t id = 0;
-    std::from_chars(directory_id.data(), directory_id.data() + std::min<std::size_t>(directory_id.size(), 8), id, 16);
-    return fleet::MemberId(id);
-}
 
 /// The admin address as followers name it to operators. One that listens everywhere is reached where the proxy is.
 std::string admin_for_others(const std::string& listen, const Endpoint& fleet_address, bool tls) {
@@ -37,15 +30,6 @@ std::string admin_for_others(const std::string& listen, const Endpoint& fleet_ad
 
 Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, const TlsLegs& tls,
                                                    control::StatePlace place) {
-    if (!place.etcd) {
-        return fail(Errc::invalid_argument, "--fleet-address: a fleet requires --state in etcd: etcd://HOST:2379/NAME");
-    }
-    if (settings.request_timeout() > fleet::kRequestLife) {
-        return fail(Errc::invalid_argument,
-                    fmt::format("--request-timeout: in a fleet the maximum is {} s, because a new leader waits for the "
-                                "former leader's requests",
-                                fleet::kRequestLife / Seconds(1)));
-    }
     const bool proves_itself = !tls.proxies || tls.proxies->options().verify != TlsVerify::none;
     if (tls.listen && !proves_itself && settings.proxies_tls.verify() != "none") {
         return fail(
@@ -55,9 +39,9 @@ Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, con
     }
 
     TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
-    TRY(const auto id, place.fleet_directory->id());
-    TRY(member::found_fleet_again(place, member_id(id)));
-    return std::make_unique<FleetNode>(tls, std::move(place), member_id(id), settings.worker());
+    TRY(const auto self, member::member_id(*place.fleet_directory));
+    TRY(member::found_fleet_again(place, self));
+    return std::make_unique<FleetNode>(tls, std::move(place), self, settings.worker());
 }
 
 FleetNode::FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self, bool is_worker)
@@ -82,6 +66,7 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
                        std::move(version), shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
     options.address.lease_protocol = member::kLeaseProtocol;
     options.address.is_worker = settings.worker();
+    options.address.host = host_name();
     options.tls = tls_.proxies;
     options.is_forced = settings.force();
     options.wall_clock = &Shard::here().clock();
@@ -106,11 +91,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     // A proxy that was added beside a single process must not begin with another state than that one has.
     std::optional<fleet::Record> first;
     if (context.options.ring->lists_us_first() && !is_worker) first = member::first_record(state(), self_);
-    for (;;) {
-        done = co_await store_.require_record(first);
-        if (done || done.error().code != Errc::not_found || by.passed(Shard::here().clock().now())) break;
-        co_await sleep(Millis(100));  // for the first proxy
-    }
+    done = co_await store_.require_record(first);
     CO_TRY(done);
 
     if (!is_worker) co_await take_first_look();

@@ -10,7 +10,6 @@
 #include "app/server.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/login_map.h"
-#include "app/webhook.h"
 #include "base/enum_names.h"
 #include "base/log_format.h"
 
@@ -20,21 +19,6 @@ ENUM_NAMES(LogLevel, trace, debug, info, warn, error);
 
 namespace penumbra::app {
 
-namespace {
-
-Status check_failover_after(const Settings& settings) {
-    if (settings.failover_after() == Nanos(0) || settings.failover_after() >= Seconds(5)) return ok();
-    return fail(Errc::invalid_argument, "--failover.after must be 0s or at least 5s: a shorter outage may be a pause");
-}
-
-Status check_webhook(const Settings& settings) {
-    if (settings.rollout_webhook().empty()) return ok();
-    TRY(WebhookUrl::parse(settings.rollout_webhook()));
-    return ok();
-}
-
-}  // namespace
-
 void set_log_level(const Settings& settings) {
     if (const auto level = parse_enum<LogLevel>(settings.log_level())) Log::set_level(*level);
 }
@@ -43,12 +27,6 @@ void choose_log_format(const Settings& settings) {
     const bool json =
         settings.log_format() == "json" || (settings.log_format() == "auto" && ::isatty(STDERR_FILENO) != 1);
     penumbra::set_log_format(json ? LogFormat::json : LogFormat::text);
-}
-
-Result<std::unique_ptr<Settings>> read_again(const Settings& settings) {
-    auto next = std::make_unique<Settings>();
-    TRY(next->registry.load(settings.registry.flags()));
-    return next;
 }
 
 void Server::reload_login_map() {
@@ -78,22 +56,6 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
         log_.error("the settings cannot be read again; all stay as they are", {kv("error", next.error().what)});
         return;
     }
-    if (const auto rules = sync::parse_ttl_rules(next.value()->collection_ttl()); !rules) {
-        log_.error("collection-ttl is invalid; all settings stay as they are", {kv("error", rules.error().what)});
-        return;
-    }
-    if (const auto losses = schema::AcceptedLosses::parse(next.value()->accept_schema_loss()); !losses) {
-        log_.error("accept-schema-loss is invalid; all settings stay as they are", {kv("error", losses.error().what)});
-        return;
-    }
-    if (const auto valid = check_failover_after(*next.value()); !valid) {
-        log_.error("a setting is invalid; all settings stay as they are", {kv("error", valid.error().what)});
-        return;
-    }
-    if (const auto valid = check_webhook(*next.value()); !valid) {
-        log_.error("a setting is invalid; all settings stay as they are", {kv("error", valid.error().what)});
-        return;
-    }
     const auto changes = current.registry.adopt(next.value()->registry);
     // The password of another user waits for the restart that this user requires.
     if (source_ && next.value()->source_user() == current.source_user())
@@ -117,18 +79,15 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
 }
 
 Status Server::apply_choices() {
-    auto rules = sync::parse_ttl_rules(settings_.collection_ttl());
-    if (!rules) return fail(rules.error().in("--collection-ttl"));
-    if (const auto losses = schema::AcceptedLosses::parse(settings_.accept_schema_loss()); !losses)
-        return fail(losses.error().in("--accept-schema-loss"));
+    TRY(check_live_settings(settings_));
+    TRY(auto rules, sync::parse_ttl_rules(settings_.collection_ttl()));
     if (const auto columns = routing::TenantColumns::make("", settings_.tenant_rules()); !columns)
         return fail(columns.error().in("--tenant-rules"));
-    evidence_.ttl_rules->set(std::move(rules).value());
+    evidence_.ttl_rules->set(std::move(rules));
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
     if (context_) context_->restricted_roles->accept({settings_.accept_new_rights()});
     if (context_) context_->usage->set_window(settings_.usage_window());
-    TRY(check_webhook(settings_));
-    return check_failover_after(settings_);
+    return ok();
 }
 
 }  // namespace penumbra::app

@@ -1,8 +1,6 @@
 #pragma once
 
-#include <memory>
-
-#include "app/settings/settings.h"
+#include "app/settings/live_config.h"
 
 namespace penumbra::app {
 
@@ -10,8 +8,5 @@ namespace penumbra::app {
 void set_log_level(const Settings& settings);
 /// Once, before there are threads.
 void choose_log_format(const Settings& settings);
-
-/// The same flags, environment and file, read anew. Any thread but a shard: it reads files.
-Result<std::unique_ptr<Settings>> read_again(const Settings& settings);
 
 }  // namespace penumbra::app

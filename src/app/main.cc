@@ -1,6 +1,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <fstream>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -33,8 +34,9 @@ int serve(const std::vector<std::string>& args, std::ostream& out, std::ostream&
         err << "penumbra serve: " << loaded.error().what << "\n";
         return 2;
     }
-    app::set_log_level(settings);
     app::choose_log_format(settings);
+    app::adopt_live_config(settings);
+    app::set_log_level(settings);
     return app::run_server(settings, {app::version(), app::commit()}, kPurpose);
 }
 
@@ -46,6 +48,8 @@ int run(const std::vector<std::string>& args) {
     around.input = &std::cin;
     around.rehearse = app::make_rehearsed_tenant;
     if (const char* admin = std::getenv("PENUMBRA_ADMIN")) around.admin_variable = admin;
+    // Every verb starts here, so a missing file means no token. A server that requires one says so.
+    if (const char* file = std::getenv("PENUMBRA_TOKEN_FILE")) std::ifstream(file) >> around.token;
     if (const char* token = std::getenv("PENUMBRA_TOKEN")) around.token = token;
     if (const char* ca = std::getenv("PENUMBRA_ADMIN_CA")) around.admin_tls.ca = ca;
     if (const char* certificate = std::getenv("PENUMBRA_ADMIN_CERT")) around.admin_tls.certificate = certificate;

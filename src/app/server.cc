@@ -11,6 +11,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "app/fleet_wait.h"
 #include "app/live_settings.h"
 #include "app/process/exit_status.h"
 #include "app/process/machine.h"
@@ -18,12 +19,14 @@
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/certificate_login.h"
+#include "app/settings/combinations.h"
 #include "app/settings/login_map.h"
 #include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/ddl/datacenter_names.h"
 #include "member/founding.h"
 #include "proxy/ddl/schema_events.h"
+#include "storage/file_system.h"
 
 namespace penumbra::app {
 
@@ -76,10 +79,7 @@ Server::~Server() {
 
 Status Server::open_state() {
     TRY(place_, state_place(settings_.state(), settings_.data(), settings_.state_access, tls_.state));
-    if (settings_.force() && settings_.reason().empty())
-        return fail(Errc::invalid_argument, "--force requires --reason TEXT, which is kept in the audit log");
-    if (settings_.worker() && settings_.fleet_address().empty())
-        return fail(Errc::invalid_argument, "--worker requires --fleet-address, and the fleet's --state in etcd");
+    TRY(check_combinations(settings_));
     place_.journal_is_lost = settings_.force();
     place_.retention = {settings_.job_retention(), settings_.audit_retention(), &clock_};
     directory_ = place_.directory;
@@ -91,6 +91,7 @@ Status Server::open_state() {
         store_.emplace(std::move(store));
         store_->when_lost([this](const Error& why) { control_.post([this, why] { end_without_state(why); }); });
     }
+    note_start();
     TRY(write_keeper_, WriteKeeper::open(store_ ? &store_->directory() : nullptr, shards_.size(), clock_));
     evidence_.recent_writes = &write_keeper_->writes();
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
@@ -128,6 +129,25 @@ Status Server::open_state() {
     evidence_.at_risk = at_risk_.get();
     login_verifiers_ = std::make_unique<proxy::LoginVerifiers>(directory_, clock_);
     return ok();
+}
+
+void Server::note_start() {
+    running_mark_ = directory_ / "running";
+    if (std::error_code unknown; std::filesystem::exists(running_mark_, unknown)) {
+        log_.warn("the last process on this directory crashed or was killed", {kv("directory", directory_.native())});
+    } else if (const auto made = storage::FileSystem::system().create(running_mark_); !made) {
+        log_.warn("the next process cannot report a crash of this one", {kv("error", made.error())});
+    }
+}
+
+Task<Status> Server::await_fleet(StopSignal* stop) {
+    const auto listen = Endpoint::parse(settings_.listen(), 9042);
+    if (!listen) co_return fail(listen.error().in("--listen"));
+    AWAIT_VALUE(const auto ring, look_up_ring(listen.value()));
+    if (ring->lists_us_first() && !settings_.worker()) co_return ok();
+    FleetWait wait(settings_, tls_, place_, settings_.worker() ? std::nullopt : std::optional(ring->first()));
+    auto waited = co_await wait.run(stop);
+    co_return waited;
 }
 
 void Server::end_without_state(const Error& why) {
@@ -537,8 +557,8 @@ void Server::collect_clients(metrics::MetricWriter& out) const {
                 prepared_store_->not_kept());
 }
 
-Task<Status> Server::start() {
-    AWAIT_OK(start_replaying());
+Task<Status> Server::start(StopSignal* stop) {
+    AWAIT_OK(start_replaying(stop));
     auto serving = co_await start_serving();
     co_return serving;
 }
@@ -547,10 +567,13 @@ control::OwedWrites& Server::owed() {
     return *owed_;
 }
 
-Task<Status> Server::start_replaying() {
+Task<Status> Server::start_replaying(StopSignal* stop) {
     CO_TRY(load_certificates());
     CO_TRY(check_memory(settings_, shards_.size(), machine_.memory));
     CO_TRY(open_state());
+    if (fleet_) {
+        AWAIT_OK(await_fleet(stop));
+    }
     AWAIT_OK(start_clusters());
     auto workers = co_await start_workers();
     co_return workers;
@@ -592,6 +615,8 @@ Task<void> Server::stop() {
     if (follow_ups_) follow_ups_->stop();
     failover_records_.reset();
     journal_.reset();
+    if (std::error_code error; !running_mark_.empty() && !std::filesystem::remove(running_mark_, error) && error)
+        log_.warn("the next process will report a crash", {kv("error", error.message())});
     store_.reset();
 }
 
@@ -631,10 +656,10 @@ Task<int> replay_all(Server* server, StopSignal* stop) {
 Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_status, bool* ended) {
     Status started = ok();
     if (purpose == Purpose::serve) {
-        auto serving = co_await server->start();
+        auto serving = co_await server->start(stop);
         started = std::move(serving);
     } else {
-        auto replaying = co_await server->start_replaying();
+        auto replaying = co_await server->start_replaying(stop);
         started = std::move(replaying);
     }
     if (started && purpose == Purpose::replay) {
@@ -649,6 +674,7 @@ Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_sta
         *exit_status = exit_status_of(started.error());
     }
     co_await server->stop();
+    if (started && purpose == Purpose::serve) Log("penumbra").info("stopped", {kv("exit_status", *exit_status)});
     *ended = true;
 }
 
@@ -697,18 +723,22 @@ int run_server(Settings& settings, const Build& build, Purpose purpose) {
             exit_status = 1;
             ::kill(::getpid(), SIGTERM);  // the one way to end, with its deadline
         });
+        FileWatch files(settings);
         std::thread listener([&] {
             const timespec tick{0, 200'000'000};
             Deadline end_by;
             while (!over) {
                 if (end_by.passed(Clock::system().now())) end_at_once();
-                const int signal = sigtimedwait(&signals, nullptr, &tick);
-                if (signal == SIGHUP) {
-                    control.post([&server, &settings, next = read_again(settings)] {
-                        server.reload_certificates();
+                siginfo_t sent{};
+                const int signal = sigtimedwait(&signals, &sent, &tick);
+                if (signal == SIGHUP || (signal <= 0 && files.have_changed())) {
+                    control.post([&server, &settings, signal, next = read_again(settings)] {
+                        if (signal == SIGHUP) server.reload_certificates();
                         server.reload(settings, next);
                     });
                 } else if (signal > 0) {
+                    if (sent.si_pid != ::getpid())
+                        Log("penumbra").info("stopping", {kv("signal", signal == SIGINT ? "SIGINT" : "SIGTERM")});
                     control.post([&stop] { stop.request(); });
                     end_by = end_by.or_sooner(Deadline::in(Clock::system(), settings.stop_timeout() + kEnding));
                 }

@@ -43,9 +43,9 @@ class Server {
     ~Server();
 
     /// An error says what could not be had and what to do; what was started before it must be stopped all the same.
-    Task<Status> start();
+    Task<Status> start(StopSignal* stop);
     /// Everything but listeners for clients and operators: pays what is owed.
-    Task<Status> start_replaying();
+    Task<Status> start_replaying(StopSignal* stop);
     Task<void> stop();
     /// Called on the control shard when another process has taken over the state, as etcd allows it: this one has to
     /// end.
@@ -64,6 +64,9 @@ class Server {
   private:
     Status open_state();
     void end_without_state(const Error& why);
+    /// Logs if the last process on the directory has not ended in order.
+    void note_start();
+    Task<Status> await_fleet(StopSignal* stop);
     Task<Status> start_clusters();
     /// The setting `phase` if it is given, and otherwise the stored one.
     Status choose_default_phase();
@@ -117,6 +120,7 @@ class Server {
     std::unique_ptr<TlsReloader> certificates_;
     control::StatePlace place_;
     std::filesystem::path directory_;  ///< of the journal, and of all that is not in the store
+    std::filesystem::path running_mark_;  ///< an orderly stop removes this file
     std::function<void()> state_lost_;
     std::optional<control::StateStore> store_;  ///< of a single process, until its workflow has it
     std::unique_ptr<WriteKeeper> write_keeper_;

@@ -2,23 +2,11 @@
 
 #include <stop_token>
 #include <string>
-#include <string_view>
 
 #include "base/result.h"
 #include "runtime/async.h"
-#include "runtime/endpoint.h"
 
 namespace penumbra::app {
-
-struct WebhookUrl {
-    bool is_https = false;
-    std::string authority;
-    HostPort server;
-    std::string target;
-
-    /// An error does not repeat the URL, which is often a secret.
-    static Result<WebhookUrl> parse(std::string_view url);
-};
 
 /// Posts JSON documents on a thread of its own. HTTPS trusts the system's CAs.
 class Webhook {

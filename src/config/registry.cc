@@ -46,6 +46,14 @@ BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> AnySetting::out_of_range(std::st
     return fail(Errc::invalid_argument, fmt::format("'{}' is out of range: {}", text, range_text()));
 }
 
+std::string AnySetting::range_text() const {
+    const auto [min, max, choices] = range();
+    std::string text = min.empty() ? "" : "at least " + min;
+    if (!max.empty()) text += (text.empty() ? "at most " : ", at most ") + max;
+    for (const auto& choice : choices) text += (text.empty() ? "one of " : ", ") + choice;
+    return text;
+}
+
 void Registry::add(AnySetting& setting) {
     ASSERT(find(setting.name()) == nullptr);
     setting.group_ = group_;

@@ -29,7 +29,13 @@ class AnySetting {
     virtual std::string_view kind() const = 0;
     virtual std::string text() const = 0;
     virtual std::string default_text() const = 0;
-    virtual std::string range_text() const = 0;
+    /// The limits as text. Each is empty if the setting has none.
+    struct Range {
+        std::string min, max;
+        std::vector<std::string> choices;
+    };
+    virtual Range range() const = 0;
+    std::string range_text() const;
 
   protected:
     AnySetting(std::string_view name, std::string_view help, bool required, bool secret, bool live)

@@ -53,14 +53,11 @@ class Setting final : public AnySetting {
     std::string_view kind() const override { return Codec<T>::kKind; }
     std::string text() const override { return Codec<T>::print(value_); }
     std::string default_text() const override { return Codec<T>::print(default_); }
-    std::string range_text() const override {
-        std::string range;
-        if constexpr (std::totally_ordered<T>) {
-            if (limits_.min) range += "at least " + Codec<T>::print(*limits_.min);
-            if (limits_.max) range += (range.empty() ? "at most " : ", at most ") + Codec<T>::print(*limits_.max);
-        }
-        for (const auto& choice : limits_.choices)
-            range += (range.empty() ? "one of " : ", ") + Codec<T>::print(choice);
+    Range range() const override {
+        Range range;
+        if (limits_.min) range.min = Codec<T>::print(*limits_.min);
+        if (limits_.max) range.max = Codec<T>::print(*limits_.max);
+        for (const auto& choice : limits_.choices) range.choices.push_back(Codec<T>::print(choice));
         return range;
     }
 

@@ -1,7 +1,12 @@
 #include "member/founding.h"
 
+#include <algorithm>
+#include <charconv>
 #include <fstream>
 
+#include <fmt/format.h>
+
+#include "base/inject.h"
 #include "member/state_replica.h"
 #include "storage/file_system.h"
 #include "storage/whole_file.h"
@@ -10,6 +15,62 @@ namespace penumbra::member {
 
 namespace {
 constexpr std::string_view kGenerationFile = "fleet.generation";
+}
+
+Result<fleet::MemberId> member_id(const storage::StateDirectory& directory) {
+    TRY(const auto text, directory.id());
+    std::uint32_t id = 0;
+    std::from_chars(text.data(), text.data() + std::min<std::size_t>(text.size(), 8), id, 16);
+    return fleet::MemberId(id);
+}
+
+Result<FleetActivity> look_for_fleet(const etcd::Options& etcd) {
+    FleetStore store(etcd);
+    TRY(store.look_up());
+    TRY(const auto stored, store.read());
+    TRY(const auto copies, store.copies());
+    if (!copies.empty()) return FleetActivity::running;
+    if (stored.revision == fleet::Revision(0)) return FleetActivity::absent;
+    TRY(const auto addresses, store.addresses());
+    for (const auto& [id, address] : addresses) {
+        // A member of protocol 1 has neither a seat nor a lease.
+        const bool may_run = address.is_present || (address.seat.empty() && stored.record->has(id));
+        if (may_run && !address.is_worker) return FleetActivity::running;
+    }
+    const auto state = control::RoutingReader(etcd).read();
+    if (!state && state.error().code != Errc::conflict) return fail(state.error());
+    return state ? FleetActivity::stopped : FleetActivity::absent;
+}
+
+Status check_fleet_has_stopped(const control::StatePlace& place) {
+    FleetStore store(*place.etcd);
+    TRY(store.look_up());
+    TRY(const auto stored, store.read());
+    if (stored.revision == fleet::Revision(0) || INJECT("member.move_state_from_running_fleet")) return ok();
+    TRY(const auto directory, storage::StateDirectory::open(place.directory));
+    TRY(const auto self, member_id(*directory));
+    TRY(const auto copy, control::load_routing_copy(place.directory));
+    TRY(const auto addresses, store.addresses());
+    const auto& record = *stored.record;
+    std::vector<routing::ScopeId> shadowed;
+    if (copy.default_phase && routing::is_shadowed(*copy.default_phase)) shadowed.push_back(routing::kDefaultScope);
+    for (const auto& [id, scope] : record.scopes) {
+        if (routing::is_shadowed(scope.phase)) shadowed.push_back(id);
+    }
+    for (const auto& entry : addresses) {
+        if (entry.first == self || entry.second.is_worker) continue;
+        const auto proxy = to_string(entry.second.cql);
+        if (entry.second.is_present)
+            return fail(Errc::conflict, fmt::format("the proxy {} still runs. Stop it, and try again after {} s", proxy,
+                                                    kPresenceTtl.count()));
+        if (std::ranges::any_of(shadowed, [&](auto id) { return record.awaits(id, entry.first); }))
+            return fail(
+                Errc::conflict,
+                fmt::format(
+                    "the proxy {} has not handed its journal over. Start the fleet again, and stop this proxy last",
+                    proxy));
+    }
+    return ok();
 }
 
 fleet::Record first_record(const control::RoutingState& state, fleet::MemberId self) {

@@ -5,6 +5,20 @@
 
 namespace penumbra::member {
 
+/// The id belongs to the directory, so it is the same after a restart.
+Result<fleet::MemberId> member_id(const storage::StateDirectory& directory);
+
+enum class FleetActivity : std::uint8_t {
+    absent,   ///< etcd has no fleet's record, or its state has moved away or is incomplete
+    stopped,  ///< no proxy renews its lease
+    running,  ///< also if proxies wait for a rebuild
+};
+/// Blocks.
+Result<FleetActivity> look_for_fleet(const etcd::Options& etcd);
+/// Fails if a move of the state from etcd into `place.directory` would leave a running proxy or a journal behind.
+/// Blocks.
+Status check_fleet_has_stopped(const control::StatePlace& place);
+
 /// A fleet begins with the state and the journal of the single process that had the directory of `self`.
 fleet::Record first_record(const control::RoutingState& state, fleet::MemberId self);
 

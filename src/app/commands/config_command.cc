@@ -8,15 +8,17 @@
 
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
+#include "app/settings/combinations.h"
+#include "app/settings/live_config.h"
 #include "app/settings/login_map.h"
 #include "app/settings/memory.h"
 #include "app/settings/settings_page.h"
+#include "app/settings/settings_schema.h"
 #include "app/settings/tls_legs.h"
 #include "config/describe.h"
 #include "config/settings_file.h"
 #include "cql/ddl/datacenter_names.h"
 #include "routing/tenant_columns.h"
-#include "sync/evidence/ttl_rules.h"
 
 namespace penumbra::app {
 
@@ -28,7 +30,8 @@ constexpr const char* kHelp =
     "    penumbra config show [FILE] [--flag VALUE]...  print values with their origin; --all adds defaults\n"
     "    penumbra config explain KEY                    describe one setting\n"
     "    penumbra config example                        print a commented file with every setting\n"
-    "    penumbra config reference                      print every setting as Markdown\n\n"
+    "    penumbra config reference                      print every setting as Markdown\n"
+    "    penumbra config schema                         print every setting as JSON Schema\n\n"
     "No cluster is contacted. Exit status: 0 valid; 1 errors, each as FILE:LINE:COLUMN; 2 wrong usage.\n";
 
 /// FILE [--flag VALUE]... as the flags of `penumbra serve`.
@@ -124,7 +127,9 @@ Status check_settings(const Settings& settings) {
     }
     see(admin_access(settings), "admin");
     see(cql::ddl::parse_datacenter_names(settings.map_datacenter()), "map-datacenter");
-    see(sync::parse_ttl_rules(settings.collection_ttl()), "collection-ttl");
+    see(check_live_settings(settings));
+    if (!settings.live_config().empty()) see(read_again(settings));
+    see(check_combinations(settings));
     see(routing::TenantColumns::make("", settings.tenant_rules()), "tenant-rules");
     const auto tls = TlsLegs::load(settings);
     see(tls);
@@ -147,8 +152,8 @@ int run_config(const std::vector<std::string>& args, std::ostream& out, std::ost
     if (args[0] == "check") return check(words, out, err);
     if (args[0] == "show") return show(words, out, err);
     if (args[0] == "explain") return explain(words, out, err);
-    if (args[0] == "reference" || args[0] == "example") {
-        out << (args[0] == "example" ? example_file() : settings_page());
+    if (args[0] == "reference" || args[0] == "example" || args[0] == "schema") {
+        out << (args[0] == "example" ? example_file() : args[0] == "schema" ? settings_schema() : settings_page());
         return 0;
     }
     err << fmt::format("there is no verb `config {}`\n\n{}", args[0], kHelp);

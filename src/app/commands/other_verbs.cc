@@ -1,6 +1,5 @@
 #include "app/commands/other_verbs.h"
 
-#include <algorithm>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -20,20 +19,6 @@ using cli::DeclaredOption;
 using cli::DeclaredVerb;
 constexpr auto kFiles = DeclaredVerb::Names::files;
 
-/// "one of a, b": the words.
-std::vector<std::string> choices_of(std::string_view range) {
-    constexpr std::string_view kOneOf = "one of ";
-    std::vector<std::string> choices;
-    if (!range.starts_with(kOneOf)) return choices;
-    range.remove_prefix(kOneOf.size());
-    while (!range.empty()) {
-        const auto end = std::min(range.find(", "), range.size());
-        choices.emplace_back(range.substr(0, end));
-        range.remove_prefix(std::min(range.size(), end + 2));
-    }
-    return choices;
-}
-
 std::vector<DeclaredOption> settings() {
     const Settings settings;
     std::vector<DeclaredOption> options{{{"--config"}, "FILE", {}, "YAML file with these settings."}};
@@ -41,7 +26,7 @@ std::vector<DeclaredOption> settings() {
         options.push_back(
             {{"--" + setting->name()},
              std::string(setting->kind()),
-             setting->kind() == "on|off" ? std::vector<std::string>{"on", "off"} : choices_of(setting->range_text()),
+             setting->kind() == "on|off" ? std::vector<std::string>{"on", "off"} : setting->range().choices,
              setting->help()});
     }
     return options;
@@ -86,7 +71,8 @@ std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay) {
           {"config show", "[FILE]", "Print values with their origin", "", flags, kFiles},
           {"config explain", "KEY", "Describe one setting", "", {}},
           {"config example", "", "Print a commented file with every setting", "", {}},
-          {"config reference", "", "Print every setting as Markdown", "", {}}},
+          {"config reference", "", "Print every setting as Markdown", "", {}},
+          {"config schema", "", "Print every setting as JSON Schema", "", {}}},
          run_config},
         {"journal",
          "verify, dump and replay the journal of a stopped server",

@@ -8,6 +8,7 @@
 #include "app/settings/state_access.h"
 #include "base/plural.h"
 #include "control/store/state_recovery.h"
+#include "member/founding.h"
 #include "member/rebuild.h"
 #include "storage/sqlite.h"
 
@@ -66,12 +67,13 @@ struct PlaceSettings {
 };
 
 struct BackupSettings : PlaceSettings {
-    config::Setting<std::filesystem::path> to{registry, "to", "The backup file.", "state.backup", {.required = true}};
+    config::Setting<std::filesystem::path> to{
+        registry, "to", "The backup file; - is the standard output.", "state.backup", {.required = true}};
 };
 
 struct RestoreSettings : PlaceSettings {
     config::Setting<std::filesystem::path> from{
-        registry, "from", "The backup file.", "state.backup", {.required = true}};
+        registry, "from", "The backup file; - is the standard input.", "state.backup", {.required = true}};
     config::Setting<bool> force{registry, "force", "Replace an existing state.", false};
     config::Setting<bool> allow_rollback{registry, "allow-rollback",
                                          "Restore even if tenants return to a cluster that they left.", false};
@@ -107,7 +109,8 @@ std::string recovered(std::string_view done, const control::RoutingState& state)
 Result<std::string> run_backup(const BackupSettings& settings) {
     TRY(const auto place, place_of(settings));
     TRY(const auto state, control::back_up_state(place, settings.to()));
-    return fmt::format("saved {} to {}", summary_of(state), settings.to().string());
+    return fmt::format("saved {} to {}", summary_of(state),
+                       settings.to() == "-" ? "the standard output" : settings.to().string());
 }
 
 Result<std::string> run_restore(const RestoreSettings& settings) {
@@ -135,7 +138,7 @@ Result<std::string> run_rebuild(const RebuildSettings& settings) {
 
 /// Whether `error` says that there is nothing to do.
 bool is_done(const Error& error, const MoveSettings& settings) {
-    if (error.code == Errc::not_found) return true;
+    if (error.code == Errc::not_found || error.code == Errc::already_exists) return true;
     if (error.code != Errc::conflict || etcd::is_etcd(settings.from())) return false;
     // The server may be running from there by now, and keeps everybody else out.
     auto left = storage::Database::open_to_read(std::filesystem::path(settings.from()) / "state.db");
@@ -158,6 +161,9 @@ Result<std::string> run_move(const MoveSettings& settings) {
     };
     TRY(const auto from, place(settings.from()));
     TRY(const auto to, place(settings.to()));
+    if (from.etcd && !to.etcd) {
+        TRY(member::check_fleet_has_stopped(from));
+    }
     auto moved = control::StateStore::move(from, to);
     if (!moved && settings.if_any() && is_done(moved.error(), settings))
         return fmt::format("nothing to move from {}", settings.from());
@@ -187,7 +193,8 @@ int run_state_verb(Result<std::string> (*run)(const Flags&), std::string_view he
         err << fmt::format("penumbra: {}\n", done.error().what);
         return 1;
     }
-    out << done.value() << '\n';
+    const auto* to = settings.registry.find("to");
+    (to && to->text() == "-" ? err : out) << done.value() << '\n';
     return 0;
 }
 

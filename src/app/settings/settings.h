@@ -511,6 +511,11 @@ struct Settings {
                                                           "Public hostnames through which browsers may send commands "
                                                           "to the admin API. IP addresses and local names always work.",
                                                           {}};
+    config::Setting<std::filesystem::path> live_config{
+        registry, "live-config",
+        "YAML file of live settings, which override all others. With it, changes of the settings, admin-tokens, "
+        "login-map and the password files apply within seconds, without SIGHUP.",
+        ""};
     config::Setting<bool> force{registry, "force",
                                 "Start although --phase leaves rows behind on the source, the journal of a state in "
                                 "etcd is lost, or all recorded members of the fleet are down. It also confirms that "

@@ -84,7 +84,7 @@ Result<std::shared_ptr<const RoutingState>> RoutingReader::read() {
     state_->is_connected = refreshed.has_value();  // the members may have new addresses
     TRY(std::move(refreshed));
     if (!state_->decoded) {
-        TRY(check_complete(state_->rows, state_->keys.name()));
+        TRY(check_present(state_->rows, state_->keys.name()));
         TRY(auto decoded, routing_state_in(state_->rows));
         state_->decoded = std::make_shared<const RoutingState>(std::move(decoded));
     }

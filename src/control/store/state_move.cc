@@ -34,7 +34,8 @@ Result<Rows> check_destination(const RowStore& source, Backend& target, const St
     if (begun_from == to_string(from)) return stored;
     TRY(const auto gone_to, read_note(source.routing(), kMovedToNote));
     if (!gone_to.empty())
-        return fail(Errc::conflict, fmt::format("the state was already moved from {} to {}", to_string(from), gone_to));
+        return fail(gone_to == to_string(to) ? Errc::already_exists : Errc::conflict,
+                    fmt::format("the state was already moved from {} to {}", to_string(from), gone_to));
     if (stored.empty() || stored.contains(kMovedToNote)) return stored;
     return fail(Errc::conflict,
                 fmt::format("{} is not empty: it has a state of {} rows. Choose another destination; nothing was moved",

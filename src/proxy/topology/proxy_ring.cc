@@ -91,7 +91,7 @@ Result<ProxyRingPtr> ProxyRing::make(ProxyNode self, std::vector<ProxyNode> othe
     ring->nodes_ = std::move(others);
     auto& nodes = ring->nodes_;
     const auto address = self.address;
-    ring->lists_us_first_ = nodes.empty() || nodes.front().address == address;
+    ring->first_ = nodes.empty() ? address : nodes.front().address;
     if (std::ranges::find(nodes, address, &ProxyNode::address) == nodes.end()) nodes.push_back(std::move(self));
     for (const auto& node : nodes) {
         if (is_unspecified(node.address))

@@ -38,8 +38,9 @@ class ProxyRing {
     /// All of them, in the order of their addresses; each has a host id and tokens.
     const std::vector<ProxyNode>& nodes() const { return nodes_; }
     std::size_t self_index() const { return self_; }
-    /// Whether `others` named this one first, or nobody.
-    bool lists_us_first() const { return lists_us_first_; }
+    /// The address that `others` named first, or this one's if it named none.
+    const Endpoint& first() const { return first_; }
+    bool lists_us_first() const { return first_ == self().address; }
 
     /// Tokens of one proxy where none are configured: enough that a driver's token map is even, few enough to be cheap.
     static constexpr std::size_t kTokensEach = 16;
@@ -47,7 +48,7 @@ class ProxyRing {
   private:
     std::vector<ProxyNode> nodes_;
     std::size_t self_ = 0;
-    bool lists_us_first_ = true;
+    Endpoint first_;
 };
 using ProxyRingPtr = std::shared_ptr<const ProxyRing>;
 

@@ -83,6 +83,32 @@ TEST(ConfigCommand, TheReferenceIsCurrent) {
         << "a declaration has changed: build/release/penumbra config example > deploy/package/penumbra.yaml";
 }
 
+TEST(ConfigCommand, TheChartsSchemaIsCurrent) {
+    const auto schema = config({"schema"}).out;
+    EXPECT_THAT(schema, AllOf(HasSubstr(R"("x-minimum":"1ms","x-maximum":"1m","x-live":true)"),
+                              HasSubstr(R"("source-password-file")")));
+    EXPECT_TRUE(in_tree("deploy/helm/penumbra/files/settings.schema.json") == schema)
+        << "a declaration has changed: tools/chart-schema build/release/penumbra";
+}
+
+TEST(ConfigCommand, ChecksWhatOnlyAStartWouldRefuse) {
+    EXPECT_THAT(config({"check", file(kRight + "failover.after: 1s\n")}).err, HasSubstr("at least 5s"));
+    EXPECT_THAT(config({"check", file(kRight + "accept-schema-loss: x\n")}).err, HasSubstr("accept-schema-loss"));
+    EXPECT_THAT(config({"check", file(kRight + "force: on\n")}).err, HasSubstr("requires --reason"));
+    EXPECT_THAT(config({"check", file(kRight + "fleet-address: 10.0.0.3\n")}).err, HasSubstr("a fleet requires"));
+}
+
+TEST(ConfigCommand, ChecksTheLiveConfig) {
+    const auto live = testing::TempDir() + "penumbra_live_config.yaml";
+    const auto check = [&](const char* text) {
+        std::ofstream(live) << text;
+        return config({"check", file(kRight), "--live-config", live});
+    };
+    EXPECT_EQ(check("hold-timeout: 3s\n").status, 0);
+    EXPECT_THAT(check("shards: 3\n").err, HasSubstr(":1: shards is not a live setting"));
+    EXPECT_THAT(check("failover.after: 1s\n").err, HasSubstr("at least 5s"));
+}
+
 TEST(ConfigCommand, TheExampleIsRight) {
     const auto checked = config({"check", file(example_file())});
     EXPECT_EQ(checked.status, 0) << checked.err;

@@ -1,0 +1,132 @@
+// Stories of an orchestrator that adds and removes proxies, and replaces their files without a signal.
+
+#include <fstream>
+#include <thread>
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+
+bool has_logged(const Deployment::Proxy& proxy, std::string_view text) {
+    return proxy.process->errors().find(text) != std::string::npos;
+}
+
+void await_log(const Deployment::Proxy& proxy, const std::string& text) {
+    Scenario::await(text, Seconds(20), [&] { return has_logged(proxy, text); });
+}
+
+/// Takes the state into the directory of the first proxy.
+CommandResult move_out_of_etcd(Deployment& deployment) {
+    const auto directory = Deployment::directory_of(deployment.proxies().front());
+    return deployment.run({"state", "move", "--if-any", "--from", deployment.etcd_place(), "--to", directory},
+                          Seconds(30));
+}
+
+void serve_alone(Deployment& deployment, const std::string& directory) {
+    auto& first = deployment.proxies().front();
+    deployment.launch(first, {"--fleet-address=", "--proxies=", "--data=", "--state", directory});
+    await_log(first, "serving");
+}
+
+/// The first proxy stops last, and so gets every journal.
+void stop_from_the_end(Scenario& scenario) {
+    auto& proxies = scenario.deployment().proxies();
+    for (auto proxy = proxies.rbegin(); proxy != proxies.rend(); ++proxy) {
+        ASSERT_TRUE(scenario.deployment().stop(*proxy));
+        std::this_thread::sleep_for(Seconds(10));
+    }
+}
+
+TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxies = deployment.proxies();
+        const auto directory = Deployment::directory_of(proxies[0]);
+        scenario.begin("acme", Phase::target_primary);
+        scenario.write("acme");
+        stop_from_the_end(scenario);
+        EXPECT_TRUE(move_out_of_etcd(deployment).succeeded());
+        EXPECT_THAT(move_out_of_etcd(deployment).output, testing::HasSubstr("nothing to move"));
+        serve_alone(deployment, directory);
+
+        proxies[2].host.lose_disk();
+        for (auto* added : {&proxies[1], &proxies[2]}) {
+            deployment.launch(*added);
+            await_log(*added, "passes clients to it");
+            scenario.use(*added);
+            EXPECT_TRUE(deployment.get_text("/readyz"));
+            scenario.write("acme");
+        }
+        std::this_thread::sleep_for(Seconds(40));  // longer than start-timeout
+        ASSERT_TRUE(deployment.stop(proxies[0]));
+        EXPECT_TRUE(deployment.run({"state", "move", "--from", directory, "--to", deployment.etcd_place()}, Seconds(30))
+                        .succeeded());
+        deployment.launch(proxies[0]);
+        for (const auto& proxy : proxies) await_log(proxy, "\"serving\"");
+        scenario.leader();
+        EXPECT_THAT(boost::json::serialize(scenario.get("/v1/fleet")), testing::HasSubstr(R"("host":"proxy3")"));
+        scenario.write("acme");
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
+TEST(Orchestrator, TheStateStaysInEtcdWhileAProxyRuns) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxies = deployment.proxies();
+        ASSERT_EQ(&scenario.leader(), proxies.data());
+        // The others serve on, and have not taken over yet.
+        deployment.kill(proxies[0]);
+        EXPECT_THAT(move_out_of_etcd(deployment).errors, testing::HasSubstr("still runs"));
+    });
+}
+
+TEST(Orchestrator, ANewProxyJoinsNoFleetThatTheFirstOneHasLeftBehind) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& added = deployment.proxies()[1];
+        stop_from_the_end(scenario);
+        for (auto& proxy : deployment.proxies()) proxy.host.lose_disk();
+        serve_alone(deployment, Deployment::directory_of(deployment.proxies().front()));
+        deployment.launch(added);
+        await_log(added, "has the state of a stopped fleet");
+    });
+}
+
+TEST(Orchestrator, TheLiveConfigAppliesWithoutASignalAndAWrongOneStopsNoStart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxy = deployment.proxies().front();
+        const std::string file = Host::current().directory() / "live.yaml";
+        const auto holds = [&](const char* value) {
+            return deployment.get_text("/v1/settings").value_or("").find(value) != std::string::npos;
+        };
+        std::ofstream(file) << "copy.rows-per-second: 1234\n";
+        ASSERT_TRUE(deployment.stop(proxy));
+        EXPECT_TRUE(has_logged(proxy, "SIGTERM"));
+        deployment.launch(proxy, {"--live-config", file});
+        await_log(proxy, "serving");
+        EXPECT_FALSE(has_logged(proxy, "crashed"));
+        EXPECT_TRUE(holds("\"1234\""));
+        std::ofstream(file) << "copy.rows-per-second: 4321\n";
+        Scenario::await("the new value holds", Seconds(3), [&] { return holds("\"4321\""); });
+
+        std::ofstream(file) << "of-a-newer-release: 1\n";
+        await_log(proxy, "unknown setting");
+        EXPECT_TRUE(holds("\"4321\""));
+        deployment.kill(proxy);
+        deployment.launch(proxy, {"--live-config", file});
+        await_log(proxy, "serving");
+        EXPECT_TRUE(has_logged(proxy, "crashed or was killed"));
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
