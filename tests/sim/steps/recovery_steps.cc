@@ -112,7 +112,7 @@ void restore_saved(World& world, Dice& dice) {
         if (before.find(stray.value) == std::string::npos || stray.partition->is_excused) return false;
         if (kept.find(stray.value) != std::string::npos && !stray.may_be_deleted()) {
             world.excuse(*stray.partition, "undo_kept_a_part");
-            return true;
+            return false;  // A later restore may take it, after a switch.
         }
         stray.partition->begin(stray.mutation);
         stray.partition->end(is_done && !stray.may_be_deleted() ? Outcome::applied : Outcome::unknown);

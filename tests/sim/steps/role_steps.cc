@@ -78,7 +78,7 @@ void change_rights(World& world, Dice& dice) {
     const auto statement = fmt::format(fmt::runtime(form), user);
     change_roles(world, place, statement);
     world.habits.learn(world, user);
-    world.remedies.emplace_back([&world, user] { world.habits.learn(world, user); });
+    world.users_with_remedies.insert(user);
     if (place == Place::source || place == Place::target) await_notice();
 }
 

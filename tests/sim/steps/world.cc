@@ -347,6 +347,7 @@ void World::allow_scans() {
 
 void World::apply_remedies() {
     for (const auto& remedy : std::exchange(remedies, {})) remedy();
+    for (const auto& user : std::exchange(users_with_remedies, {})) habits.learn(*this, user);
 }
 
 void World::give_up(Side side) {

@@ -126,6 +126,7 @@ class World {
     Habits habits;
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
+    std::set<std::string> users_with_remedies;  ///< the remedies may change their rights
 
   private:
     void create_users();
