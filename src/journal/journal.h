@@ -152,7 +152,7 @@ class Journal {
 
     /// `durable` runs on the calling shard once the record is on disk (fdatasync returned), or with why it is not; then
     /// nothing is owed. It never runs inside append(). Until release() or settle() the record counts as under way and
-    /// is not offered for replay. `appended_at` is for a record that comes from another journal.
+    /// is not offered for replay. `appended_at` is for a record whose write is older than the call.
     void append(std::uint8_t stream, std::uint32_t scope, Payload payload,
                 UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled,
                 std::optional<std::int64_t> appended_at = {});

@@ -133,24 +133,30 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
     progress_.needs_sender = !outcome.acceptance;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     const auto statement = builder.statement(form, shard_.options(), shard_.edit());
+    // The primary began to count the TTLs when it got the write, and the shadow may have taken seconds to fail.
+    const auto& clock = Shard::here().clock();
+    const bool is_dated = !has_effect && !INJECT("proxy.date_write_at_append");
+    const auto age = std::chrono::duration_cast<Micros>(clock.now() - outcome.sent_at).count();
+    const auto written_at = is_dated ? std::optional(clock.wall_micros() - age) : std::nullopt;
     for (const auto scope : scopes) {
         Bytes with_effect;
         if (has_effect)
             sync::encode_with_effect(statement, share_of(whole, request_.pieces, scopes, scope).effect, with_effect);
-        append_payload(scope, has_effect ? BytesView(with_effect) : statement);
+        append_payload(scope, has_effect ? BytesView(with_effect) : statement, written_at);
     }
 }
 
-void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload) {
+void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload, std::optional<std::int64_t> written_at) {
     if (INJECT("proxy.drop_owed_write")) return on_appended(ok());
     const auto head = sync::is_resync_payload(payload) ? BytesView() : BytesView(default_ttls_);
-    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), {head, payload},
-                                     [this](Result<journal::EntryId> appended) {
-                                         if (!appended) return on_appended(fail(std::move(appended.error())));
-                                         entries_.push_back(appended.value());
-                                         if (progress_.needs_sender) note_sender(appended.value());
-                                         on_appended(ok());
-                                     });
+    const auto on_durable = [this](Result<journal::EntryId> appended) {
+        if (!appended) return on_appended(fail(std::move(appended.error())));
+        entries_.push_back(appended.value());
+        if (progress_.needs_sender) note_sender(appended.value());
+        on_appended(ok());
+    };
+    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), {head, payload}, on_durable,
+                                     journal::Journal::Stays::until_settled, written_at);
 }
 
 void PendingEntries::note_sender(journal::EntryId entry) {

@@ -75,7 +75,7 @@ class PendingEntries {
     void append_resyncs(const WriteOutcome& outcome);
     void append_statement(PendingForm form, const WriteOutcome& outcome);
     void append_ranges();
-    void append_payload(routing::ScopeId scope, BytesView payload);
+    void append_payload(routing::ScopeId scope, BytesView payload, std::optional<std::int64_t> written_at = {});
     void note_sender(journal::EntryId entry);
     void on_appended(const Status& status);
     void on_intent(Result<journal::EntryId> appended);
