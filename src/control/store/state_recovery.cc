@@ -101,6 +101,12 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
             if (row.first.starts_with(kAuditRows) || row.first.starts_with(kAuditAuthorRows)) wanted.insert(row);
         }
     }
+    // The gates judge the users and statements that were seen. Without them they would open.
+    for (const auto* rows : {&stored, &history}) {
+        for (const auto& row : *rows) {
+            if (row.first.starts_with(kUsageNoteRows)) wanted.insert(row);
+        }
+    }
     AuditEntry entry;
     entry.id = ++state.last_audit_id;
     entry.at = now;
