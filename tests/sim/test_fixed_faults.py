@@ -602,6 +602,21 @@ ROUNDS = {
         "create_first:471643 run:49278 create:811848 link_outage:726892 outage_swaps:714572 edit:268441 "
         "link_outage:336665 undo_drop:609122 undo_drop:993772 failover:93946",
     ),
+    "a_ttl_counts_from_the_write_on_the_primary": (
+        5000440,
+        "distance key_only_tables views ttls concurrent_clients",
+        "standby_begins:773847 proxy_frozen:658913",
+    ),
+    "the_gates_keep_their_statements_after_a_restore": (
+        6000972,
+        "",
+        "create_first:904979 guardrail:686770 run:44915 state_backup:360922 state_restore:500236 run:822929",
+    ),
+    "a_repair_does_not_report_a_pending_write": (
+        6000751,
+        "distance shared_tables old_timestamps table_moves",
+        "create_first:342470 rollout:440434 writes_fail:984372",
+    ),
     "a_restart_does_not_repeat_a_write_on_the_primary": (
         200629,
         "replicas statics",

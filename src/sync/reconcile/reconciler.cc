@@ -66,10 +66,9 @@ Task<Status> Reconciler::confirm_and_repair(ShapePtr shape, Suspects stable, Sus
     const auto guard = rows_.lock_rows(*shape, stable);
     AWAIT_VALUE(const auto differing, confirmer_.confirm(shape, stable, moving));
     for (auto& suspect : *differing) {
-        // A repair does not wait for a resync that is held back. What that resync would bring is no finding.
-        const bool is_pending = rows_.fix == Fix::repair && work_.options.pending_drift &&
-                                work_.holds_back(resync_of(*shape, suspect.key)) &&
-                                rows_.is_left_to_replay(*shape, suspect);
+        // A repair does not wait for a slow replay. What the replay would bring is no finding.
+        const bool is_pending =
+            rows_.fix == Fix::repair && work_.options.pending_drift && rows_.is_left_to_replay(*shape, suspect);
         if (!is_pending) rows_.report(*shape, suspect, rows_.differences_of(*shape, suspect));
     }
     AWAIT_OK(rows_.keep_repairable(shape, differing));
