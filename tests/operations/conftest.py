@@ -18,7 +18,6 @@ _integration = importlib.util.module_from_spec(_spec)
 _spec.loader.exec_module(_integration)
 
 import support  # noqa: E402
-from known_failures import KNOWN_FAILURES  # noqa: E402
 from ring import Ring  # noqa: E402
 from setting import Setting  # noqa: E402
 
@@ -29,9 +28,6 @@ pytest_runtest_makereport = _integration.pytest_runtest_makereport
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         item.add_marker(pytest.mark.timeout(900))  # The first test also starts six nodes.
-        if item.name in KNOWN_FAILURES:
-            kind, reason = KNOWN_FAILURES[item.name]
-            item.add_marker(pytest.mark.xfail(raises=kind, reason=reason, strict=True))
 
 
 @pytest.fixture(scope="session")

@@ -18,6 +18,8 @@ from support import CassandraCluster, eventually, run_tool
 NODES = (1, 2, 3)
 SUPERUSER = PlainTextAuthProvider("cassandra", "cassandra")
 QUICK_ROTATION = "--jvm=-Dcassandra.role_password_update_min_interval_in_ms=0"
+# A joining node ends if it does not hear of its seed within this time, and two rings start at once.
+PATIENT_JOIN = "--jvm=-Dcassandra.ring_delay_ms=8000"
 
 
 def replication(factor: int = 3) -> str:
@@ -33,7 +35,7 @@ class Ring:
 
     def start(self) -> None:
         shape = ("--version", self._version, "--address", self.addresses[0], "--nodes", str(len(NODES)), "--auth")
-        self.cluster = CassandraCluster.up(self.name, *shape, QUICK_ROTATION)
+        self.cluster = CassandraCluster.up(self.name, *shape, QUICK_ROTATION, PATIENT_JOIN)
         if not support.keeps_clusters():
             self._cleanup.callback(self.cluster.down)
         self._admin = connect(self.addresses, SUPERUSER)
