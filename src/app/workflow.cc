@@ -140,6 +140,7 @@ control::MakeMover Workflow::movers() {
         options.is_changing = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table) {
             return owed->is_changing(keyspace, table) || owed->is_expected(keyspace, table);
         };
+        options.schema_changes = &context_.owed_schema->changed();
         options.replayed = &with_.owed.changed();
         const sync::ScanOptions scan{.scanner = work_->scanner,
                                      .parallelism = copy_parallelism_,

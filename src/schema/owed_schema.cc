@@ -314,6 +314,7 @@ Task<void> OwedSchema::Announcement::prepare() const {
 OwedSchema::Announcement::~Announcement() {
     const std::lock_guard lock(owed_.mutex_);
     owed_.announced_.erase(subject_);
+    owed_.changed_.notify();
 }
 
 bool OwedSchema::is_changing(std::string_view keyspace, std::string_view table) const {

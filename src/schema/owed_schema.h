@@ -124,7 +124,7 @@ class OwedSchema {
     /// Whether `to` has yet to drop a column of the table that the primary dropped at or after that time.
     bool awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const;
     bool has_role_change(routing::Side to) const;
-    /// Notified when a change has ended or has a new state.
+    /// Notified when a change or an Announcement has ended, or a change has a new state.
     const Notifier& changed() const { return changed_; }
     /// A sentence for each that concerns tables of the scope. A role change concerns every scope.
     std::vector<std::string> problems_of(const routing::Scope& scope) const;

@@ -1,6 +1,7 @@
 #include "control/checks/gate_facts.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 
@@ -52,7 +53,10 @@ Task<void> await_client_ddl(const Surroundings* with, const CoordinatorOptions* 
         return std::ranges::any_of(problems, with->is_changing, &sync::SchemaProblem::table);
     };
     const auto by = Deadline::in(Shard::here().clock(), options->look_timeout);
-    while (!by.passed(Shard::here().now()) && is_half_done()) co_await sleep(options->watch_interval / 10);
+    const std::array notifiers{with->evidence.clusters_changed.get(), &with->pending_ddl->changed()};
+    for (auto seen = Notifier::version_of(notifiers); !by.passed(Shard::here().now()) && is_half_done();
+         seen = Notifier::version_of(notifiers))
+        co_await Notifier::wait_for_any(notifiers, seen, by);
 }
 
 /// A verify reads the primary's tables, so it skips one that a failover has left on the source.

@@ -19,6 +19,7 @@ TEST(OwedSchema, AnAnnouncedStatementIsChangingAndIsRememberedIfItRemovesData) {
         EXPECT_FALSE(owed.is_changing("ks", "c"));
     }
     EXPECT_FALSE(owed.is_changing("ks", "a"));
+    EXPECT_GT(owed.changed().version(), 0U) << "gates and jobs wait for the end";
     EXPECT_FALSE(owed.was_emptied_since("ks", "a", 0));
     EXPECT_TRUE(owed.was_emptied_since("ks", "b", 100));
     EXPECT_FALSE(owed.was_emptied_since("ks", "b", 101));

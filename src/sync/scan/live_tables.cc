@@ -1,6 +1,7 @@
 #include "sync/scan/live_tables.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/inject.h"
@@ -10,7 +11,7 @@ namespace penumbra::sync {
 
 namespace {
 
-/// Before a cluster that did not answer, or a change in flight, is looked at again.
+/// Before a cluster that did not answer is asked again.
 constexpr Nanos kLook = Millis(200);
 
 const cql::Table* table_of(const cql::SchemaPtr& schema, const cql::Table& known) {
@@ -45,8 +46,10 @@ Task<Status> LiveTables::await_changes() {
     if (!is_changing || INJECT("sync.compare_during_ddl")) co_return ok();
     const auto give_up = Deadline::in(Shard::here().clock(), kPatience);
     WaitNote::Wait wait(work_.options.note);
+    const std::array notifiers{work_.options.evidence.clusters_changed.get(), work_.options.schema_changes};
     while (!give_up.passed(Shard::here().clock().now())) {
         if (work_.stop.requested()) co_return fail(Errc::cancelled, "stopped");
+        const auto seen = Notifier::version_of(notifiers);
         const auto from = pair.from.schema();
         const auto to = pair.to.schema();
         const auto problems = schema_problems(*from, *to, pair.scope, pair.tenant_column);
@@ -54,7 +57,7 @@ Task<Status> LiveTables::await_changes() {
             problems, [&](const SchemaProblem& one) { return is_changing(one.table.first, one.table.second); });
         if (changing != problems.end()) {
             wait.say("a schema change has not reached both clusters: " + changing->text);
-            co_await sleep(kLook, &work_.stop);
+            co_await Notifier::wait_for_any(notifiers, seen, give_up, &work_.stop);
         } else if (from == pair.from.schema() && to == pair.to.schema()) {
             break;
         }
