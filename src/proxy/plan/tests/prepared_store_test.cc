@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/whole_file.h"
+
 namespace penumbra::proxy {
 namespace {
 
@@ -44,6 +46,27 @@ TEST_F(PreparedStoreTest, ARestartKnowsWhatWasPrepared) {
         EXPECT_EQ(found->keyspace, one->keyspace);
         EXPECT_EQ(found->told, one->told);
     }
+}
+
+TEST_F(PreparedStoreTest, APasswordThatAnEarlierReleaseStoredLeavesTheDisk) {
+    PreparedRegistry earlier(100);
+    {
+        const PreparedStore store(directory, earlier);
+        earlier.add(text("SELECT v FROM t WHERE k = ?", "one"));
+        earlier.add(text("SELECT w FROM t WHERE k = ?", "one"));
+    }
+    ASSERT_TRUE(storage::Database::open(directory / "prepared.db")
+                    .value()
+                    .execute("UPDATE statements SET text = 'ALTER ROLE app WITH PASSWORD = $$hunter2$$' "
+                             "WHERE number = 1"));
+    {
+        PreparedRegistry registry(100);
+        const PreparedStore store(directory, registry);
+        for (const auto& file : std::filesystem::directory_iterator(directory))
+            EXPECT_EQ(storage::read_whole(file.path()).value().find("hunter2"), std::string::npos) << file.path();
+    }
+    PreparedRegistry registry(100);
+    EXPECT_EQ(PreparedStore(directory, registry).loaded(), 1U);
 }
 
 TEST_F(PreparedStoreTest, OfTooManyTheNewestAreKept) {
