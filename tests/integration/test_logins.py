@@ -171,7 +171,8 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
         assert grants == [f"GRANT {right} ON KEYSPACE {KEYSPACE} TO mover;"
                           for right in ("MODIFY", "ALTER", "DROP", "CREATE")] + [
             "GRANT SELECT ON TABLE system_views.clients TO mover;", *cidr_rules,
-            "GRANT CREATE ON ALL KEYSPACES TO mover;"]
+            "GRANT CREATE ON ALL KEYSPACES TO mover;", "GRANT SELECT ON TABLE system_views.settings TO mover;",
+            "GRANT SELECT ON TABLE system_views.gossip_info TO mover;"]
         for grant in grants:
             session.execute(grant)
     found = {one["check"]: one for one in process.cli("check", "-o", "json")["checks"]}

@@ -20,8 +20,24 @@ constexpr std::array<std::string_view, 4> kOnTables = {"SELECT", "MODIFY", "ALTE
 /// ScyllaDB lets every user read only system.local, system.peers and system_schema.
 constexpr auto kScyllaSystemTables = std::to_array<std::string_view>({"clients", "truncated", "versions"});
 
+/// They show guardrails, and which peers are in the ring. A schema lacks Cassandra's virtual tables, so `sign` is a table
+/// of `system` that came with the same release.
+struct OptionalTable {
+    std::string_view keyspace, table, sign;
+};
+constexpr auto kOptionalTables = std::to_array<OptionalTable>({{"system_views", "settings", "peers_v2"},
+                                                               {"system_views", "gossip_info", "top_partitions"},
+                                                               {"system", "config", "config"},
+                                                               {"system", "cluster_status", "cluster_status"}});
+
 std::string grant_text(const cluster::OwnRights& own, std::string_view right, std::string_view resource) {
     return fmt::format("GRANT {} ON {} TO {}", right, resource, cql::quote_identifier(own.user));
+}
+
+void add_select(const cluster::OwnRights& own, std::string_view keyspace, std::string_view table,
+                std::vector<std::string>& grants) {
+    if (!own.given.cover("SELECT", keyspace, table))
+        grants.push_back(grant_text(own, "SELECT", fmt::format("TABLE {}.{}", keyspace, cql::quote_identifier(table))));
 }
 
 }  // namespace
@@ -85,11 +101,7 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
                                               const std::vector<cql::Function>& functions) {
     std::vector<std::string> grants;
     if (own.unlimited) return grants;
-    const auto read = [&](std::string_view keyspace, std::string_view table) {
-        if (!own.given.cover("SELECT", keyspace, table))
-            grants.push_back(
-                grant_text(own, "SELECT", fmt::format("TABLE {}.{}", keyspace, cql::quote_identifier(table))));
-    };
+    const auto read = [&](auto keyspace, auto table) { add_select(own, keyspace, table, grants); };
     if (there.is_scylla()) {
         for (const auto table : kScyllaSystemTables) read("system", table);
     } else if (there.table("system", "peers_v2") != nullptr) {
@@ -120,8 +132,15 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
     return grants;
 }
 
-std::string missing_keyspace_grant(const cluster::OwnRights& own) {
-    return own.unlimited || own.given.cover("CREATE", "") ? std::string() : grant_text(own, "CREATE", "ALL KEYSPACES");
+std::vector<std::string> missing_optional_grants(const cluster::OwnRights& own, const cql::Schema& there) {
+    std::vector<std::string> grants;
+    if (own.unlimited) return grants;
+    if (!own.given.cover("CREATE", "")) grants.push_back(grant_text(own, "CREATE", "ALL KEYSPACES"));
+    for (const auto& [keyspace, table, sign] : kOptionalTables) {
+        if (there.is_scylla() == (keyspace == "system") && there.table("system", sign) != nullptr)
+            add_select(own, keyspace, table, grants);
+    }
+    return grants;
 }
 
 }  // namespace penumbra::control

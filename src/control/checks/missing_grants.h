@@ -20,7 +20,8 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
                                               const std::vector<const cql::Table*>& tables,
                                               const std::vector<cql::Function>& functions);
 
-/// The GRANT that `rehearse` and an application's CREATE KEYSPACE require. Empty if the user has it.
-std::string missing_keyspace_grant(const cluster::OwnRights& own);
+/// The same for what a migration can do without: `rehearse`, an application's CREATE KEYSPACE, and the gates' reads of
+/// guardrails and of the ring.
+std::vector<std::string> missing_optional_grants(const cluster::OwnRights& own, const cql::Schema& there);
 
 }  // namespace penumbra::control

@@ -147,8 +147,9 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
         later = missing_grants(own.value(), *there, moving->later);
         // One paste gives everything. Alone, these rights are only advice.
         auto& list = missing.empty() ? later : missing;
-        const auto grant = missing_keyspace_grant(own.value());
-        if (!grant.empty() && std::ranges::find(list, grant) == list.end()) list.push_back(grant);
+        for (auto& grant : missing_optional_grants(own.value(), *there)) {
+            if (std::ranges::find(list, grant) == list.end()) list.push_back(std::move(grant));
+        }
     }
     if (!missing.empty()) {
         auto said = fmt::format("the user {} lacks permissions that a migration requires. Run as an administrator: {}",
@@ -168,8 +169,8 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     }
     if (!later.empty()) {
         co_return Finding{std::move(about), Verdict::advice,
-                          fmt::format("sufficient for the existing migrations. For other tables, new keyspaces and "
-                                      "`rehearse`, the user {} needs: {}",
+                          fmt::format("sufficient for the existing migrations. For other tables, new keyspaces, `rehearse`, "
+                                      "and the checks of guardrails and stale peers, the user {} needs: {}",
                                       own.value().user, to_text(later))};
     }
     if (rows.read == 0) co_return Finding{std::move(about), Verdict::good, "the user can create the tables"};

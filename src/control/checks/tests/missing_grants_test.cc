@@ -71,6 +71,27 @@ TEST_F(MissingGrants, SystemTablesMasksAndFunctions) {
     EXPECT_THAT(grants, ::testing::Not(::testing::Contains(::testing::HasSubstr("clients"))));
 }
 
+TEST_F(MissingGrants, GuardrailsAndTheRingAreNamedWhereTheServerShowsThem) {
+    const auto on_server_with = [this](std::initializer_list<std::pair<const char*, const char*>> names) {
+        auto there = *schema;
+        for (const auto& [keyspace, name] : names) {
+            auto table = *tables.front();
+            table.keyspace = keyspace;
+            table.name = name;
+            there.add_table(table);
+        }
+        return missing_optional_grants(with({{"CREATE", "<all keyspaces>"}}), there);
+    };
+    EXPECT_THAT(on_server_with({}), IsEmpty()) << "Cassandra 3.11";
+    EXPECT_THAT(on_server_with({{"system", "peers_v2"}}),
+                ElementsAre("GRANT SELECT ON TABLE system_views.settings TO svc"));
+    EXPECT_THAT(on_server_with({{"system", "peers_v2"}, {"system", "top_partitions"}}),
+                ::testing::Contains("GRANT SELECT ON TABLE system_views.gossip_info TO svc"));
+    EXPECT_THAT(on_server_with({{"system_schema", "scylla_tables"}, {"system", "config"}, {"system", "cluster_status"}}),
+                ElementsAre("GRANT SELECT ON TABLE system.config TO svc",
+                            "GRANT SELECT ON TABLE system.cluster_status TO svc"));
+}
+
 TEST_F(MissingGrants, AUserWhoMustBeQuotedIs) {
     EXPECT_EQ(of(with({}, "Penumbra-1"), schema).front(), "GRANT SELECT ON KEYSPACE shop TO \"Penumbra-1\"");
 }
