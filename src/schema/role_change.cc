@@ -10,6 +10,7 @@
 #include "cql/language/lexer.h"
 #include "cql/language/rewrite.h"
 #include "cql/protocol/error_message.h"
+#include "cql/protocol/md5.h"
 #include "schema/schema_there.h"
 
 namespace penumbra::schema {
@@ -19,11 +20,23 @@ StoredRoleChange StoredRoleChange::decode(std::string_view statement) {
     lexer.next();
     const auto sender = lexer.next();
     if (sender.kind != cql::TokenKind::string || sender.range.end >= statement.size()) return {};
-    return {std::string(cql::Decoder(statement).decode(sender)), std::string(statement.substr(sender.range.end + 1))};
+    StoredRoleChange stored{std::string(cql::Decoder(statement).decode(sender)), {}};
+    auto rest = statement.substr(sender.range.end + 1);
+    if (const auto end = rest.find("*/"); rest.starts_with("/*") && end != std::string_view::npos) {
+        stored.fingerprint = rest.substr(2, end - 2);
+        rest.remove_prefix(end + 2);
+    }
+    stored.text = rest;
+    return stored;
 }
 
 std::string StoredRoleChange::encode() const {
-    return fmt::format("AS {} {}", cql::string_literal(sender), text);
+    const auto comment = fingerprint.empty() ? std::string() : "/*" + fingerprint + "*/";
+    return fmt::format("AS {} {}{}", cql::string_literal(sender), comment, text);
+}
+
+std::string fingerprint_of(std::string_view hash) {
+    return to_hex(cql::md5({hash}));
 }
 
 Task<std::string> read_hash(cluster::Session* session, std::string role, Deadline by) {

@@ -22,11 +22,16 @@ struct SentRoleChange {
 struct StoredRoleChange {
     std::string sender;
     std::string text;  ///< has no clear password
+    /// The fingerprint of the sender's password on the first cluster. Empty if the operator has configured its login
+    /// for the second one. It is stored as a comment before `text`.
+    std::string fingerprint = {};
 
     static StoredRoleChange decode(std::string_view statement);
     std::string encode() const;
 };
 
+/// A digest of a password's hash. It is never empty.
+std::string fingerprint_of(std::string_view hash);
 /// The hash of a role's password. Empty if it has none, or if the session's user cannot read it now.
 Task<std::string> read_hash(cluster::Session* session, std::string role, Deadline by);
 

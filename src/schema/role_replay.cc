@@ -74,6 +74,23 @@ Task<RoleOutcome> update_hash(cluster::Session* session, const RoleStatement* st
     co_return RoleOutcome::of(*statement, reply);
 }
 
+/// Why Penumbra's user must not run the change for its sender. A role of that name may belong to somebody else.
+Task<Result<std::string>> sender_refusal(cluster::Session* session, const StoredRoleChange* stored,
+                                         const RoleStatement* statement, Deadline by) {
+    const auto& sender = stored->sender;
+    if (!stored->fingerprint.empty() && !INJECT("schema.trust_sender_name")) {
+        AWAIT_VALUE(const auto roles, cluster::read_stored_roles(session, by));
+        const auto role = roles.find(sender);
+        const auto hash = role != roles.end() && role->second.can_login ? role->second.hash : std::string();
+        // An earlier attempt may have changed the sender's own password. Another attempt then changes nothing.
+        const bool is_repeat = statement->role == sender && statement->hash == hash && !statement->sets_rights;
+        if (hash.empty() || (fingerprint_of(hash) != stored->fingerprint && !is_repeat))
+            co_return fmt::format("nothing shows that {} has the same password there", sender);
+    }
+    AWAIT_VALUE(const bool may, may_run(session, sender, statement, by));
+    co_return may ? std::string() : sender + " may not run it there";
+}
+
 }  // namespace
 
 Task<bool> RoleReplay::apply(OwedSchemaChange change) {
@@ -135,7 +152,7 @@ Task<std::string> RoleReplay::read_newer_hash(const OwedSchemaChange* change, co
 Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* parts) const {
     using Kind = RoleOutcome::Kind;
     const auto& statement = parts->statement;
-    if (!change->sent && has_note(change->error, kSenderRefusedNote))
+    if (!change->sent && has_note(change->error, kSenderRefusedNote) && !INJECT("schema.overrule_refused_login"))
         co_return RoleOutcome{Kind::refused, "Penumbra's user does not run it for a sender that was refused"};
     const bool is_hash_missing = has_note(change->error, kHashMissingNote);
     const auto newer_hash = co_await read_newer_hash(change, &statement);
@@ -148,9 +165,9 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     if (statement.sets_options || (statement.sets_password && hash.empty()))
         co_return RoleOutcome{Kind::refused, "Penumbra stores no password or OPTIONS, and has no hash"};
     if (!change->sent && !INJECT("schema.lend_role_rights")) {
-        const auto may = co_await may_run(session.get(), parts->stored.sender, &statement, deadline());
-        if (!may) co_return outcome_of(may.error());
-        if (!may.value()) co_return RoleOutcome{Kind::refused, parts->stored.sender + " may not run it there"};
+        const auto why = co_await sender_refusal(session.get(), &parts->stored, &statement, deadline());
+        if (!why) co_return outcome_of(why.error());
+        if (!why.value().empty()) co_return RoleOutcome{Kind::refused, why.value()};
     }
     if (is_hash_missing) {
         const auto roles = co_await cluster::read_stored_roles(session.get(), deadline());

@@ -13,7 +13,7 @@ namespace penumbra::schema {
 /// Applies pending role changes for SchemaKeeper.
 ///
 /// - A change runs as its sender while this process has that login. Otherwise Penumbra's user runs it with the hash of
-///   its password, and only if that cluster would let the sender.
+///   its password. That requires a role there with the sender's name and password, and with the right to run it.
 /// - A refused change that affects logins stays pending, and so do the later changes that name its role. It ends when
 ///   a retry succeeds or a later change replaces it. Any other refusal is only reported: `users_ready` finds its
 ///   effect.

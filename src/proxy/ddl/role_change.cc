@@ -52,15 +52,32 @@ Result<std::string> mirrored_text(const std::string& text, const std::string& ke
     return cql::replace(qualified, std::array{cql::Replacement{statement.role_range, name}});
 }
 
-/// Returns when a restart or the next leader would find the change.
-Task<void> leave_role_pending(ShardServices* shard, schema::OwedSchemaChange change, std::string why) {
+Task<std::string> read_hash_on(ShardServices* shard, routing::Side side, std::string role) {
+    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout / 4);
+    return schema::read_hash(&shard->session(side), std::move(role), by);
+}
+
+/// Whether the operator has given Penumbra the client's login on that cluster.
+bool is_configured_login(ShardServices& shard, const ClientIdentity& client, routing::Side side) {
+    const auto& own = shard.pool(side).service_login();
+    return shard.login_policy().names[static_cast<std::size_t>(side)].contains(client.user()) ||
+           (own && own->tokens == client.login(side, Role::primary)->tokens);
+}
+
+/// Returns when a restart or the next leader would find the change. `sender_hash` is read here if it is empty.
+Task<void> leave_role_pending(ShardServices* shard, ClientPtr client, schema::OwedSchemaChange change,
+                              std::string sender_hash, std::string why) {
+    const auto first = routing::other(change.to);
     const auto text = change.sent->text;
     const auto statement = RoleStatement::parse(text);
     auto hash = statement.hash;
-    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout / 4);
-    if (statement.sets_password && hash.empty())
-        hash = co_await schema::read_hash(&shard->session(routing::other(change.to)), statement.role, by);
-    change.statement = schema::StoredRoleChange{change.sent->login->user, schema::with_hash(text, hash)}.encode();
+    if (statement.sets_password && hash.empty()) hash = co_await read_hash_on(shard, first, statement.role);
+    schema::StoredRoleChange stored{change.sent->login->user, schema::with_hash(text, hash)};
+    if (!is_configured_login(*shard, client->identity(), change.to)) {
+        if (sender_hash.empty()) sender_hash = co_await read_hash_on(shard, first, stored.sender);
+        stored.fingerprint = schema::fingerprint_of(sender_hash);
+    }
+    change.statement = stored.encode();
     change.at = Shard::here().clock().wall_micros();
     change.state = schema::OwedSchemaChange::State::owed;
     schema::SchemaChangeRecord record;
@@ -81,7 +98,7 @@ Task<void> leave_role_pending(ShardServices* shard, schema::OwedSchemaChange cha
 
 /// The statement runs as the client there too, because each cluster decides about its own roles.
 Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientPtr client, routing::Side other,
-                                                   std::string text) {
+                                                   std::string text, std::string sender_hash) {
     using Kind = schema::RoleOutcome::Kind;
     const auto& cluster = shard->context().cluster(other);
     const auto statement = RoleStatement::parse(text);
@@ -107,7 +124,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
         schema::OwedSchemaChange change;
         change.to = other;
         change.sent = std::make_shared<const schema::SentRoleChange>(schema::SentRoleChange{std::move(text), login});
-        co_await leave_role_pending(shard, std::move(change), outcome.why);
+        co_await leave_role_pending(shard, client, std::move(change), std::move(sender_hash), outcome.why);
     }
     co_return Unmirrored{std::move(outcome.why), false, is_pending};
 }
@@ -154,6 +171,33 @@ void respond_unmirrored(const ShardServices& shard, ClientConnection& client, st
     respond_with_warning(client, stream, message);
 }
 
+/// What the first cluster has done with a statement.
+struct FirstOutcome {
+    Result<Bytes> reply;  ///< for the client
+    bool is_applied = false;
+};
+
+/// A timeout is no acceptance, so the other cluster could not follow. This waits as long as for a schema change, and
+/// repeats a statement whose outcome stays unknown.
+Task<FirstOutcome> run_on_first(ShardServices* shard, ClientPtr client, routing::Side side, std::string keyspace,
+                                Bytes frame, const RoleStatement* statement) {
+    using Kind = schema::RoleOutcome::Kind;
+    const auto& clock = Shard::here().clock();
+    const auto by = Deadline::in(clock, shard->options().schema_timeout);
+    auto reply = co_await ask_primary(client, side, keyspace, frame, by);
+    bool is_applied = cluster::is_result(reply);
+    if (schema::RoleOutcome::of(*statement, reply).kind == Kind::not_taken && !cluster::is_surely_refused(reply) &&
+        !INJECT("proxy.leave_role_change_unknown")) {
+        const auto soon = Deadline::in(clock, shard->options().request_timeout);
+        auto again = co_await ask_primary(client, side, keyspace, frame, soon);
+        const auto kind = schema::RoleOutcome::of(*statement, again).kind;
+        is_applied = kind == Kind::applied || kind == Kind::exists;
+        // An error such as "already exists" may be due to the first attempt.
+        if (cluster::is_result(again)) reply = std::move(again);
+    }
+    co_return FirstOutcome{std::move(reply), is_applied};
+}
+
 }  // namespace
 
 Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
@@ -180,26 +224,28 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         client->reply_error(stream, cql::ErrorCode::unauthorized, why_not);
         co_return;
     }
-    auto frame = cluster::text_request(client->version(), text, traced);
-    const auto by = Deadline::in(clock, shard->options().request_timeout);
-    const auto reply = co_await ask_primary(client, primary, keyspace, std::move(frame), by);
     const auto statement = RoleStatement::parse(text);
+    std::string sender_hash;  // The statement may replace it.
+    if (statement.sets_password && statement.role == client->identity().user())
+        sender_hash = co_await read_hash_on(shard, primary, statement.role);
+    auto frame = cluster::text_request(client->version(), text, traced);
+    const auto first = co_await run_on_first(shard, client, primary, keyspace, std::move(frame), &statement);
     auto* verifiers = shard->context().login_verifiers;
     // After a timeout the sender may lack the permission, so LoginWatch decides.
-    if (verifiers && statement.ends_logins() && cluster::is_result(reply)) {
+    if (verifiers && statement.ends_logins() && first.is_applied) {
         using enum LoginVerifiers::Dropped;
         verifiers->forget(statement.role, statement.verb == RoleVerb::drop ? yes : no);
     }
     const bool has_roles = !shard->router()->is_retired(other) && shard->context().cluster(other).authenticator();
     Result<std::string> mirrored = std::string();
-    if (has_roles && cluster::is_result(reply)) mirrored = mirrored_text(text, keyspace, shard->login_policy(), other);
+    if (has_roles && first.is_applied) mirrored = mirrored_text(text, keyspace, shard->login_policy(), other);
     std::optional<Unmirrored> failure;
     if (!mirrored) {
         failure = Unmirrored{mirrored.error().what};
     } else if (!mirrored.value().empty()) {
-        failure = co_await mirror_role_change(shard, client, other, mirrored.value());
+        failure = co_await mirror_role_change(shard, client, other, mirrored.value(), sender_hash);
     }
-    if (statement.verb == RoleVerb::revoke && cluster::is_result(reply) && !has_roles &&
+    if (statement.verb == RoleVerb::revoke && first.is_applied && !has_roles &&
         is_primary(*shard->router(), other)) {
         respond_with_warning(
             *client, stream,
@@ -208,7 +254,7 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         co_return;
     }
     if (!failure) {
-        reply_outcome(*client, stream, reply, primary);
+        reply_outcome(*client, stream, first.reply, primary);
         co_return;
     }
     respond_unmirrored(*shard, *client, stream, statement, other, *failure);

@@ -54,6 +54,15 @@ TEST(RoleStatement, OnlyAWholeChangeReplacesAnother) {
     EXPECT_FALSE(replaces("CREATE ROLE IF NOT EXISTS a WITH PASSWORD = 'y'", "ALTER ROLE a WITH PASSWORD = ?"));
 }
 
+TEST(StoredRoleChange, TheFingerprintIsOptional) {
+    for (const auto& fingerprint : {std::string(), fingerprint_of(""), fingerprint_of("$2a$10$hash")}) {
+        const auto stored = StoredRoleChange::decode(StoredRoleChange{"*/", "DROP ROLE '*/'", fingerprint}.encode());
+        EXPECT_EQ(stored.sender, "*/");
+        EXPECT_EQ(stored.text, "DROP ROLE '*/'");
+        EXPECT_EQ(stored.fingerprint, fingerprint);
+    }
+}
+
 TEST(StoredRoleChange, KeepsItsSenderAndClosesNoTable) {
     OwedSchemaChange change;
     change.state = OwedSchemaChange::State::owed;

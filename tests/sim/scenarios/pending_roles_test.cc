@@ -1,6 +1,7 @@
 // A change of roles or grants reaches a cluster that was away, and gives nobody a right on the way.
 
 #include <filesystem>
+#include <future>
 #include <string>
 #include <thread>
 
@@ -8,6 +9,7 @@
 #include <gmock/gmock.h>
 
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/users.h"
 #include "storage/whole_file.h"
@@ -131,6 +133,70 @@ TEST(PendingRoles, ASenderGetsNoRightFromAnOutage) {
 
             send_as(scenario, kAdmin, {"DROP ROLE intruder"});
             Scenario::await("it is in step", Seconds(60), [&] { return scenario.migration("acme").sync == "in_step"; });
+        });
+    }
+}
+
+TEST(PendingRoles, ANamesakeGetsNoRightFromARestart) {
+    // The target's reader is another user, or is locked out.
+    for (const auto* option : {"PASSWORD = 'another'", "LOGIN = false"}) {
+        Scenario::play({"logins"}, [option](Scenario& scenario) {
+            auto& world = scenario.world();
+            begin_without(scenario, Side::target);
+            for (const auto side : routing::kSides) world.site(side).execute("ALTER ROLE reader WITH SUPERUSER = true");
+            world.site(Side::target).execute(fmt::format("ALTER ROLE reader WITH {}", option));
+            send_as(scenario, kReader, {"CREATE ROLE intruder WITH LOGIN = true AND PASSWORD = 'secret'", kRotation});
+            crash_and_restart(scenario);
+            regain(scenario, Side::target);
+            EXPECT_FALSE(world.site(Side::target).cluster().accepts_login("intruder", "secret"));
+            EXPECT_FALSE(world.site(Side::target).cluster().accepts_login(kReader, kNewPassword));
+            EXPECT_THAT(world.command({"schema", "report", "-o", "json"}).output, HasSubstr("has the same password"));
+            EXPECT_NE(scenario.migration("acme").sync, "in_step");
+        });
+    }
+}
+
+TEST(PendingRoles, ARefusedLoginIsNotOverruledByARestart) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& target = scenario.world().site(Side::target);
+        begin_without(scenario, Side::target);
+        send_as(scenario, kAdmin, {kRotation});
+        target.execute(fmt::format("ALTER ROLE {} WITH LOGIN = false", kAdmin));
+        regain(scenario, Side::target);
+        scenario.deployment().kill(scenario.deployment().proxies().front());
+        target.execute(fmt::format("ALTER ROLE {} WITH LOGIN = true", kAdmin));
+        scenario.deployment().start_all();
+        std::this_thread::sleep_for(Seconds(45));
+        EXPECT_FALSE(target.cluster().accepts_login(kReader, kNewPassword));
+
+        send_as(scenario, kAdmin, {kRotation});
+        Scenario::await("it is in step", Seconds(90), [&] { return scenario.migration("acme").sync == "in_step"; });
+        EXPECT_TRUE(target.cluster().accepts_login(kReader, kNewPassword));
+    });
+}
+
+TEST(PendingRoles, AStatementOutlastsAStalledOrDyingNode) {
+    for (const bool dies : {false, true}) {
+        Scenario::play({"logins", "replicas"}, [dies](Scenario& scenario) {
+            auto& world = scenario.world();
+            auto& source = world.site(Side::source);
+            succeed(world, {"roles", "copy"});
+            scenario.begin("acme", Phase::shadow_sync);
+            Client admin(scenario.deployment().contact_points(), world.application.login_of(kAdmin));
+            for (int i = 0; i < 10; ++i) ASSERT_TRUE(admin.execute({scenario.partition("acme").select()}));
+            source.freeze(1);
+            auto ends = std::async(std::launch::async, [&source, dies] {
+                std::this_thread::sleep_for(kRequestTimeout + Seconds(1));
+                dies ? source.kill(1) : source.start();
+            });
+            const auto began = elapsed();
+            for (int i = 0; i < 10; ++i) {
+                const auto role = fmt::format("role{}", i);
+                EXPECT_TRUE(admin.execute({"CREATE ROLE " + role + " WITH LOGIN = true AND PASSWORD = 'secret'"}));
+                EXPECT_TRUE(world.site(Side::target).cluster().accepts_login(role, "secret"));
+            }
+            EXPECT_GT(elapsed() - began, kRequestTimeout) << "one of them went to the stalled node";
+            ends.get();
         });
     }
 }
