@@ -630,6 +630,11 @@ ROUNDS = {
         "link_outage:644902 link_outage:931339 wait:104674 recreate_table:62974 connections_dropped:960286 "
         "link_outage:627315 recreate_table:932633",
     ),
+    "a_refused_write_hides_no_write_of_a_slow_clock": (
+        700149,
+        "collections shared_tables batches cursors concurrent_clients skewed_clocks batch_frames",
+        "create_first:729693 run:432166 writes_refused:73639 reverse:96257 run:196777",
+    ),
 }
 
 

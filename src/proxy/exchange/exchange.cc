@@ -267,6 +267,8 @@ void Exchange::dispatch() {
     if (is_mirrored && request_.traits.mirroring == Mirroring::resync && !request_.subrequest && !evaluate_volatiles())
         return;
     assign_timestamp();
+    if (const auto why = stray_timestamp_refusal(request_, shard_); !why.empty()) [[unlikely]]
+        return refuse(cql::ErrorCode::overloaded, why);
     if (request_.is_prepare() && has_two_primaries(*request_.pieces.front().plan)) write_.shadow().arm_deadline();
     if (!is_mirrored || write_.begin()) send_legs();
 }

@@ -21,15 +21,20 @@ std::uint8_t shadow_stream(routing::Side primary) {
 }
 
 /// A resync carries no tombstone of this write to the shadow, and cannot take one away from there.
-void raise_floors(ShardServices& shard, const ClientRequest& request) {
+void raise_floors(ShardServices& shard, const ClientRequest& request, const WriteOutcome& outcome) {
     if (request.is_counter() || INJECT("proxy.forget_floor")) return;
+    auto& floors = *shard.context().floors;
     const auto now = Shard::here().clock().wall_micros();
     const auto of_frame = request.is_conditional() ? now : request.write_timestamp();
+    const bool is_stray = outcome.primary.outcome != LegOutcome::ok && outcome.shadow.outcome != LegOutcome::unused &&
+                          outcome.shadow.outcome != LegOutcome::refused;
     for (const auto& piece : request.pieces) {
-        const auto own = oldest_timestamp(*piece.plan, piece.values, std::nullopt);
+        const auto timestamp = std::max(of_frame, oldest_timestamp(*piece.plan, piece.values, std::nullopt).value_or(0));
         for (const auto& part : piece.plan->parts) {
-            shard.context().floors->raise(token_of(part, piece.values, shard.scratch()),
-                                          std::max(of_frame, own.value_or(0)), now);
+            for (const auto token : tokens_of(part, piece.values, shard.scratch())) {
+                floors.raise(token, timestamp, now);
+                if (is_stray && token) floors.add_stray(routing::other(outcome.primary.side), *token, timestamp, now);
+            }
         }
     }
 }
@@ -81,7 +86,7 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.primary = outcome.primary;
     encode_default_ttls(request_.pieces, default_ttls_);
     const bool is_repeated = outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both;
-    if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_);
+    if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {
         promote_intents();

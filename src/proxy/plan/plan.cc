@@ -188,6 +188,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         if (!statement.json || std::ranges::any_of(phases, routing::is_shadowed))
             part.key = finder.columns(statement, table->partition_key());
         if (!part.key.empty()) part.clustering = finder.columns(statement, table->clustering());
+        if (part.key.empty() && !statement.json) part.key_lists = finder.lists(statement, table->partition_key());
         if (!table->is_counter) part.default_ttl = table->default_ttl;
         plan.orders_lists |=
             statement.with.timestamp || std::ranges::any_of(statement.assignments, [&](const auto& one) {
@@ -425,6 +426,31 @@ std::optional<cql::Token> token_of(const PlanPart& part, const cql::ValuesView& 
         used += value->size() + 3;
     }
     return cql::murmur3_token(BytesView(scratch).first(used));
+}
+
+PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch) {
+    constexpr std::size_t kMostPartitions = 4096;
+    if (part.key_lists.empty()) return {token_of(part, values, scratch)};
+    using Components = boost::container::small_vector<BytesView, 8>;
+    boost::container::small_vector<Components, 4> choices(part.key_lists.size());
+    std::size_t count = 1;
+    for (std::size_t i = 0; i < choices.size(); ++i) {
+        if (!part.key_lists[i].append_to(values, choices[i])) return PartitionTokens(1);
+        count *= choices[i].size();
+        if (count > kMostPartitions) return PartitionTokens(1);
+    }
+    PartitionTokens tokens;
+    for (std::size_t number = 0; number < count; ++number) {
+        Components key;
+        for (auto rest = number; const auto& column : choices) {
+            key.push_back(column[rest % column.size()]);
+            rest /= column.size();
+        }
+        scratch.clear();
+        if (!cql::append_partition_key({key.data(), key.size()}, scratch)) return PartitionTokens(1);
+        tokens.emplace_back(cql::murmur3_token(scratch));
+    }
+    return tokens;
 }
 
 ClusteringKey clustering_key(const PlanPart& part, const cql::ValuesView& values) {

@@ -90,6 +90,7 @@ struct PlanPart {
     /// By Side: where its rows are. Looked up by the shard that made the plan, which alone uses it.
     mutable cluster::TableRoutePtr place[2];
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
+    std::vector<ValueList> key_lists;      ///< in place of `key`, for a statement with IN
     CollectionEffectPtr collection_effect;
     std::optional<std::int32_t> default_ttl;          ///< of its table, unless that is unknown or has counters
     std::uint64_t shape = 0;                          ///< see shape_hash()
@@ -220,6 +221,9 @@ std::optional<std::int64_t> oldest_timestamp(const Plan& plan, const cql::Values
 
 /// The token of the partition, if the request says which; `scratch` is reused.
 std::optional<cql::Token> token_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch);
+/// The same for all partitions of a write, also with IN. It has one empty element if the request does not say which.
+using PartitionTokens = boost::container::small_vector<std::optional<cql::Token>, 8>;
+PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch);
 
 /// The clustering columns of the one row that a part is about; none where it is about several, or does not say.
 using ClusteringKey = boost::container::small_vector<BytesView, 4>;

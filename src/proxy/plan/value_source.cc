@@ -144,6 +144,18 @@ std::optional<ValueList> ValueFinder::in_list(const cql::Statement& statement, c
     return list;
 }
 
+std::vector<ValueList> ValueFinder::lists(const cql::Statement& statement,
+                                          const std::vector<const cql::ColumnDef*>& columns) const {
+    std::vector<ValueList> found;
+    for (const auto* one : columns) {
+        auto value = column(statement, *one);
+        auto list = value ? ValueList{{std::move(*value)}, nullptr} : in_list(statement, *one);
+        if (!list) return {};
+        found.push_back(std::move(*list));
+    }
+    return found;
+}
+
 const cql::Term* in_term(const cql::Statement& statement, std::string_view column) {
     const auto* relation = statement.row_understood ? statement.restriction_on(column) : nullptr;
     if (!relation || relation->subject != cql::Restriction::Subject::column || relation->op != cql::Operator::in)

@@ -69,6 +69,9 @@ class ValueFinder {
     std::vector<ValueSource> columns(const cql::Statement& statement,
                                      const std::vector<const cql::ColumnDef*>& columns) const;
     std::optional<ValueList> in_list(const cql::Statement& statement, const cql::ColumnDef& column) const;
+    /// The values of each column, from `=` or IN. All of them, or none.
+    std::vector<ValueList> lists(const cql::Statement& statement,
+                                 const std::vector<const cql::ColumnDef*>& columns) const;
 
   private:
     std::optional<ValueSource> json(const cql::Term& term, const cql::DataType& type, std::string_view member) const;

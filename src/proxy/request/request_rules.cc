@@ -208,10 +208,31 @@ bool is_backdated(const ClientRequest& request, ShardServices& shard) {
     return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
         const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.write_timestamp());
         return oldest && std::ranges::any_of(piece.plan->parts, [&](const PlanPart& part) {
-                   const auto token = &part == first ? request.token : token_of(part, piece.values, shard.scratch());
-                   return floors.is_below(token, *oldest, shadow_since, now);
+                   const auto is_below = [&](auto token) { return floors.is_below(token, *oldest, shadow_since, now); };
+                   if (&part == first && request.token) return is_below(request.token);
+                   return std::ranges::any_of(tokens_of(part, piece.values, shard.scratch()), is_below);
                });
     });
+}
+
+std::string_view stray_timestamp_refusal(const ClientRequest& request, ShardServices& shard) {
+    const auto& floors = *shard.context().floors;
+    const auto primary = routing::primary_of(request.phase);
+    const auto now = shard.stats().recent_wall_micros;
+    if (!request.is_write() || !floors.has_strays(primary, now)) [[likely]]
+        return {};
+    if ((request.subrequest && request.subrequest->sent) || INJECT("proxy.write_below_stray")) return {};
+    for (const auto& piece : request.pieces) {
+        const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.write_timestamp());
+        const auto is_hidden = [&](auto token) { return token && floors.is_below_stray(primary, *token, *oldest, now); };
+        for (const auto& part : piece.plan->parts) {
+            if (oldest && std::ranges::any_of(tokens_of(part, piece.values, shard.scratch()), is_hidden)) {
+                return "the new primary has a later timestamp in this partition, from a failed write or a repair, which "
+                       "would hide this write. Check the clients' clocks. The write was not executed";
+            }
+        }
+    }
+    return {};
 }
 
 bool is_postdated(const ClientRequest& request, const Clock& clock) {

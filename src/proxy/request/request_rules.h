@@ -66,6 +66,8 @@ bool json_differs(const ClientRequest& request, ServerKinds servers);
 bool is_known_to_differ(const ClientRequest& request, const sync::WriteSamples& samples);
 /// Whether the write may meet other tombstones or timestamps on each cluster: see sync::TimestampFloors.
 bool is_backdated(const ClientRequest& request, ShardServices& shard);
+/// Why the write must not run: the primary got a later timestamp while it was the shadow. Empty if it may run.
+std::string_view stray_timestamp_refusal(const ClientRequest& request, ShardServices& shard);
 /// Whether USING TIMESTAMP is in the future. A resync could not remove such a write without hiding later ones.
 bool is_postdated(const ClientRequest& request, const Clock& clock);
 

@@ -54,4 +54,17 @@ bool TimestampFloors::is_below(std::optional<cql::Token> token, std::int64_t tim
     return shadow_since > 0 && timestamp < std::max(shadow_since, floor_in(began_at_, now)) + lead(now);
 }
 
+void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now) {
+    if (timestamp > now + kMostSkew) return;
+    auto& strays = strays_[static_cast<std::size_t>(side)];
+    lift(strays.slots[slot(token)], timestamp, now);
+    lift(strays.latest, timestamp, now);
+}
+
+bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
+                                     std::int64_t now) const {
+    // A driver's retry of the failed write has the same timestamp, and passes.
+    return timestamp >= now - kMostSkew && timestamp < floor_in(on(side).slots[slot(token)], now);
+}
+
 }  // namespace penumbra::sync

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "cql/types/token.h"
+#include "routing/phase.h"
 
 namespace penumbra::sync {
 
@@ -14,6 +15,9 @@ namespace penumbra::sync {
 /// A repair, a conditional write or a refused write leaves timestamps on the shadow that the primary does not have. The
 /// *floor* of a partition is the latest timestamp on either side of that difference. A write above it wins on both
 /// clusters. The proxy has the rows of any other write compared. Partitions share floors, which only adds comparisons.
+///
+/// A *stray* timestamp is one that the shadow got from a failed write or from a repair's own clock. Nothing can lower
+/// it. Once that cluster is the primary, it would hide an earlier-dated write, so the proxy refuses such a write.
 ///
 /// Any thread, without a lock. Times are microseconds, and `now` is the wall clock.
 class TimestampFloors {
@@ -35,17 +39,30 @@ class TimestampFloors {
     bool is_below(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t shadow_since,
                   std::int64_t now) const;
 
+    void add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now);
+    /// If this is false, is_below_stray() is false for every write.
+    bool has_strays(routing::Side side, std::int64_t now) const { return on(side).latest > now - kMostSkew; }
+    bool is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now) const;
+
   private:
     static constexpr std::int64_t kPeriod = 3 * kMostSkew;
     static constexpr int kLeadBits = 32;
     static constexpr std::size_t kSlots = 32768;
     static std::size_t slot(cql::Token token) { return static_cast<std::size_t>(token.value()) % kSlots; }
 
+    using Slots = std::array<std::atomic<std::int64_t>, kSlots>;
+    struct Strays {
+        std::atomic<std::int64_t> latest{0};
+        Slots slots{};
+    };
+    const Strays& on(routing::Side side) const { return strays_[static_cast<std::size_t>(side)]; }
+
     /// The greatest lead of this period and of the one before, each below the number of its period.
     std::array<std::atomic<std::int64_t>, 2> leads_{};
     std::atomic<std::int64_t> began_at_{0};
     std::atomic<std::int64_t> of_all_{0};
-    std::array<std::atomic<std::int64_t>, kSlots> floors_{};
+    Slots floors_{};
+    std::array<Strays, 2> strays_;
 };
 
 }  // namespace penumbra::sync

@@ -233,7 +233,9 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
         AWAIT_OK(rows_.read_shadow_row(shape, &suspect->key, &suspect->shadow));
         if (rows_.differences_of(*shape, *suspect).empty()) co_return ok();
     }
-    auto forced = co_await force_at(shape, suspect, work_.wall_micros());
+    const auto now = work_.wall_micros();
+    work_.options.evidence.floors->add_stray(routing::other(work_.pair.primary), suspect->key.token, now, now);
+    auto forced = co_await force_at(shape, suspect, now);
     co_return forced;
 }
 

@@ -154,6 +154,9 @@ std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {
     if (partitions.size() > 1 && std::ranges::all_of(routing::kSides, lacks_a_table)) return "batch_without_cluster";
     if (world_.has_lost_disk && std::ranges::any_of(partitions, is_lost)) return "create_lost_with_disk";
     if (is_refused_after_cleanup(world_, violation, *partitions.front())) return "old_write_after_cleanup";
+    if (world_.features.has(Feature::skewed_clocks) &&
+        violation.text.find("the new primary has a later timestamp") != std::string::npos)
+        return "skewed_write_refused";
     return {};
 }
 

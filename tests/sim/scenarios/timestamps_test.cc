@@ -102,5 +102,27 @@ TEST(Timestamps, CopiedElementsLoseToASlowClockRightAfterTheSwitch) {
     });
 }
 
+TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_docs(scenario);
+        Client client(scenario.deployment().contact_points());
+        const auto set = [&client](int value, std::string_view tenants, Seconds lag) {
+            Request request{fmt::format("UPDATE shop.docs SET v = {} WHERE tenant_id {}", value, tenants)};
+            request.timestamp = Clock::system().wall_micros() - Micros(lag).count();
+            return client.execute(request).has_value();
+        };
+        ASSERT_TRUE(set(1, "= 'acme'", Seconds(45)));
+        auto& source = scenario.world().site(Side::source).cluster();
+        source.refuse_writes(Seconds(1));
+        ASSERT_FALSE(set(1, "= 'acme'", Seconds(0)));
+        std::this_thread::sleep_for(Seconds(2));
+        scenario.change_primary("acme");
+        for (const auto* tenants : {"= 'acme'", "IN ('acme')"}) EXPECT_FALSE(set(2, tenants, Seconds(30))) << tenants;
+        std::this_thread::sleep_for(Seconds(30));
+        EXPECT_TRUE(set(3, "= 'acme'", Seconds(30)));
+        EXPECT_THAT(doc_on(scenario, Side::target), testing::HasSubstr("3"));
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

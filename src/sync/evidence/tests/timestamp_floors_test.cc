@@ -41,6 +41,19 @@ TEST_F(TimestampFloorsTest, UnknownFloorsReachAsFarAsTheFastestClient) {
     EXPECT_TRUE(is_below(1, kNow + 19 * kSecond));
 }
 
+TEST_F(TimestampFloorsTest, AStrayTimestampStopsOnlyWrongClocksOnItsCluster) {
+    using enum routing::Side;
+    floors.add_stray(target, cql::Token(1), kNow, kNow);
+    floors.add_stray(target, cql::Token(2), kNow + 3600 * kSecond, kNow);
+    EXPECT_TRUE(floors.is_below_stray(target, cql::Token(1), kNow - 1, kNow));
+    EXPECT_FALSE(floors.is_below_stray(target, cql::Token(1), kNow, kNow));
+    EXPECT_FALSE(floors.is_below_stray(target, cql::Token(1), kNow - 3600 * kSecond, kNow));
+    EXPECT_FALSE(floors.is_below_stray(target, cql::Token(2), kNow - 1, kNow));
+    EXPECT_FALSE(floors.is_below_stray(source, cql::Token(1), kNow - 1, kNow));
+    EXPECT_TRUE(floors.has_strays(target, kNow + 59 * kSecond));
+    EXPECT_FALSE(floors.has_strays(target, kNow + 61 * kSecond));
+}
+
 TEST_F(TimestampFloorsTest, OnlyRecentSkewCounts) {
     for (const auto seconds : {-7200, -30, -2, 1, 5, 7200}) floors.see(kNow + seconds * kSecond, kNow);
     EXPECT_EQ(floors.lead(kNow + 170 * kSecond), 5 * kSecond);
