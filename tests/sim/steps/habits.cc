@@ -52,11 +52,12 @@ void Habits::check(World& world) const {
 }
 
 void Habits::check(World& world, const Habit& habit) {
-    if (!habit.partition->table().is_in_use || habit.partition->is_excused) return;
+    if (!habit.partition->table().is_in_use) return;
+    // The request is sent even if it is not judged, because the gates know only the users that have connected.
     const auto request = habit.request();
     const auto result =
         Client(world.deployment.contact_points(), world.application.login_of(habit.user)).execute(request);
-    if (!result && !is_refusal(result.error())) return;
+    if (habit.partition->is_excused || (!result && !is_refusal(result.error()))) return;
     world.history.count("rights judged");
     if (result.has_value() == habit.is_accepted) return;
     if (habit.away && result.has_value() == habit.is_allowed_on(world, *habit.away)) return;

@@ -64,6 +64,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
         set("--background.shards", dice.pick({"1", "2"}));
         set("--replay.writes-per-second", dice.pick({"0", "200"}));
         set("--connections", dice.pick({"1", "2"}));
+        set("--speculate-after", dice.pick({"1ms", "5ms", "30ms", "200ms"}));
     }
     return flags;
 }
