@@ -397,6 +397,13 @@ std::optional<Endpoint> Pool::second_node(const Placement& placement, const Endp
     return chosen;
 }
 
+bool Pool::has_silent_node(const Group& group) const {
+    return group.open_ && std::ranges::any_of(group.coordinators_, [&](NodeIndex node) {
+               const auto& connections = group.nodes_[node];
+               return !nodes_[node].said_down && (nodes_[node].is_stalled || (connections && !connections->is_hopeful()));
+           });
+}
+
 Status Pool::submit(Request& request, const KeyedPlacement& placement) {
     const auto found = group(placement.group);
     return submit(request, Placement{found.get(), nullptr, std::nullopt, placement.node});

@@ -134,6 +134,8 @@ class Pool {
     };
     /// The best node for a second attempt after `first`, if there is one.
     std::optional<Endpoint> second_node(const Placement& placement, const Endpoint& first, First state) const;
+    /// Whether a node has stalled or failed, and the cluster has not reported it down. Other nodes may wait for it.
+    bool has_silent_node(const Group& group) const;
     /// How often a node was found stalled. Such a node is not chosen while another one can take the request.
     std::uint64_t stalls() const { return stalls_; }
 

@@ -108,8 +108,8 @@ class Setting:
 
     def _create_keyspace(self, ring: Ring, name: str) -> None:
         self._cleanup.callback(ring.execute, f"DROP KEYSPACE IF EXISTS {name}")
-        # A coordinator asks all replicas at once, so that a stalled one does not delay its reads.
-        table = TABLE.replace("{ks}", name) + " WITH speculative_retry = 'ALWAYS'"
+        # A coordinator soon replaces a stalled replica. With three replicas and a quorum, ALWAYS never does.
+        table = TABLE.replace("{ks}", name) + " WITH speculative_retry = '20ms'"
         ring.execute(f"CREATE KEYSPACE {name} WITH {replication()}", table)
 
     def _create_role(self, name: str, sides: tuple[str, ...], option: str) -> PlainTextAuthProvider:

@@ -97,17 +97,23 @@ void Leg::on_slow() {
         repeat(is_stalled ? First::gone : is_sent() ? First::slow : First::not_taken);
         return;
     }
-    // The healthy coordinator may itself wait for the stalled node, so the attempt there makes room for a third one.
     const bool is_other_stalled = state_.other->check_stall(patience);
-    if ((!is_stalled && !is_other_stalled) || !is_sent() || state_.preparing) return;
-    if (Shard::here().now() - sent_at_ < 3 * patience) return;
-    if (!is_other_stalled) turn_to_other();
-    repeat(First::gone);
+    if (!is_sent() || state_.preparing) return;
+    // The time doubles, so that a request that is slow by itself ends before its attempt is given up.
+    if (Shard::here().now() - sent_at_ < (3 << (state_.repeats - 1)) * patience) return;
+    if (is_stalled || is_other_stalled) {
+        // The healthy coordinator may itself wait for the stalled node, so the attempt there makes room for a third.
+        if (!is_other_stalled) turn_to_other();
+        repeat(First::gone);
+    } else if (request_.is_read() && shard_.pool(side_).has_silent_node(*placement().group)) {
+        // Both coordinators may have asked only that node for the data. They choose anew for each attempt.
+        repeat(First::slow);
+    }
 }
 
 bool Leg::repeat(cluster::Pool::First first) {
-    constexpr int kMostRepeats = 2;
-    if (state_.repeats >= kMostRepeats || shard_.options().speculate_after == Nanos(0)) return false;
+    const int most_repeats = request_.is_read() && has_other_in_flight() ? 6 : 2;
+    if (state_.repeats >= most_repeats || shard_.options().speculate_after == Nanos(0)) return false;
     auto& budget = shard_.speculation().budgets[static_cast<std::size_t>(side_)];
     const bool is_free = first == cluster::Pool::First::gone;
     if (!is_free && !budget.is_available(shard_.counters().requests)) return false;

@@ -68,7 +68,7 @@ TEST(StalledNode, PlainRequestsTakeUnder100Milliseconds) {
     }
 }
 
-TEST(StalledNode, ASlowReadReachesBothHealthyNodes) {
+TEST(StalledNode, ASlowReadAlternatesBetweenTheHealthyNodesAndEnds) {
     play_on_replicas(Phase::source_only, {}, [](Scenario& scenario) {
         auto& site = scenario.world().site(Side::source);
         const Request read{scenario.partition("acme").select()};
@@ -84,8 +84,8 @@ TEST(StalledNode, ASlowReadReachesBothHealthyNodes) {
             std::this_thread::sleep_for(Seconds(1));
             further_attempts.insert(scenario.metric(kAttempts).value() - before);
         }
-        EXPECT_THAT(further_attempts, testing::ElementsAre(1, 2))
-            << "two, if one of the first went to the stalled node";
+        EXPECT_THAT(further_attempts, testing::ElementsAre(1, 4))
+            << "four, if one of the first went to the stalled node";
     });
 }
 
