@@ -188,6 +188,17 @@ TEST_F(PlanTest, ThePartitionKeyIsThereOrNot) {
     EXPECT_EQ(key, cql::encode_text("acme")) << "nothing is appended";
 }
 
+TEST_F(PlanTest, AnInListNamesEachOfItsPartitions) {
+    Bytes scratch;
+    const auto tokens = [&](const std::string& tenants) {
+        return tokens_of(plan("DELETE FROM app.rows WHERE id = 1 AND tenant " + tenants)->parts[0], {}, scratch);
+    };
+    const auto of = [](const char* tenant) { return cql::murmur3_token(cql::encode_text(tenant)); };
+    EXPECT_EQ(tokens("= 'acme'"), PartitionTokens{of("acme")});
+    EXPECT_EQ(tokens("IN ('acme', 'birch')"), (PartitionTokens{of("acme"), of("birch")}));
+    EXPECT_EQ(tokens("IN ('acme', ?)"), PartitionTokens(1)) << "a value is missing";
+}
+
 TEST_F(PlanTest, TheRowIsThereOrNot) {
     const auto row = [&](const char* text) {
         const auto planned = plan(text);
