@@ -1,6 +1,7 @@
 #include "control/checks/readiness_watch.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 
@@ -15,6 +16,14 @@ namespace penumbra::control {
 using routing::Side;
 
 namespace {
+
+/// Most tables have some of these, and a pass would judge each of them for each migration.
+constexpr auto kHarmlessAlone = [] {
+    using enum sync::Observation::Kind;
+    return std::array{unmergeable_read,         key_only_rows,            cell_removal,
+                      marker_ttl,               default_ttl,              assumed_no_ttl_on_source,
+                      assumed_no_ttl_on_target, guessed_timestamps_on_source, guessed_timestamps_on_target};
+}();
 
 std::set<proxy::UsedTable> names_of(std::span<const ScopeGroup* const> groups) {
     std::set<proxy::UsedTable> names;
@@ -94,7 +103,9 @@ Task<bool> ReadinessWatch::pass() {
     co_await groups_.update(schemas, whole);
     seen_ = with_.evidence.observations->all();
     observed_.clear();
-    for (const auto& [one, at] : seen_) observed_.emplace(one.keyspace, one.table);
+    for (const auto& [one, at] : seen_) {
+        if (std::ranges::count(kHarmlessAlone, one.kind) == 0) observed_.emplace(one.keyspace, one.table);
+    }
     TakeoverMap all;
     for (const auto shadow : routing::kSides) {
         const auto findings = co_await ask_shadow(shadow);

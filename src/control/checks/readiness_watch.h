@@ -70,7 +70,7 @@ class ReadinessWatch {
     Takeovers& takeovers_;
     ScopeGroups groups_{book_, options_.tenant_column};
     sync::Observations::Seen seen_;          ///< in this pass
-    std::set<proxy::UsedTable> observed_;    ///< the tables of `seen_`
+    std::set<proxy::UsedTable> observed_;    ///< the tables of `seen_` that may close a gate
     std::array<int, 2> failed_passes_ = {};  ///< in a row, by the shadow that gave no verdict
     std::uint64_t passes_begun_ = 0;
     std::uint64_t last_pass_ = 0;    ///< the number of the last one that has ended

@@ -412,6 +412,7 @@ struct World {
                                       return std::make_unique<FakeMover>(work, std::move(order));
                                   }};
         surroundings.others = others;
+        surroundings.readiness = readiness;
         surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
             return promote(scope, primary, std::move(is_wanted));
         };
@@ -500,6 +501,7 @@ struct World {
     StatePlace place;
     CoordinatorOptions options;
     Others* others = nullptr;  ///< set before start()
+    Readiness* readiness = nullptr;  ///< the same
     FakeDataPlane data_plane;
     FakeOwed owed;
     FakeCluster source{"4.1.9"};

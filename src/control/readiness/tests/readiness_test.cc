@@ -116,6 +116,51 @@ TEST_F(ReadinessGates, AUserNeedsItsLoginAndItsPermissions) {
     EXPECT_TRUE(judged(MoveGate::users_ready).passed);
 }
 
+Task<void> assess_all(testing::World* world, const PlayedProbe* shadow, int* requests) {
+    EXPECT_TRUE(co_await world->start());
+    auto& watch = world->coordinator->readiness_watch();
+    watch.start();
+    // The first pass fills the caches.
+    for (int pass = 0; pass < 2; ++pass) {
+        const auto before = shadow->requests;
+        co_await watch.refresh(routing::Side::target, true);
+        *requests = shadow->requests - before;
+    }
+    co_await world->stop();
+}
+
+TEST_F(ReadinessGates, APassAsksNoMoreFor5000MigrationsThanForOne) {
+    writes("app", "orders");
+    source->users["app"].unlimited = true;
+    const auto requests_for = [this](std::size_t migrations) {
+        const testing::TempDirectory directory;
+        {
+            auto store = StateStore::open(directory.path()).value();
+            for (std::size_t i = 0; i < migrations; ++i) {
+                Migration migration;
+                migration.name = std::to_string(i);
+                migration.scope.tenants = {migration.name};
+                migration.phase = routing::Phase::shadow_sync;
+                migration.shadow_since = 1;
+                EXPECT_TRUE(store.create(std::move(migration)));
+            }
+        }
+        testing::World world(directory.path());
+        world.readiness = &readiness;
+        int requests = 0;
+        testing::run_here(shard, assess_all(&world, target, &requests));
+        const auto stored = StateStore::open(directory.path()).value().takeovers().value();
+        const auto takeovers = decode_takeovers(stored).value();
+        EXPECT_EQ(takeovers.size(), migrations);
+        EXPECT_THAT(takeovers.rbegin()->second->gates(), HasSubstr("users_ready"));
+        EXPECT_LT(stored.size(), 1000U);
+        return requests;
+    };
+    const auto for_one = requests_for(1);
+    EXPECT_GT(for_one, 0);
+    EXPECT_EQ(requests_for(5000), for_one);
+}
+
 Task<void> judge_again_once(Readiness* readiness) {
     std::set<proxy::UsedTable> tables;
     tables.emplace("shop", "orders");
