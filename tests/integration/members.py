@@ -65,10 +65,10 @@ class Etcd:
         if self._process.poll() is not None:
             self._begin()
 
-    def call(self, path: str, **body: Any) -> Any:
+    def call(self, path: str, token: str = "", /, **body: Any) -> Any:
         """Returns the answer of the JSON gateway, also if it is an error."""
         with contextlib.closing(http.client.HTTPConnection(self.address, timeout=30)) as connection:
-            connection.request("POST", f"/v3/{path}", json.dumps(body))
+            connection.request("POST", f"/v3/{path}", json.dumps(body), {"Authorization": token} if token else {})
             return json.load(connection.getresponse())
 
     def revision(self) -> int:

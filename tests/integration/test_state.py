@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import subprocess
 import uuid
 from collections.abc import Callable, Iterator
@@ -54,6 +55,31 @@ def proxy(
         process.place = ("--state", f"etcd://{address}/single", "--data", str(process.state))
     yield process
     process.kill9()
+
+
+@pytest.mark.parametrize("proxy", ["etcd"], indirect=True)
+def test_etcds_password_rotates_without_a_restart(proxy: Single, etcd: Etcd, keyspace: str, tmp_path: Path) -> None:
+    etcd.call("auth/user/add", name="root", password="first")
+    etcd.call("auth/user/grant", user="root", role="root")
+    assert "error" not in etcd.call("auth/enable")
+    file = tmp_path / "password"
+    file.touch(0o600)
+    file.write_text("first")
+    proxy.place += ("--state-user", "root", "--state-password-file", str(file))
+    create(proxy.start(), "before", uuid.uuid4(), keyspace)
+
+    file.write_text("second")
+    os.kill(proxy.pid, signal.SIGHUP)
+    eventually(lambda: "state-password" in proxy.log.read_text(), "the file is read again")
+    create(proxy, "between", uuid.uuid4(), keyspace)
+
+    token = etcd.call("auth/authenticate", name="root", password="first")["token"]
+    assert "error" not in etcd.call("auth/user/changepw", token, name="root", password="second")
+    assert "error" in etcd.call("auth/authenticate", name="root", password="first")
+    create(proxy, "after", uuid.uuid4(), keyspace)
+    proxy.kill9()
+    proxy.start()
+    assert [phase_of(proxy, name) for name in ("before", "between", "after")] == ["source_only"] * 3
 
 
 @pytest.mark.slow
