@@ -400,7 +400,8 @@ std::optional<Endpoint> Pool::second_node(const Placement& placement, const Endp
 bool Pool::has_silent_node(const Group& group) const {
     return group.open_ && std::ranges::any_of(group.coordinators_, [&](NodeIndex node) {
                const auto& connections = group.nodes_[node];
-               return !nodes_[node].said_down && (nodes_[node].is_stalled || (connections && !connections->is_hopeful()));
+               return !nodes_[node].said_down &&
+                      (nodes_[node].is_stalled || (connections && !connections->is_hopeful()));
            });
 }
 

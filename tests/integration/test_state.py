@@ -70,7 +70,7 @@ def test_etcds_password_rotates_without_a_restart(proxy: Single, etcd: Etcd, key
 
     file.write_text("second")
     os.kill(proxy.pid, signal.SIGHUP)
-    eventually(lambda: "state-password" in proxy.log.read_text(), "the file is read again")
+    eventually(lambda: "settings read again" in proxy.log.read_text(), "the file is read again")
     create(proxy, "between", uuid.uuid4(), keyspace)
 
     token = etcd.call("auth/authenticate", name="root", password="first")["token"]

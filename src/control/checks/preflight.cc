@@ -168,10 +168,11 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
                                       all_tables(rows.read), own.error().what)};
     }
     if (!later.empty()) {
-        co_return Finding{std::move(about), Verdict::advice,
-                          fmt::format("sufficient for the existing migrations. For other tables, new keyspaces, `rehearse`, "
-                                      "and the checks of guardrails and stale peers, the user {} needs: {}",
-                                      own.value().user, to_text(later))};
+        co_return Finding{
+            std::move(about), Verdict::advice,
+            fmt::format("sufficient for the existing migrations. For other tables, new keyspaces, `rehearse`, "
+                        "and the checks of guardrails and stale peers, the user {} needs: {}",
+                        own.value().user, to_text(later))};
     }
     if (rows.read == 0) co_return Finding{std::move(about), Verdict::good, "the user can create the tables"};
     co_return Finding{std::move(about), Verdict::good,

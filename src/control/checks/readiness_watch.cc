@@ -20,9 +20,15 @@ namespace {
 /// Most tables have some of these, and a pass would judge each of them for each migration.
 constexpr auto kHarmlessAlone = [] {
     using enum sync::Observation::Kind;
-    return std::array{unmergeable_read,         key_only_rows,            cell_removal,
-                      marker_ttl,               default_ttl,              assumed_no_ttl_on_source,
-                      assumed_no_ttl_on_target, guessed_timestamps_on_source, guessed_timestamps_on_target};
+    return std::array{unmergeable_read,
+                      key_only_rows,
+                      cell_removal,
+                      marker_ttl,
+                      default_ttl,
+                      assumed_no_ttl_on_source,
+                      assumed_no_ttl_on_target,
+                      guessed_timestamps_on_source,
+                      guessed_timestamps_on_target};
 }();
 
 std::set<proxy::UsedTable> names_of(std::span<const ScopeGroup* const> groups) {

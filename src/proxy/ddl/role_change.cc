@@ -245,8 +245,7 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     } else if (!mirrored.value().empty()) {
         failure = co_await mirror_role_change(shard, client, other, mirrored.value(), sender_hash);
     }
-    if (statement.verb == RoleVerb::revoke && first.is_applied && !has_roles &&
-        is_primary(*shard->router(), other)) {
+    if (statement.verb == RoleVerb::revoke && first.is_applied && !has_roles && is_primary(*shard->router(), other)) {
         respond_with_warning(
             *client, stream,
             fmt::format("the {} cluster checks no permissions, so this has no effect on the rows whose primary it is",

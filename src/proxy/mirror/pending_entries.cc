@@ -29,7 +29,8 @@ void raise_floors(ShardServices& shard, const ClientRequest& request, const Writ
     const bool is_stray = outcome.primary.outcome != LegOutcome::ok && outcome.shadow.outcome != LegOutcome::unused &&
                           outcome.shadow.outcome != LegOutcome::refused;
     for (const auto& piece : request.pieces) {
-        const auto timestamp = std::max(of_frame, oldest_timestamp(*piece.plan, piece.values, std::nullopt).value_or(0));
+        const auto timestamp =
+            std::max(of_frame, oldest_timestamp(*piece.plan, piece.values, std::nullopt).value_or(0));
         for (const auto& part : piece.plan->parts) {
             for (const auto token : tokens_of(part, piece.values, shard.scratch())) {
                 floors.raise(token, timestamp, now);

@@ -224,10 +224,13 @@ std::string_view stray_timestamp_refusal(const ClientRequest& request, ShardServ
     if ((request.subrequest && request.subrequest->sent) || INJECT("proxy.write_below_stray")) return {};
     for (const auto& piece : request.pieces) {
         const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.write_timestamp());
-        const auto is_hidden = [&](auto token) { return token && floors.is_below_stray(primary, *token, *oldest, now); };
+        const auto is_hidden = [&](auto token) {
+            return token && floors.is_below_stray(primary, *token, *oldest, now);
+        };
         for (const auto& part : piece.plan->parts) {
             if (oldest && std::ranges::any_of(tokens_of(part, piece.values, shard.scratch()), is_hidden)) {
-                return "the new primary has a later timestamp in this partition, from a failed write or a repair, which "
+                return "the new primary has a later timestamp in this partition, from a failed write or a repair, "
+                       "which "
                        "would hide this write. Check the clients' clocks. The write was not executed";
             }
         }

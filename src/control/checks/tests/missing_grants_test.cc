@@ -87,9 +87,10 @@ TEST_F(MissingGrants, GuardrailsAndTheRingAreNamedWhereTheServerShowsThem) {
                 ElementsAre("GRANT SELECT ON TABLE system_views.settings TO svc"));
     EXPECT_THAT(on_server_with({{"system", "peers_v2"}, {"system", "top_partitions"}}),
                 ::testing::Contains("GRANT SELECT ON TABLE system_views.gossip_info TO svc"));
-    EXPECT_THAT(on_server_with({{"system_schema", "scylla_tables"}, {"system", "config"}, {"system", "cluster_status"}}),
-                ElementsAre("GRANT SELECT ON TABLE system.config TO svc",
-                            "GRANT SELECT ON TABLE system.cluster_status TO svc"));
+    EXPECT_THAT(
+        on_server_with({{"system_schema", "scylla_tables"}, {"system", "config"}, {"system", "cluster_status"}}),
+        ElementsAre("GRANT SELECT ON TABLE system.config TO svc",
+                    "GRANT SELECT ON TABLE system.cluster_status TO svc"));
 }
 
 TEST_F(MissingGrants, AUserWhoMustBeQuotedIs) {

@@ -117,7 +117,8 @@ TEST_F(ReadinessGates, AUserNeedsItsLoginAndItsPermissions) {
 }
 
 Task<void> assess_all(testing::World* world, const PlayedProbe* shadow, int* requests) {
-    EXPECT_TRUE(co_await world->start());
+    const auto started = co_await world->start();
+    EXPECT_TRUE(started);
     auto& watch = world->coordinator->readiness_watch();
     watch.start();
     // The first pass fills the caches.
