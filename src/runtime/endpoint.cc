@@ -73,9 +73,12 @@ bool Endpoint::operator<(const Endpoint& other) const {
 }
 
 std::string to_string(const Endpoint& endpoint) {
-    const auto host = endpoint.host();
-    return host.find(':') == std::string::npos ? fmt::format("{}:{}", host, endpoint.port())
-                                               : fmt::format("[{}]:{}", host, endpoint.port());
+    return to_string(HostPort{endpoint.host(), endpoint.port()});
+}
+
+std::string to_string(const HostPort& name) {
+    return name.host.find(':') == std::string::npos ? fmt::format("{}:{}", name.host, name.port)
+                                                    : fmt::format("[{}]:{}", name.host, name.port);
 }
 
 Result<HostPort> HostPort::parse(std::string_view text, std::uint16_t default_port) {

@@ -42,7 +42,10 @@ struct HostPort {
     std::string host;
     std::uint16_t port = 0;
     static Result<HostPort> parse(std::string_view text, std::uint16_t default_port = 0);
+    bool operator==(const HostPort&) const = default;
 };
+
+std::string to_string(const HostPort& name);
 
 /// All addresses of a host name (or of a numeric address). Blocks on DNS: call it on a Worker.
 Result<std::vector<Endpoint>> resolve(const HostPort& name);

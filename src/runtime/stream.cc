@@ -38,8 +38,8 @@ void shrink_if_large(Bytes& buffer) {
 }
 }  // namespace
 
-Stream::Stream(int fd, Endpoint peer, const TlsContextPtr& tls) : fd_(fd), peer_(peer) {
-    if (tls) tls_ = std::make_unique<TlsSession>(*tls, peer);
+Stream::Stream(int fd, Endpoint peer, const TlsContextPtr& tls, const TlsNames& names) : fd_(fd), peer_(peer) {
+    if (tls) tls_ = std::make_unique<TlsSession>(*tls, peer, names);
     const int on = 1;
     setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // we gather by ourselves; Nagle would only add a wait
 }

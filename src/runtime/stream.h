@@ -46,7 +46,7 @@ class Stream final : Watcher, Deferred {
     };
 
     /// Takes over a connected, non-blocking socket; in clear without `tls`.
-    Stream(int fd, Endpoint peer, const TlsContextPtr& tls = {});
+    Stream(int fd, Endpoint peer, const TlsContextPtr& tls = {}, const TlsNames& names = {});
     ~Stream();
     Stream(const Stream&) = delete;
     Stream& operator=(const Stream&) = delete;

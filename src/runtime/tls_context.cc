@@ -42,11 +42,14 @@ std::string library_reason() {
 struct PemFile {
     std::string flag;
     std::filesystem::path path;
+    const TlsOptions& options;
 
     Error error(std::string_view what) const {
-        return {Errc::invalid_argument, fmt::format("{} {}: {}", flag, path.string(), what)};
+        const auto place = options.archive.empty() ? flag : options.archive.string() + ", file";
+        return {Errc::invalid_argument, fmt::format("{} {}: {}", place, path.string(), what)};
     }
     Result<std::string> read() const {
+        if (!options.archive.empty()) return options.unpack(options.archive, path);
         errno = 0;
         std::ifstream in(path, std::ios::binary);
         std::string text{std::istreambuf_iterator<char>(in), {}};
@@ -132,9 +135,9 @@ Result<std::shared_ptr<TlsContext>> TlsContext::make(TlsRole role, TlsOptions op
 Result<TlsContext::Loaded> TlsContext::load() const {
     const auto& o = options_;
     const bool server = role_ == TlsRole::server;
-    const PemFile certificate{tls_flag(o, "cert"), o.certificate};
-    const PemFile key{tls_flag(o, "key"), o.key};
-    const PemFile ca{tls_flag(o, server ? "client-ca" : "ca"), o.ca};
+    const PemFile certificate{tls_flag(o, "cert"), o.certificate, o};
+    const PemFile key{tls_flag(o, "key"), o.key, o};
+    const PemFile ca{tls_flag(o, server ? "client-ca" : "ca"), o.ca, o};
     const auto wrong = [](std::string what) { return fail(Errc::invalid_argument, std::move(what)); };
     if (o.certificate.empty() != o.key.empty()) {
         const auto& missing = o.certificate.empty() ? certificate : key;
@@ -207,6 +210,7 @@ Result<TlsContext::Loaded> TlsContext::load() const {
 std::vector<TlsContext::Stamp> TlsContext::stamps() const {
     std::vector<Stamp> all;
     for (const auto* path : {&options_.certificate, &options_.key, &options_.ca}) {
+        if (!options_.archive.empty()) path = &options_.archive;
         struct stat found {};
         Stamp stamp;
         if (!path->empty() && stat(path->c_str(), &found) == 0) {

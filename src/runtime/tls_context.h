@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -35,6 +36,15 @@ struct TlsOptions {
     std::string server_name;  ///< a client wants this name of every server, instead of the one it connected to
     TlsClientAuth client_auth = TlsClientAuth::none;
     TlsVersion minimum = TlsVersion::v1_2;
+    /// If set, the three files above are in this one, and `unpack` reads them.
+    std::filesystem::path archive = {};
+    std::function<Result<std::string>(const std::filesystem::path& archive, const std::string& file)> unpack = {};
+};
+
+/// What a client calls the server of one connection.
+struct TlsNames {
+    std::string host = {};       ///< that it has dialled; empty: see TlsContext::name_of()
+    std::string announced = {};  ///< by SNI; empty: the name that it verifies
 };
 
 /// The certificates and rules of one leg (applications to us, us to a cluster), for any number of connections. New

@@ -125,7 +125,7 @@ struct TlsSession::Native {
     }
 };
 
-TlsSession::TlsSession(const TlsContext& context, const Endpoint& peer)
+TlsSession::TlsSession(const TlsContext& context, const Endpoint& peer, const TlsNames& names)
     : native_(std::make_unique<Native>()), role_(context.role()), options_(context.options()), peer_(peer) {
     // SSL_new keeps the native context alive by a reference of its own.
     native_->ssl = SSL_new(context.native().get());
@@ -141,9 +141,12 @@ TlsSession::TlsSession(const TlsContext& context, const Endpoint& peer)
     }
     SSL_set_connect_state(native_->ssl);
     SSL_set_cert_cb(native_->ssl, Native::on_certificate_asked, this);
-    expected_name_ = context.name_of(peer);
+    const bool is_named = options_.server_name.empty() && !names.host.empty() && !is_address(names.host);
+    expected_name_ = is_named ? names.host : context.name_of(peer);
     const bool numeric = is_address(expected_name_);
-    if (!numeric) SSL_set_tlsext_host_name(native_->ssl, expected_name_.c_str());  // SNI knows names only, RFC 6066
+    const auto& announced = names.announced.empty() ? expected_name_ : names.announced;
+    if (!is_address(announced))
+        SSL_set_tlsext_host_name(native_->ssl, announced.c_str());  // SNI knows names only, RFC 6066
     if (options_.verify != TlsVerify::full) return;
     auto* wanted = SSL_get0_param(native_->ssl);
     if (numeric) {

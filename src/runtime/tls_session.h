@@ -15,7 +15,7 @@ namespace penumbra {
 /// and outgoing() is what the socket gets. One shard.
 class TlsSession {
   public:
-    TlsSession(const TlsContext& context, const Endpoint& peer);
+    TlsSession(const TlsContext& context, const Endpoint& peer, const TlsNames& names = {});
     ~TlsSession();
     TlsSession(const TlsSession&) = delete;
 
