@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "cluster/described_options.h"
+#include "cluster/refused_services.h"
 #include "cluster/rights.h"
 #include "cluster/ring_members.h"
 #include "cql/protocol/error_message.h"
@@ -21,10 +22,13 @@ using namespace std::chrono_literals;
 constexpr Nanos kAgreementLook = 50ms;
 /// How long schema_as_of() waits for nodes that do not agree.
 constexpr Nanos kDisagreementPatience = 5s;
+/// ScyllaDB's docs/dev/protocol-extensions.md. Other servers refuse a REGISTER with it.
+constexpr std::string_view kRoutesEvent = "CLIENT_ROUTES_CHANGE";
 
 Cluster::Cluster(ClusterOptions options, Shard& control, std::vector<Shard*> shards)
     : options_(std::move(options)), control_(control) {
     for (auto* shard : shards) shards_.push_back({shard, nullptr, {}});
+    options_.pool.resolver = &resolver_;
     newest_version_ = options_.remembered.newest_version;
     authenticator_ = options_.remembered.authenticator;
 }
@@ -226,7 +230,7 @@ void Cluster::on_connection_lost(Connection&, const Error& why) {
 
 void Cluster::on_silent(Connection& connection) {
     // A paused node keeps its connection. One that answers the probes has lost it.
-    if (!detector_.has_answered(connection.peer(), connection.options().suspect_after)) return;
+    if (!detector_.has_answered(connection.node(), connection.options().suspect_after)) return;
     connection.close({Errc::closed, fmt::format("the connection to {} was silent, and another one works",
                                                 to_string(connection.peer()))});
 }
@@ -238,11 +242,14 @@ void Cluster::on_event(const cql::FrameView& frame) {
         // A node that is down keeps its place in the ring; every other change may bring or take one.
         const bool down = node->type == "STATUS_CHANGE" && node->change == "DOWN";
         const bool up = node->type == "STATUS_CHANGE" && node->change == "UP";
-        const auto where =
-            Endpoint::from_address(node->node.address.view(), static_cast<std::uint16_t>(node->node.port));
+        auto where = Endpoint::from_address(node->node.address.view(), static_cast<std::uint16_t>(node->node.port));
+        if (const auto known = topology(); where && known && !options_.routes.empty() && !known->node_at(where.value()))
+            where = Endpoint::from_address(node->node.address.view(), kUsualPort);
         if (where && (down || up)) tell_pools([at = where.value(), up](Pool& pool) { pool.node_is(at, up); });
         topology_dirty_ |= !down;
-    } else if (!std::holds_alternative<cql::OtherEvent>(event.value())) {
+    } else if (const auto* other = std::get_if<cql::OtherEvent>(&event.value())) {
+        topology_dirty_ |= other->type == kRoutesEvent;
+    } else {
         schema_events_.emplace_back(frame.whole.begin(), frame.whole.end());
         schema_event_at_ = control_.clock().now();
     }
@@ -266,28 +273,42 @@ void Cluster::tell_pools(std::function<void(Pool&)> what) {
     }
 }
 
-Task<Result<std::vector<Endpoint>>> Cluster::candidates() {
-    std::vector<Endpoint> found;
+Task<Result<std::vector<Node>>> Cluster::contacts() {
+    if (auto find_gateway = options_.routes.find_gateway) {
+        auto nodes = co_await resolver_.worker().run(std::move(find_gateway));
+        co_return nodes;
+    }
+    std::vector<Node> found;
     std::optional<Error> failed;
     for (const auto& contact : options_.contact_points) {
+        CO_TRY(check_service(contact.host));
         auto look_up = [contact] { return resolve(contact); };
-        auto resolved = co_await resolver_.run(std::move(look_up));
+        auto resolved = co_await resolver_.worker().run(std::move(look_up));
         if (resolved) {
             // Nodes that we know by name are verified by it, those that the cluster tells us of by their address.
             if (options_.pool.tls) options_.pool.tls->known_as(contact.host, resolved.value());
-            found.insert(found.end(), resolved.value().begin(), resolved.value().end());
+            for (const auto& address : resolved.value()) found.emplace_back().endpoint = address;
         } else {
             failed = resolved.error();
-        }
-    }
-    if (const auto known = topology()) {
-        for (const auto& node : known->nodes) {
-            if (std::ranges::find(found, node.endpoint) == found.end()) found.push_back(node.endpoint);
         }
     }
     if (found.empty() && failed) co_return fail(std::move(*failed));
     co_return found;
 }
+
+namespace {
+std::string dialled_address(const Node& node) {
+    return node.route ? to_string(node.route->address) : to_string(node.endpoint);
+}
+
+/// Whether one of the nodes is dialled as `node` is.
+bool has_way_to(const std::vector<Node>& nodes, const Node& node) {
+    const auto server_name = [](const Node& one) { return one.route ? one.route->server_name : std::string(); };
+    return std::ranges::any_of(nodes, [&](const Node& one) {
+        return dialled_address(one) == dialled_address(node) && server_name(one) == server_name(node);
+    });
+}
+}  // namespace
 
 /// Several contact points asked at once: the first that answers is taken.
 struct Cluster::Race {
@@ -300,7 +321,7 @@ struct Cluster::Race {
     TopologyPtr member_of;
 };
 
-Task<void> Cluster::race(Cluster* self, std::shared_ptr<Race> race, Endpoint to) {
+Task<void> Cluster::race(Cluster* self, std::shared_ptr<Race> race, Node to) {
     auto opened = co_await self->open_control(to, race->member_of);
     --race->left;
     if (opened && !race->decided && !self->stop_.requested()) {
@@ -309,7 +330,7 @@ Task<void> Cluster::race(Cluster* self, std::shared_ptr<Race> race, Endpoint to)
     } else if (opened) {
         Shard::here().dispose(std::move(opened).value());
     } else {
-        auto text = to_string(to);
+        auto text = dialled_address(to);
         const auto& why = opened.error();
         if (is_lasting(why)) race->lasting = why;
         race->failures.push_back(why.what.find(text) == std::string::npos ? fmt::format("{}: {}", text, why.what)
@@ -318,41 +339,49 @@ Task<void> Cluster::race(Cluster* self, std::shared_ptr<Race> race, Endpoint to)
     if (race->decided || race->left == 0) race->over.set(Unit{});
 }
 
-Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Endpoint to, TopologyPtr member_of) {
+Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Node to, TopologyPtr member_of) {
     // Every server we meet speaks v4; what else it speaks it says in its SUPPORTED.
     ConnectionOptions options;
     options.member_of = std::move(member_of);
+    options.route = to.route;
+    options.resolver = &resolver_;
     options.tls = options_.pool.tls;
     options.has_certificate = options_.pool.has_certificate;
     if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);
-    auto opened = co_await Connection::open(to, options, nullptr, by);
+    auto opened = co_await Connection::open(to.endpoint, options, nullptr, by);
     const auto refuses_version = [](const auto& result) {
         return !result && cql::has_code(result.error(), cql::ErrorCode::protocol_error);
     };
     if (!refuses_version(opened)) co_return opened;
     options.version = cql::ProtocolVersion::v5;
-    auto newer = co_await Connection::open(to, options, nullptr, by);
+    auto newer = co_await Connection::open(to.endpoint, options, nullptr, by);
     if (!refuses_version(newer)) co_return newer;
     co_return fail(Errc::conflict,
                    fmt::format("{} supports neither protocol v4 nor v5 ({}). Penumbra requires Cassandra 3.0 or later: "
                                "upgrade the cluster first",
-                               to_string(to), opened.error().what));
+                               dialled_address(to), opened.error().what));
 }
 
 Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_any() {
-    const auto found = co_await candidates();
-    std::vector<Endpoint> contacts;
-    if (found) contacts = found.value();
-    auto connected = co_await connect_to_one_of(contacts, nullptr);
-    if (!found) connected = fail(found.error());
+    const auto found = co_await contacts();
+    std::vector<Node> asked;
+    if (found) asked = found.value();
+    if (const auto known = topology()) {
+        for (const auto& node : known->nodes) {
+            if (!has_way_to(asked, node)) asked.push_back(node);
+        }
+    }
+    auto connected = co_await connect_to_one_of(asked, nullptr);
+    if (!found && asked.empty()) connected = fail(found.error());
     const auto& remembered = options_.remembered_nodes;
     const bool was_refused = found && !connected && is_lasting(connected.error());
     if (connected || was_refused || !remembered || topology()) co_return connected;
-    std::vector<Endpoint> others;
-    for (const auto& node : remembered->nodes) {
-        if (std::ranges::count(contacts, node.endpoint) == 0) others.push_back(node.endpoint);
+    std::vector<Node> others;
+    for (auto node : remembered->nodes) {
+        node.route = options_.routes.choose(node);
+        if (!has_way_to(asked, node) && !has_way_to(others, node)) others.push_back(std::move(node));
     }
     // Another cluster may have one of these addresses by now, so their errors say nothing about this one.
     auto other = co_await connect_to_one_of(std::move(others), remembered);
@@ -362,19 +391,18 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_any() {
     co_return other;
 }
 
-Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_one_of(std::vector<Endpoint> endpoints,
-                                                                     TopologyPtr member_of) {
+Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_one_of(std::vector<Node> nodes, TopologyPtr member_of) {
     // So many at once that one of them answers soon, and so few that a large cluster does not get a storm.
     constexpr std::size_t kAtOnce = 8;
-    if (endpoints.empty()) co_return fail(Errc::invalid_argument, "no contact point configured");
+    if (nodes.empty()) co_return fail(Errc::invalid_argument, "no contact point configured");
     std::string failures;
     std::optional<Error> lasting;
-    for (std::size_t at = 0; at < endpoints.size() && !stop_.requested(); at += kAtOnce) {
-        const auto end = std::min(at + kAtOnce, endpoints.size());
+    for (std::size_t at = 0; at < nodes.size() && !stop_.requested(); at += kAtOnce) {
+        const auto end = std::min(at + kAtOnce, nodes.size());
         auto racing = std::make_shared<Race>();
         racing->left = end - at;
         racing->member_of = member_of;
-        for (auto i = at; i < end; ++i) gate_.spawn(race(this, racing, endpoints[i]));
+        for (auto i = at; i < end; ++i) gate_.spawn(race(this, racing, nodes[i]));
         if (!gate_.is_closed()) co_await racing->over;
         if (racing->winner) co_return std::move(racing->winner);
         for (const auto& failure : racing->failures)
@@ -387,22 +415,42 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_one_of(std::vector
 }
 
 Task<Status> Cluster::load_all() {
+    AWAIT_OK(check_keyspace_names());
     // Registered before anything is read, or a change in between would go unnoticed.
     Bytes request;
     cql::RequestHead head;
     head.version = connection_->options().version;
-    const std::string_view events[] = {"TOPOLOGY_CHANGE", "STATUS_CHANGE", "SCHEMA_CHANGE"};
+    std::vector<std::string_view> events{"TOPOLOGY_CHANGE", "STATUS_CHANGE", "SCHEMA_CHANGE"};
+    const bool has_links = !options_.routes.private_links.empty();
+    if (has_links) events.push_back(kRoutesEvent);
     cql::encode_register(request, head, events);
     AWAIT_VALUE(const auto reply,
                 connection_->call(std::move(request), Deadline::in(control_.clock(), options_.request_timeout)));
     CO_TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::error) {
         CO_TRY(const auto message, cql::decode_error(frame));
+        if (has_links && message.code == cql::ErrorCode::protocol_error) {
+            co_return fail(Errc::conflict,
+                           fmt::format("client-routes in --{}-routes requires ScyllaDB 2026.1 or later ({})", name(),
+                                       message.message));
+        }
         co_return fail(cql::to_error(message).in("REGISTER"));
     }
     AWAIT_OK(load_topology());
     auto schema = co_await refresh_schema();
     co_return schema;
+}
+
+Task<Status> Cluster::check_keyspace_names() {
+    if (topology()) co_return ok();
+    const auto keyspaces = co_await read("SELECT keyspace_name FROM system_schema.keyspaces");
+    // Cassandra 2 has no such table, and load_topology() refuses it with a better reason.
+    if (!keyspaces && keyspaces.error().code == Errc::server) co_return ok();
+    CO_TRY(keyspaces);
+    for (const auto row : keyspaces.value()) {
+        CO_TRY(check_service(std::string(text_of(row["keyspace_name"].bytes()))));
+    }
+    co_return ok();
 }
 
 Task<Status> Cluster::check_login() {
@@ -485,7 +533,7 @@ Result<Node> read_node(const cql::Row& row, const Endpoint& fallback) {
 std::optional<Endpoint> peer_endpoint(const cql::Row& row, std::uint16_t default_port) {
     auto port = default_port;
     if (auto native = row.int32("native_port")) port = static_cast<std::uint16_t>(native.value());
-    for (const auto* column : {"native_address", "rpc_address", "peer"}) {
+    for (const auto* column : {"native_address", "rpc_address", "peer", "broadcast_address"}) {
         const auto cell = row[column];
         if (!cell.has_value()) continue;
         if (std::ranges::all_of(cell.bytes(), [](Byte b) { return b == 0; })) continue;
@@ -496,15 +544,37 @@ std::optional<Endpoint> peer_endpoint(const cql::Row& row, std::uint16_t default
 
 }  // namespace
 
-/// A contact point may be a load balancer, which leads to another node with each connection.
-Task<Endpoint> Cluster::own_address(std::optional<Endpoint> advertised, cql::Uuid host_id) {
-    const auto contact = connection_->peer();
-    if (!advertised || advertised->host() == contact.host()) co_return contact;
-    auto opened = co_await open_control(*advertised);
-    if (!opened) co_return contact;
-    const auto found = co_await opened.value()->host_id(Deadline::in(control_.clock(), options_.pool.connect_timeout));
-    Shard::here().dispose(std::move(opened).value());
-    co_return found&& found.value() == host_id ? *advertised : contact;
+Task<Status> Cluster::locate_nodes(Topology* topology, std::optional<Endpoint> advertised) {
+    const auto& routes = options_.routes;
+    const auto contact = topology->contact = connection_->peer();
+    auto& own = topology->nodes.front();
+    if (!routes.empty()) {
+        cql::Rows published;
+        if (!routes.private_links.empty()) {
+            AWAIT_VALUE(published, read("SELECT * FROM system.client_routes"));
+        }
+        own.endpoint = advertised.value_or(contact);
+        routes.assign(topology->nodes, published, options_.pool.tls != nullptr, connection_->options().route);
+    }
+    if (own.route) co_return ok();
+    // A contact point may be a load balancer, which leads to another node with each connection.
+    if (advertised && advertised->host() != contact.host() && topology->nodes.size() > 1) {
+        Node direct;
+        direct.endpoint = *advertised;
+        auto opened = co_await open_control(std::move(direct));
+        if (opened) {
+            const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);
+            const auto found = co_await opened.value()->host_id(by);
+            Shard::here().dispose(std::move(opened).value());
+            if (found && found.value() == own.host_id) {
+                own.endpoint = *advertised;
+                co_return ok();
+            }
+        }
+        topology->bypassed = advertised;
+    }
+    if (own.endpoint != contact) own.route = NodeRoute{{contact.host(), contact.port()}, {}, true};
+    co_return ok();
 }
 
 Task<void> Cluster::find_former_peers(const Topology* topology, const cql::Rows* peers) {
@@ -537,6 +607,8 @@ Task<Status> Cluster::load_topology() {
     AWAIT_VALUE(auto local, read("SELECT * FROM system.local WHERE key='local'"));
     if (local.empty()) co_return fail(Errc::malformed, fmt::format("system.local of the {} cluster is empty", name()));
     const auto me = local[0];
+    if (auto text = me.text("cluster_name")) topology->cluster_name = text.value();
+    CO_TRY(check_service(topology->cluster_name));
     if (auto text = me.text("partitioner")) topology->partitioner = text.value();
     // Before its tokens are read, which are no numbers on some.
     if (!topology->is_murmur3()) {
@@ -553,7 +625,6 @@ Task<Status> Cluster::load_topology() {
     }
     topology->local_datacenter = node.datacenter;
     topology->nodes.push_back(node);
-    if (auto text = me.text("cluster_name")) topology->cluster_name = text.value();
     if (auto id = me.uuid("schema_version")) topology->schema_version = id.value();
     if (topology->is_scylla) {
         // ScyllaDB alone has the table, and not in every version.
@@ -562,7 +633,9 @@ Task<Status> Cluster::load_topology() {
             if (auto text = versions.value()[0].text("version")) topology->scylla_version = text.value();
         }
     }
-    const auto port = connection_->peer().port();
+    // With routes, the socket's peer says nothing about any node's own address.
+    const bool has_routes = !options_.routes.empty();
+    const auto port = has_routes ? kUsualPort : connection_->peer().port();
     auto peers_read = co_await read("SELECT * FROM system.peers_v2");
     topology->has_peers_v2 = peers_read.has_value();
     if (!peers_read) peers_read = co_await read("SELECT * FROM system.peers");
@@ -570,15 +643,15 @@ Task<Status> Cluster::load_topology() {
     co_await find_former_peers(topology.get(), &peers);
     for (const auto& row : peers) {
         const auto endpoint = peer_endpoint(row, port);
-        if (!endpoint || *endpoint == connection_->peer() || is_former_peer(row)) continue;
+        if (!endpoint || (!has_routes && *endpoint == connection_->peer()) || is_former_peer(row)) continue;
         auto peer = read_node(row, *endpoint);
         // A row without tokens is a node that is joining or was never cleaned up: no driver uses it either.
-        if (peer && !peer.value().tokens.empty()) topology->nodes.push_back(peer.value());
+        if (!peer || peer.value().tokens.empty() || (has_routes && peer.value().host_id == node.host_id)) continue;
+        topology->nodes.push_back(peer.value());
     }
-    if (topology->nodes.size() > 1) {
-        const auto own = co_await own_address(peer_endpoint(me, topology->nodes.back().endpoint.port()), node.host_id);
-        topology->nodes.front().endpoint = own;
-    }
+    const auto own_port = topology->nodes.size() > 1 ? topology->nodes.back().endpoint.port() : port;
+    AWAIT_OK(locate_nodes(topology.get(), peer_endpoint(me, own_port)));
+    connection_->stands_for(topology->nodes.front().endpoint);
     topology->system_local = std::move(local);
     // LOCAL_QUORUM must keep its replicas when the control connection moves to another data centre.
     if (const auto before = this->topology();

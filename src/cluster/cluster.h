@@ -14,8 +14,10 @@
 #include "base/log.h"
 #include "cluster/failure_detector.h"
 #include "cluster/masks.h"
+#include "cluster/node_routes.h"
 #include "cluster/pool.h"
 #include "cluster/pool_session.h"
+#include "cluster/resolver.h"
 #include "cluster/session.h"
 #include "cluster/topology.h"
 #include "cql/schema/schema.h"
@@ -34,7 +36,8 @@ struct Handshake {
 
 struct ClusterOptions {
     PoolOptions pool;
-    std::vector<HostPort> contact_points;
+    std::vector<HostPort> contact_points;  ///< with NodeRoutes::find_gateway, they appear only in messages
+    NodeRoutes routes = {};
     std::string local_datacenter;  ///< whose nodes are used; empty: that of the contact point which answers first
     Nanos request_timeout = std::chrono::seconds(10);  ///< of requests that bring no deadline of their own
     /// Asked on the control shard about each topology before it is used, where there is one: an error keeps the one of
@@ -146,21 +149,22 @@ class Cluster final : Connection::Owner {
     static Task<void> watch(Cluster* self);
     static Task<void> refresh_loop(Cluster* self);
     struct Race;
-    static Task<void> race(Cluster* self, std::shared_ptr<Race> race, Endpoint to);
+    static Task<void> race(Cluster* self, std::shared_ptr<Race> race, Node to);
     /// See ConnectionOptions::member_of.
-    Task<Result<std::unique_ptr<Connection>>> open_control(Endpoint to, TopologyPtr member_of = nullptr);
-    Task<Result<std::unique_ptr<Connection>>> connect_to_one_of(std::vector<Endpoint> endpoints, TopologyPtr member_of);
+    Task<Result<std::unique_ptr<Connection>>> open_control(Node to, TopologyPtr member_of = nullptr);
+    Task<Result<std::unique_ptr<Connection>>> connect_to_one_of(std::vector<Node> nodes, TopologyPtr member_of);
     Task<Result<std::unique_ptr<Connection>>> connect_to_any();
     Task<Status> connect_and_load();
     Task<Status> check_login();
     Task<Status> load_all();
     void tell_pools(std::function<void(Pool&)> what);
-    Task<Result<std::vector<Endpoint>>> candidates();
+    Task<Result<std::vector<Node>>> contacts();
+    Task<Status> check_keyspace_names();
     Task<Status> load_topology();
     Task<void> find_former_peers(const Topology* topology, const cql::Rows* peers);
     bool is_former_peer(const cql::Row& row) const;
-    /// The address by which the other nodes know the one of the control connection, if it takes clients there.
-    Task<Endpoint> own_address(std::optional<Endpoint> advertised, cql::Uuid host_id);
+    /// Sets the nodes' routes, and the endpoint of the first node, which has the control connection.
+    Task<Status> locate_nodes(Topology* topology, std::optional<Endpoint> advertised);
     void on_node(const Endpoint& node, bool is_up);
     struct LoadedSchema {
         cql::SchemaPtr schema;
@@ -193,7 +197,7 @@ class Cluster final : Connection::Owner {
     Gate gate_;
     StopSignal stop_;
     Notifier password_changed_;
-    Worker resolver_{"resolver"};
+    Resolver resolver_;
     FailureDetector detector_{options_.probe_interval,
                               [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }, *options_.changed};
     TopologyPtr stranger_;

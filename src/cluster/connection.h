@@ -25,6 +25,7 @@
 
 namespace penumbra::cluster {
 
+class Resolver;
 struct TabletHint;
 
 struct ConnectionOptions {
@@ -44,6 +45,9 @@ struct ConnectionOptions {
     std::shared_ptr<WireMeter> meter = nullptr;
     std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
     TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
+    /// Dialled in place of the node's own address. With `member_of`, it must lead to that node unless it is balanced.
+    std::optional<NodeRoute> route = std::nullopt;
+    Resolver* resolver = nullptr;  ///< required with `route`
     StartupOptions startup = {};
     bool has_certificate = false;  ///< `tls` presents one, from which a node may take the role
     bool is_for_client = false;    ///< `login` is an application's, so the node must check it
@@ -105,7 +109,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     /// Requests that no answer came to yet, also those that nobody waits for any more.
     std::size_t in_flight() const { return ids_.taken() - (probe_ && probe_->is_pending() ? 1 : 0); }
     const Endpoint& peer() const { return stream_->peer(); }
-    /// The node by which Request::node() calls it: the peer, unless that is another port of a node known by its own.
+    /// The node by which Request::node() calls it. Behind a load balancer, check_membership() finds it.
+    const Endpoint& node() const { return node_; }
     void stands_for(const Endpoint& node) { node_ = node; }
     const ConnectionOptions& options() const { return options_; }
     const Supported& supported() const { return supported_; }

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cluster/connection.h"
+#include "cluster/resolver.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
 
@@ -25,11 +27,27 @@ Error unanswered(const Error& why, const ConnectionOptions& options, const Endpo
                                   to_string(peer), why.what)};
 }
 
+/// `options` is the caller's until the answer.
+Task<Result<std::unique_ptr<Stream>>> dial(Endpoint node, const ConnectionOptions* options, Deadline by) {
+    std::vector<Endpoint> addresses(1, node);
+    TlsNames names;
+    if (const auto& route = options->route) {
+        AWAIT_VALUE(addresses, options->resolver->addresses_of(route->address));
+        names = {route->address.host, route->server_name};
+    }
+    for (std::size_t i = 0;; ++i) {
+        const auto fd = co_await penumbra::connect(addresses[i], by, options->source_port);
+        if (fd) co_return std::make_unique<Stream>(fd.value(), addresses[i], options->tls, names);
+        if (i + 1 == addresses.size() || by.passed(Shard::here().now())) co_return fail(fd.error());
+    }
+}
+
 }  // namespace
 
 Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, ConnectionOptions options, Deadline by) {
-    AWAIT_VALUE(const int fd, penumbra::connect(to, by, options.source_port));
-    auto connection = std::make_unique<Connection>(std::make_unique<Stream>(fd, to, options.tls), options, nullptr);
+    AWAIT_VALUE(auto stream, dial(to, &options, by));
+    auto connection = std::make_unique<Connection>(std::move(stream), options, nullptr);
+    connection->stands_for(to);
     auto started = co_await connection->start_up(by);
     if (!started) {
         Shard::here().dispose(std::move(connection));
@@ -192,9 +210,17 @@ Task<Status> Connection::check_membership(Deadline by) {
     const auto cluster = std::exchange(options_.member_of, nullptr);
     if (!cluster) co_return ok();
     AWAIT_VALUE(const auto id, host_id(by));
-    if (std::ranges::count(cluster->nodes, id, &Node::host_id) > 0) co_return ok();
-    co_return fail(Errc::unavailable, fmt::format("{} has the host id {}, which is not a node of cluster '{}'",
-                                                  to_string(peer()), to_string(id), cluster->cluster_name));
+    const auto met = std::ranges::find(cluster->nodes, id, &Node::host_id);
+    if (met == cluster->nodes.end()) {
+        co_return fail(Errc::unavailable, fmt::format("{} has the host id {}, which is not a node of cluster '{}'",
+                                                      to_string(peer()), to_string(id), cluster->cluster_name));
+    }
+    if (options_.route && options_.route->is_balanced) node_ = met->endpoint;
+    if (!options_.route || node_ == met->endpoint || INJECT("cluster.accept_wrong_node")) co_return ok();
+    // A read that is meant for one replica would get the rows of another.
+    co_return fail(Errc::unavailable,
+                   fmt::format("the route {} leads to the wrong node, {} with the host id {}",
+                               to_string(options_.route->address), to_string(met->endpoint), to_string(id)));
 }
 
 }  // namespace penumbra::cluster

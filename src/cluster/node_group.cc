@@ -31,6 +31,10 @@ bool is_refusal(const Error& error) {
            code == cql::ErrorCode::invalid;
 }
 
+bool is_balanced(const Connection& connection) {
+    return connection.options().route && connection.options().route->is_balanced;
+}
+
 }  // namespace
 
 NodeGroup::NodeGroup(Pool& pool, Endpoint node, const GroupKey& key, bool is_narrow)
@@ -158,7 +162,8 @@ void NodeGroup::open_missing() {
 void NodeGroup::open_shards() {
     if (is_narrow_) return;
     const auto port = pool_.options().tls ? sharding_->port_tls : sharding_->port;
-    const bool by_port = port != 0 && shard_port_ != ShardPort::closed;
+    // A route does not lead to that port, and a gateway would change the source port.
+    const bool by_port = port != 0 && !connections_.front()->options().route && shard_port_ != ShardPort::closed;
     bool covered = true;
     for (std::size_t shard = 0; shard < by_shard_.size(); ++shard) {
         if (by_shard_[shard] || opening_shard_[shard]) continue;
@@ -192,7 +197,7 @@ Task<NodeGroup::Attempt> NodeGroup::attempt(NodeGroup* group, std::shared_ptr<bo
 
 Task<void> NodeGroup::open_one(NodeGroup* group, std::shared_ptr<bool> alive, std::int32_t shard) {
     auto& pool = group->pool_;
-    auto options = pool.connection_options(group->key_);
+    auto options = pool.connection_options(group->key_, group->node_);
     auto to = group->node_;
     const auto by = Deadline::in(Shard::here().clock(), pool.options().connect_timeout);
     std::optional<Attempt> made;
@@ -224,7 +229,9 @@ Task<void> NodeGroup::open_one(NodeGroup* group, std::shared_ptr<bool> alive, st
     --(shard < 0 ? group->opening_ : group->opening_shards_);
     if (shard >= 0 && static_cast<std::size_t>(shard) < group->opening_shard_.size())
         group->opening_shard_[static_cast<std::size_t>(shard)] = false;
-    if (opened) {
+    if (opened && is_balanced(*opened.value()) && opened.value()->node() != group->node_) {
+        group->miss(std::move(opened).value());
+    } else if (opened) {
         group->keep(std::move(opened).value(), shard);
     } else {
         const bool has_new_password = !group->key_.login && options.login != pool.service_login();
@@ -234,8 +241,21 @@ Task<void> NodeGroup::open_one(NodeGroup* group, std::shared_ptr<bool> alive, st
     }
 }
 
+void NodeGroup::miss(std::unique_ptr<Connection> connection) {
+    const auto balancer = to_string(connection->peer());
+    pool_.hand_over(key_, std::move(connection));
+    if (connections_.size() >= wanted()) return;
+    const auto allowed = pool_.misses_allowed(node_);
+    if (misses_++ < allowed) return open_missing();
+    if (misses_ == allowed + 1) search_again_at_ = Shard::here().now() + pool_.options().reconnect_at_most;
+    attempt_failed({Errc::unavailable, fmt::format("the load balancer {} leads only to other nodes", balancer)}, -1,
+                   pause_after_login(failures_));
+}
+
 void NodeGroup::adopt(std::unique_ptr<Connection> connection) {
-    if (closed_ || closed_to_new_ || connections_to_be() >= wanted()) {
+    // Through a load balancer, those that are being opened may miss.
+    const auto expected = is_balanced(*connection) ? connections_.size() : connections_to_be();
+    if (closed_ || closed_to_new_ || expected >= wanted()) {
         Shard::here().dispose(std::move(connection));
         return;
     }
@@ -252,6 +272,7 @@ void NodeGroup::keep(std::unique_ptr<Connection> connection, std::int32_t wanted
     connection->set_owner(this);
     connection->stands_for(node_);  // also where it ends at the shard-aware port
     failures_ = 0;
+    misses_ = 0;
     retry_at_ = SteadyTime::min();
     if (down_since_) {
         pool_.options().link->count_node_change();
@@ -363,6 +384,7 @@ void NodeGroup::try_now() {
     if (retry_timer_) Shard::here().cancel(retry_timer_);
     retry_timer_ = 0;
     retry_at_ = SteadyTime::min();
+    if (Shard::here().now() >= search_again_at_) misses_ = 0;
     if (shard_port_timer_) Shard::here().cancel(std::exchange(shard_port_timer_, 0));
     shard_port_ = ShardPort::open;
     if (sharding_) chances_left_ = 2 * std::size_t{sharding_->shards};
@@ -431,7 +453,7 @@ Task<void> NodeGroup::replace_silent(NodeGroup* group, std::shared_ptr<bool> ali
     // A new connection may be lost as the old ones were, so the next attempt must not wait long.
     const auto patience =
         std::min<Nanos>(settings.connect_timeout, Seconds(2) + kHandshakeRoundTrips * settings.link->round_trip());
-    auto options = group->pool_.connection_options(group->key_);
+    auto options = group->pool_.connection_options(group->key_, group->node_);
     const auto by = Deadline::in(Shard::here().clock(), patience);
     auto made = co_await attempt(group, alive, group->node_, options, by);
     auto& opened = made.connection;
@@ -440,7 +462,7 @@ Task<void> NodeGroup::replace_silent(NodeGroup* group, std::shared_ptr<bool> ali
     if (*alive) group->is_replacing_ = false;
     if (!opened) co_return;  // the failure detector and `dead_after` deal with a node that is down
     std::vector<Connection*> silent;
-    if (*alive) {
+    if (*alive && opened.value()->node() == group->node_) {
         for (const auto& one : group->connections_) {
             if (one->is_silent()) silent.push_back(one.get());
         }

@@ -79,6 +79,8 @@ class NodeGroup final : Connection::Owner {
     /// Opens one more connection. If that works, the node is well, and the connections that stay silent are closed.
     static Task<void> replace_silent(NodeGroup* group, std::shared_ptr<bool> alive);
     void keep(std::unique_ptr<Connection> connection, std::int32_t wanted_shard);
+    /// A load balancer has chosen another node, which gets the connection.
+    void miss(std::unique_ptr<Connection> connection);
     void attempt_failed(const Error& why, std::int32_t shard, Nanos least_pause = {});
     void start_opening(std::int32_t shard);
     void learn_sharding(const Sharding& sharding);
@@ -105,6 +107,8 @@ class NodeGroup final : Connection::Owner {
     Request::WaitingList waiting_;
     unsigned failures_ = 0;
     SteadyTime retry_at_ = SteadyTime::min();
+    std::size_t misses_ = 0;                          ///< since the last connection
+    SteadyTime search_again_at_ = SteadyTime::min();  ///< until then try_now() allows no new misses
     std::optional<SteadyTime> down_since_;  ///< that was logged
     LogLimit lost_limit_{std::chrono::minutes(1)};
     TimerId retry_timer_ = 0;

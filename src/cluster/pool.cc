@@ -65,7 +65,7 @@ Nanos Pool::pause_after(unsigned failures) {
     return pause - Nanos(static_cast<Nanos::rep>(random() % (static_cast<std::uint64_t>(pause.count()) / 4 + 1)));
 }
 
-ConnectionOptions Pool::connection_options(const GroupKey& key) const {
+ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& node) const {
     ConnectionOptions options;
     options.version = key.version;
     options.keyspace = key.keyspace;
@@ -79,9 +79,18 @@ ConnectionOptions Pool::connection_options(const GroupKey& key) const {
     options.tls = options_.tls;
     options.has_certificate = options_.has_certificate;
     options.is_for_client = key.login != nullptr;
-    if (options_.checks_membership) options.member_of = topology_;
+    if (const auto* known = topology_->node_at(node)) options.route = known->route;
+    options.resolver = options_.resolver;
+    if (options_.checks_membership || options.route) options.member_of = topology_;
     options.login = key.login ? key.login : service_login_;
     return options;
+}
+
+std::size_t Pool::misses_allowed(const Endpoint& node) const {
+    // Each miss costs a login. A balancer that chooses at random exceeds this once in about fifty searches.
+    constexpr std::size_t kMissesPerNode = 4;
+    const auto found = std::ranges::find(nodes_, node, &NodeState::endpoint);
+    return found == nodes_.end() || found->said_down ? 0 : kMissesPerNode * local_nodes_.size();
 }
 
 // ---- nodes
@@ -332,15 +341,20 @@ NodeGroup& Pool::make_node_group(Group& group, NodeIndex node) {
 }
 
 void Pool::adopt(const LoginPtr& login, std::unique_ptr<Connection> connection) {
-    const auto found = std::ranges::find(nodes_, connection->peer(), &NodeState::endpoint);
     const auto mine = group({connection->options().version, {}, login});
+    if (mine->open_ || open(*mine)) mine->last_used_ = Shard::here().now();
+    hand_over(mine->key_, std::move(connection));
+}
+
+void Pool::hand_over(const GroupKey& key, std::unique_ptr<Connection> connection) {
+    const auto found = std::ranges::find(nodes_, connection->node(), &NodeState::endpoint);
+    const auto mine = group(key);
     const auto node = static_cast<NodeIndex>(found - nodes_.begin());
-    if (found == nodes_.end() || !found->is_local || (!mine->open_ && !open(*mine)) ||
+    if (found == nodes_.end() || !mine->open_ || !mine->is_coordinator_[node] ||
         (mine->is_narrow_ && node != mine->coordinators_.front())) {
         Shard::here().dispose(std::move(connection));
         return;
     }
-    mine->last_used_ = Shard::here().now();
     at(*mine, node).adopt(std::move(connection));
 }
 
@@ -549,7 +563,8 @@ Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersi
     }
     ++next_;
     for (const auto& endpoint : order) {
-        const auto options = connection_options({version, {}, {}});
+        auto options = connection_options({version, {}, {}}, endpoint);
+        if (options.route) options.route->is_balanced = true;  // any node can check a password
         const auto soon = by.or_sooner(Deadline::in(Shard::here().clock(), options_.connect_timeout));
         auto greeted = co_await Connection::greet(endpoint, options, soon);
         if (greeted) co_return std::make_unique<LoginAttempt>(*this, std::move(greeted).value());

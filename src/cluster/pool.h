@@ -45,6 +45,7 @@ struct PoolOptions {
     Nanos idle_after = std::chrono::minutes(10);       ///< without requests a group closes: see Group
     std::uint64_t seed = 0;                            ///< of the jitter; 0: of the clock
     bool checks_membership = false;                    ///< see ConnectionOptions::member_of
+    Resolver* resolver = nullptr;                      ///< required if a node has a route; outlives the pool
     std::shared_ptr<Link> link = std::make_shared<Link>();
     /// Set for the pools of background work. They meter their bytes, and use this compression to a far cluster.
     std::optional<cql::Compression> background = std::nullopt;
@@ -167,7 +168,9 @@ class Pool {
 
     // For NodeGroup and LoginAttempt:
     Gate& gate() { return gate_; }
-    ConnectionOptions connection_options(const GroupKey& key) const;
+    ConnectionOptions connection_options(const GroupKey& key, const Endpoint& node) const;
+    /// How many connections through a load balancer may miss this node before it counts as down.
+    std::size_t misses_allowed(const Endpoint& node) const;
     const LoginPtr& service_login() const { return service_login_; }
     /// The next one to wait after so many failures in a row, with jitter.
     Nanos pause_after(unsigned failures);
@@ -179,6 +182,8 @@ class Pool {
     void set_stalled(const Endpoint& node, bool is_stalled);
     /// Keeps a connection that a client's login made, if its group has room for it.
     void adopt(const LoginPtr& login, std::unique_ptr<Connection> connection);
+    /// Gives a connection to the node that it leads to, if the group has room for it there.
+    void hand_over(const GroupKey& key, std::unique_ptr<Connection> connection);
 
   private:
     struct NodeState {

@@ -5,6 +5,11 @@
 
 namespace penumbra::cluster {
 
+const Node* Topology::node_at(const Endpoint& endpoint) const {
+    const auto found = std::ranges::find(nodes, endpoint, &Node::endpoint);
+    return found == nodes.end() ? nullptr : &*found;
+}
+
 std::vector<cql::Token> Topology::ring() const {
     std::vector<cql::Token> tokens;
     for (const auto& node : nodes) tokens.insert(tokens.end(), node.tokens.begin(), node.tokens.end());

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,13 +13,23 @@
 
 namespace penumbra::cluster {
 
+/// The way to a node that cannot be dialled at its own address.
+struct NodeRoute {
+    HostPort address;
+    std::string server_name = {};  ///< by which a gateway chooses the node; empty: the host's
+    bool is_balanced = false;      ///< each connection leads to any node
+
+    bool operator==(const NodeRoute&) const = default;
+};
+
 struct Node {
-    Endpoint endpoint;
+    Endpoint endpoint;  ///< its identity, and without a route also the address to dial
     cql::Uuid host_id;
     std::string datacenter;
     std::string rack;
     std::string release_version;
     std::vector<cql::Token> tokens;
+    std::optional<NodeRoute> route = std::nullopt;
 };
 
 /// What a cluster says of itself, at one moment. Immutable once shared.
@@ -35,7 +46,12 @@ struct Topology {
     cql::ProtocolVersion newest_version = cql::ProtocolVersion::v4;  ///< that every node speaks
     bool tablets = false;   ///< its nodes tell where tablets are, in payloads of responses
     TokenMapPtr token_map;  ///< of these nodes; null until the schema was read, or when the partitioner is not Murmur3
+    Endpoint contact = {};  ///< where the first node was dialled
+    /// The address that the first node advertises, if it responds only at `contact`.
+    std::optional<Endpoint> bypassed = std::nullopt;
 
+    /// Null if no node has this endpoint.
+    const Node* node_at(const Endpoint& endpoint) const;
     /// All tokens, sorted.
     std::vector<cql::Token> ring() const;
     /// The oldest one of any node.

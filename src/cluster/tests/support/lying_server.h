@@ -410,12 +410,14 @@ class LyingServer {
     }
     void restart() {
         auto bound = listener_.listen(endpoint_.port() == 0 ? Endpoint::parse("127.0.0.1:0").value() : endpoint_,
-                                      [this](int fd, const Endpoint& from) {
-                                          accept(fd, from, shards ? shards->by_chance % shards->count : -1);
-                                          if (shards && shards->takes_turns) ++shards->by_chance;
-                                      });
+                                      [this](int fd, const Endpoint& from) { take(fd, from); });
         endpoint_ = bound.value();
         if (!shards || shards->port_is_open) open_shard_port();
+    }
+    /// A connection that a gateway has accepted for it.
+    void take(int fd, const Endpoint& from) {
+        accept(fd, from, shards ? shards->by_chance % shards->count : -1);
+        if (shards && shards->takes_turns) ++shards->by_chance;
     }
     void close_shard_port() {
         shards->port_is_open = false;
