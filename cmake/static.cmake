@@ -30,8 +30,10 @@ penumbra_link_statically(OpenSSL::SSL ssl)
 penumbra_link_statically(SQLite::SQLite3 sqlite3)
 penumbra_link_statically(ZLIB::ZLIB z)
 penumbra_link_statically(lz4 lz4)
+penumbra_link_statically(minizip minizip)
 penumbra_link_statically(snappy snappy)
 penumbra_link_statically(yaml-cpp yaml-cpp)
+set_property(TARGET minizip APPEND PROPERTY INTERFACE_LINK_LIBRARIES ZLIB::ZLIB)
 set_property(TARGET Boost::json APPEND PROPERTY INTERFACE_LINK_LIBRARIES Boost::container)
 
 # OpenSSL 3.2 and later can compress certificates.

@@ -4,7 +4,7 @@
 
 # --- Clusters ---
 
-# Contact points of the cluster to migrate from, as comma-separated HOST:PORT.
+# Contact points of the cluster to migrate from, as comma-separated HOST:PORT. For Astra: bundle:FILE.
 source: [10.0.1.1:9042,10.0.1.2:9042]
 
 # Contact points of the cluster to migrate to.
@@ -37,6 +37,13 @@ target: [10.0.2.1:9042,10.0.2.2:9042]
 
 # Local data centre of the target. Empty: that of the first contact point to respond.
 #target-datacenter: ''
+
+# How to reach source nodes whose own addresses do not work here. NODE=HOST:PORT names a node by its address or host
+# id, any=HOST:PORT is a load balancer, and client-routes=CONNECTION_ID[@HOST] is ScyllaDB's Private Link.
+#source-routes: []
+
+# How to reach target nodes. See source-routes.
+#target-routes: []
 
 # Compression of frames to and from the source, if its nodes support it. Protocol v5 has no Snappy. Unless it is
 # set, background work uses lz4 from a round trip of 10 ms.

@@ -73,6 +73,7 @@ control::ClusterStatus LiveClusterView::status() const {
     control::ClusterStatus status;
     if (const auto topology = cluster_.topology()) {
         status.name = topology->cluster_name;
+        status.topology = topology;
         status.round_trip = cluster_.round_trip();
         for (const auto& node : topology->nodes) {
             if (node.datacenter == topology->local_datacenter && (status.rack.empty() || node.rack < status.rack))
@@ -85,7 +86,10 @@ control::ClusterStatus LiveClusterView::status() const {
         std::ranges::sort(status.hosts);
         status.local_datacenter = topology->local_datacenter;
         for (const auto& node : topology->nodes) {
-            if (node.datacenter == topology->local_datacenter) status.local_nodes.push_back(to_string(node.endpoint));
+            if (node.datacenter != topology->local_datacenter) continue;
+            auto address = node.route ? to_string(node.route->address) : to_string(node.endpoint);
+            if (!node.route || std::ranges::count(status.local_nodes, address) == 0)
+                status.local_nodes.push_back(std::move(address));
         }
         // Reading system.versions takes a GRANT, which may come after the topology was loaded.
         if (topology->is_scylla && status.scylla_version.empty()) status.scylla_version = scylla_version_;

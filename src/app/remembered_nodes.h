@@ -8,6 +8,7 @@
 namespace penumbra::app {
 
 /// The content of a cluster's file `nodes-*`: its contact points, and then the address and host id of each local node.
+/// A route that leads to that node alone follows, with its server name.
 std::string nodes_text(const std::vector<HostPort>& contact_points, const cluster::Topology& topology);
 std::filesystem::path nodes_file(const std::filesystem::path& directory, std::string_view cluster);
 

@@ -239,6 +239,8 @@ Task<Status> Server::start_clusters() {
     auto target_options = cluster_options(routing::Side::target, target, settings_.target_user(),
                                           settings_.target_password(), tls_.target);
     target_options.local_datacenter = settings_.target_datacenter();
+    CO_TRY(source_options.routes, node_routes(settings_, routing::Side::source, tls_.source));
+    CO_TRY(target_options.routes, node_routes(settings_, routing::Side::target, tls_.target));
     evidence_.clusters_changed = target_options.changed = source_options.changed;
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);

@@ -12,6 +12,7 @@
 #include "app/settings/addresses.h"
 #include "app/settings/certificate_login.h"
 #include "app/settings/tls_legs.h"
+#include "cluster/clients.h"
 #include "cluster/cluster.h"
 #include "control/readiness/cluster_probe.h"
 #include "runtime/async.h"
@@ -29,11 +30,32 @@ Result<cluster::ClusterOptions> survey_options(const Settings& settings, routing
     options.pool.credentials = {is_source ? settings.source_user() : settings.target_user(),
                                 is_source ? settings.source_password() : settings.target_password()};
     options.pool.tls = is_source ? legs.source : legs.target;
+    TRY(options.routes, node_routes(settings, side, options.pool.tls));
     choose_certificate_login(settings, side, options);
     options.pool.connect_timeout = settings.connect_timeout();
     options.local_datacenter = is_source ? settings.source_datacenter() : settings.target_datacenter();
     options.request_timeout = settings.request_timeout();
     return options;
+}
+
+Task<std::vector<control::ClusterStatus::Down>> silent_nodes(cluster::Cluster* surveyed) {
+    const auto topology = surveyed->topology();
+    const auto session = surveyed->session();
+    const auto& options = surveyed->options();
+    const auto by = Deadline::in(Shard::here().clock(), options.pool.connect_timeout + options.request_timeout);
+    std::vector<std::string> asked;
+    std::vector<Task<Result<cql::Rows>>> reads;
+    for (const auto& node : topology->nodes) {
+        if (node.datacenter != topology->local_datacenter) continue;
+        asked.push_back(to_string(node.endpoint));
+        reads.push_back(cluster::read_on_node(session.get(), node.endpoint, "SELECT key FROM system.local", by));
+    }
+    const auto answers = co_await when_all(std::move(reads));
+    std::vector<control::ClusterStatus::Down> down;
+    for (std::size_t i = 0; i < asked.size(); ++i) {
+        if (!answers[i]) down.push_back({asked[i], answers[i].error().what});
+    }
+    co_return down;
 }
 
 Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<ClusterSurvey>>* outcome) {
@@ -42,14 +64,16 @@ Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<Clu
     cluster::Cluster surveyed(std::move(options), shard, std::vector<Shard*>{&shard});
     const auto started = co_await surveyed.start(by);
     Result<control::RoleCatalog> roles = control::RoleCatalog();
+    std::vector<control::ClusterStatus::Down> down;
     if (started) {
+        down = co_await silent_nodes(&surveyed);
         const auto probe = control::probe_of(surveyed);
         roles = co_await probe->access({}, Deadline::in(shard.clock(), surveyed.options().request_timeout));
     }
     co_await surveyed.stop();
     if (started) {
-        outcome->emplace(
-            ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip(), std::move(roles)});
+        outcome->emplace(ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip(), std::move(roles),
+                                       std::move(down)});
     } else {
         outcome->emplace(fail(started.error()));
     }

@@ -3,6 +3,7 @@
 #include "app/settings/settings.h"
 #include "base/result.h"
 #include "cluster/topology.h"
+#include "control/model/surroundings.h"
 #include "control/roles/role_catalog.h"
 #include "cql/schema/schema.h"
 #include "routing/phase.h"
@@ -16,6 +17,7 @@ struct ClusterSurvey {
     cql::SchemaPtr schema;
     Nanos round_trip{0};
     Result<control::RoleCatalog> roles = control::RoleCatalog();
+    std::vector<control::ClusterStatus::Down> down = {};  ///< of the local data centre
 };
 
 /// Connects as `penumbra serve` would, reads the system tables and disconnects. Blocks the calling thread.

@@ -115,6 +115,7 @@ Status check_settings(const Settings& settings) {
     };
     see(contact_points(settings.source(), "source"));
     see(contact_points(settings.target(), "target"));
+    for (const auto side : routing::kSides) see(node_routes(settings, side, nullptr));
     const auto listen = Endpoint::parse(settings.listen(), 9042);
     see(listen, "listen");
     if (listen) {

@@ -15,14 +15,17 @@
 #include "app/commands/journal_command.h"
 #include "app/commands/proposal.h"
 #include "app/commands/rights_warnings.h"
+#include "app/settings/bundle.h"
 #include "base/log.h"
 #include "base/output_file.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
 #include "config/describe.h"
 #include "config/flags.h"
+#include "control/checks/cluster_advice.h"
 #include "control/checks/distance.h"
 #include "etcd/options.h"
+#include "routing/own_tables.h"
 
 namespace penumbra::app {
 
@@ -101,6 +104,9 @@ FileTexts compose_files(const Settings& settings, const Proposal& proposal, cons
         const bool is_path = setting->kind() == config::Codec<std::filesystem::path>::kKind ||
                              (setting == &settings.state && !etcd::is_etcd(value));
         if (is_path) value = absolute_path(value);
+        if (const auto bundle = bundle_of({value});
+            bundle && (setting == &settings.source || setting == &settings.target))
+            value = std::string(kBundlePrefix) + absolute_path(*bundle);
         if (setting->secret()) {
             if (value.empty()) continue;
             name += "-file";
@@ -179,12 +185,22 @@ std::string next_commands(const Settings& settings, const std::filesystem::path&
            "  penumbra run --all --create --prepare --purpose standby    # or keep a standby\n";
 }
 
+void warn_of_clusters(const ClusterSurvey& source, const ClusterSurvey& target, Proposal& proposal) {
+    auto held = target.schema->tables();
+    std::erase_if(held, [&](const auto* table) { return !routing::is_application_table(*target.schema, *table); });
+    for (const auto& advice : {control::node_advice(routing::Side::source, *source.topology, source.down),
+                               control::node_advice(routing::Side::target, *target.topology, target.down),
+                               control::target_advice(*source.schema, held)})
+        proposal.warnings.insert(proposal.warnings.end(), advice.begin(), advice.end());
+}
+
 /// Returns what to print.
 Result<std::string> initialise(const Settings& given, const InitArguments& arguments) {
     TRY(const auto source, survey_cluster(given, routing::Side::source));
     TRY(const auto target, survey_cluster(given, routing::Side::target));
-    TRY(const auto own, local_address_towards(source.topology->nodes.front().endpoint));
+    TRY(const auto own, local_address_towards(source.topology->contact));
     TRY(auto proposal, propose_settings(given, source, target, own));
+    warn_of_clusters(source, target, proposal);
     TRY(const auto about_rights, rights_warnings(given, source, target));
     proposal.warnings.insert(proposal.warnings.end(), about_rights.begin(), about_rights.end());
     if (given.state().empty()) {

@@ -29,6 +29,7 @@ Status choose_listen(const cluster::Topology& source, const cluster::Topology& t
     for (std::uint16_t port = 9042;; ++port) {
         TRY(const auto listen, Endpoint::from_address(own.address(), port));
         const auto is_there = [&](const cluster::Node& node) { return node.endpoint == listen; };
+        if (listen == source.contact || listen == target.contact) continue;
         if (std::ranges::any_of(source.nodes, is_there) || std::ranges::any_of(target.nodes, is_there)) continue;
         proposal.choices.push_back({"listen", to_string(listen), "This host reaches the source from this address."});
         return ok();

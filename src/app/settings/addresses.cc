@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "app/settings/bundle.h"
+
 namespace penumbra::app {
 
 namespace {
@@ -26,6 +28,11 @@ Result<Endpoint> address_of(std::string_view text, std::uint16_t default_port, c
 }  // namespace
 
 Result<std::vector<HostPort>> contact_points(const std::vector<std::string>& texts, std::string_view flag) {
+    if (const auto bundle = bundle_of(texts)) {
+        const auto service = metadata_service_of(*bundle);
+        if (!service) return fail(service.error().in(fmt::format("--{}", flag)));
+        return std::vector{service.value()};
+    }
     std::vector<HostPort> contacts;
     for (const auto& text : texts) {
         auto parsed = HostPort::parse(text, 9042);
@@ -37,6 +44,22 @@ Result<std::vector<HostPort>> contact_points(const std::vector<std::string>& tex
     if (contacts.empty())
         return fail(Errc::invalid_argument, fmt::format("--{} is empty; give HOST:PORT of one or more nodes", flag));
     return contacts;
+}
+
+Result<cluster::NodeRoutes> node_routes(const Settings& settings, routing::Side side, const TlsContextPtr& tls) {
+    const bool is_source = side == routing::Side::source;
+    const auto& setting = is_source ? settings.source_routes : settings.target_routes;
+    const auto bundle = bundle_of(is_source ? settings.source() : settings.target());
+    auto routes = cluster::NodeRoutes::parse(setting());
+    if (bundle && !setting().empty()) routes = fail(Errc::invalid_argument, "a bundle has its own routes");
+    if (!routes) return fail(routes.error().in("--" + setting.name()));
+    if (!bundle) return routes;
+    routes.value().find_gateway = [file = *bundle, tls,
+                                   timeout = settings.connect_timeout()]() -> Result<std::vector<cluster::Node>> {
+        TRY(const auto service, metadata_service_of(file));
+        return ask_metadata_service(service, tls, timeout);
+    };
+    return routes;
 }
 
 Result<proxy::ProxyRingPtr> proxy_ring(const Settings& settings, const Endpoint& listen, const LookUp& look_up) {

@@ -7,10 +7,11 @@
 namespace penumbra::app {
 
 /// Sets whether Penumbra presents a certificate to this cluster, and whether applications may share its role.
+/// `options.pool.tls` is set before.
 inline void choose_certificate_login(const Settings& settings, routing::Side side, cluster::ClusterOptions& options) {
     const bool is_source = side == routing::Side::source;
     const bool is_shared = is_source ? settings.source_shared_role() : settings.target_shared_role();
-    options.pool.has_certificate = !(is_source ? settings.source_tls : settings.target_tls).certificate().empty();
+    options.pool.has_certificate = options.pool.tls && !options.pool.tls->options().certificate.empty();
     options.refuse_certificate_login = options.pool.has_certificate && !is_shared;
 }
 

@@ -1,12 +1,15 @@
 #include "app/settings/client_tls.h"
 
+#include "app/settings/bundle.h"
+
 namespace penumbra::app {
 
 TlsVersion tls_version(const std::string& text) {
     return text == "1.3" ? TlsVersion::v1_3 : TlsVersion::v1_2;
 }
 
-Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* name) {
+Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* name,
+                                      const std::optional<std::filesystem::path>& bundle) {
     TlsOptions options;
     options.name = name;
     options.ca = settings.ca();
@@ -16,6 +19,9 @@ Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* nam
     options.minimum = tls_version(settings.minimum());
     if (settings.verify() == "ca") options.verify = TlsVerify::ca;
     if (settings.verify() == "none") options.verify = TlsVerify::none;
+    if (bundle) {
+        TRY(use_bundle(*bundle, options));
+    }
     const bool wanted = settings.enabled() || !options.ca.empty() || !options.certificate.empty() ||
                         !options.key.empty() || !options.server_name.empty() || options.verify != TlsVerify::full;
     if (!wanted) return TlsContextPtr();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
 #include <string>
 
 #include "base/result.h"
@@ -44,6 +45,7 @@ struct ClientTls {
 TlsVersion tls_version(const std::string& text);
 
 /// Null when none of its settings asks for TLS. `name`: theirs, without what follows the dot.
-Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* name);
+Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* name,
+                                      const std::optional<std::filesystem::path>& bundle = std::nullopt);
 
 }  // namespace penumbra::app

@@ -29,7 +29,7 @@ struct Settings {
     config::Setting<std::vector<std::string>> source{
         registry,
         "source",
-        "Contact points of the cluster to migrate from, as comma-separated HOST:PORT.",
+        "Contact points of the cluster to migrate from, as comma-separated HOST:PORT. For Astra: bundle:FILE.",
         {"127.0.0.1:9042"},
         {.required = true}};
     config::Setting<std::vector<std::string>> target{
@@ -72,6 +72,14 @@ struct Settings {
     config::Setting<std::string> target_datacenter{
         registry, "target-datacenter",
         "Local data centre of the target. Empty: that of the first contact point to respond.", ""};
+    config::Setting<std::vector<std::string>> source_routes{
+        registry,
+        "source-routes",
+        "How to reach source nodes whose own addresses do not work here. NODE=HOST:PORT names a node by its address or "
+        "host id, any=HOST:PORT is a load balancer, and client-routes=CONNECTION_ID[@HOST] is ScyllaDB's Private Link.",
+        {}};
+    config::Setting<std::vector<std::string>> target_routes{
+        registry, "target-routes", "How to reach target nodes. See source-routes.", {}};
     config::Setting<std::string> source_compression{
         registry,
         "source-compression",

@@ -1,5 +1,6 @@
 #include "app/settings/tls_legs.h"
 
+#include "app/settings/bundle.h"
 #include "app/settings/client_tls.h"
 #include "etcd/options.h"
 
@@ -44,8 +45,8 @@ Result<TlsContextPtr> proxies_tls(const Settings& settings, const TlsContextPtr&
 Result<TlsLegs> TlsLegs::load(const Settings& settings) {
     TlsLegs legs;
     TRY(legs.listen, port_tls(settings.listen_tls, "listen-tls"));
-    TRY(legs.source, make_client_tls(settings.source_tls, "source-tls"));
-    TRY(legs.target, make_client_tls(settings.target_tls, "target-tls"));
+    TRY(legs.source, make_client_tls(settings.source_tls, "source-tls", bundle_of(settings.source())));
+    TRY(legs.target, make_client_tls(settings.target_tls, "target-tls", bundle_of(settings.target())));
     TRY(legs.admin, port_tls(settings.admin_tls, "admin-tls"));
     if (etcd::is_etcd(settings.state())) {
         TRY(legs.state, make_client_tls(settings.state_access.tls, "state-tls"));

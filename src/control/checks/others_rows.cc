@@ -22,6 +22,7 @@ using PartitionKeys = std::vector<ListedKeys::Key>;
 /// A tenant with under a thousandth of a table's partitions may be missed.
 constexpr std::int32_t kListedKeys = 5000;
 constexpr std::size_t kKeysOfTenant = 3;
+constexpr std::size_t kTablesAtOnce = 16;
 
 Deadline probe_deadline() {
     return Deadline::in(Shard::here().clock(), Seconds(4));
@@ -132,7 +133,6 @@ struct OthersRows {
 Task<Result<std::optional<OthersRows>>> find_others_rows(Sessions sessions, const Book* book,
                                                          routing::TenantColumns columns,
                                                          std::function<bool(const cql::Table&)> is_wanted) {
-    constexpr std::size_t kTablesAtOnce = 16;
     using Answer = std::optional<OthersRows>;
     if (!sessions[1] || INJECT("control.take_others_rows")) co_return Answer();
     const auto schema = sessions[1]->schema();
@@ -159,7 +159,51 @@ Task<Result<std::optional<OthersRows>>> find_others_rows(Sessions sessions, cons
     co_return Answer();
 }
 
+Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::TenantColumns columns,
+                                const cql::Table* table, Deadline by) {
+    const TableName name{table->keyspace, table->name};
+    const auto record = book->tables().find(name);
+    if (record != book->tables().end() && record->second.origin != TableRecord::Origin::own) co_return true;
+    const auto source = sessions[0] ? sessions[0]->schema() : nullptr;
+    if (!source || !source->table(name.first, name.second) || has_had_every_tenant(*book, *table) ||
+        by.passed(Shard::here().clock().now()))
+        co_return false;
+    const auto key_types = [](const cql::Table& one) {
+        std::vector<cql::TypeKind> types;
+        for (const auto* column : one.partition_key()) types.push_back(column->type->kind);
+        return types;
+    };
+    if (key_types(*table) != key_types(*source->table(name.first, name.second))) co_return true;
+    if (columns.of(*table).is_in_partition_key()) {
+        AWAIT_VALUE(const auto tenant, other_tenant_in(sessions, book, columns, table));
+        co_return tenant.has_value();
+    }
+    const auto is_ours = co_await has_only_source_rows(sessions, name);
+    if (!is_ours && cql::has_code(is_ours.error(), cql::ErrorCode::unauthorized)) co_return false;
+    CO_TRY(is_ours);
+    co_return !is_ours.value();
+}
+
 }  // namespace
+
+Task<Result<std::vector<const cql::Table*>>> others_tables(Sessions sessions, const Book* book,
+                                                           routing::TenantColumns columns, cql::SchemaPtr target,
+                                                           Deadline by) {
+    auto tables = target->tables();
+    std::erase_if(tables, [&](const auto* table) { return !routing::is_application_table(*target, *table); });
+    std::vector<const cql::Table*> found;
+    for (std::size_t begin = 0; begin < tables.size(); begin += kTablesAtOnce) {
+        std::vector<Task<Result<bool>>> looks;
+        for (auto at = begin; at < std::min(tables.size(), begin + kTablesAtOnce); ++at)
+            looks.push_back(is_of_others(sessions, book, columns, tables[at], by));
+        const auto answers = co_await when_all(std::move(looks));
+        for (std::size_t at = 0; at < answers.size(); ++at) {
+            CO_TRY(const bool is_others, answers[at]);
+            if (is_others) found.push_back(tables[begin + at]);
+        }
+    }
+    co_return found;
+}
 
 Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, routing::TenantColumns columns,
                                     Migration migration) {

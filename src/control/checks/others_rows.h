@@ -18,6 +18,11 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
 Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Book* book,
                                               routing::TenantColumns columns, TableName subject);
 
+/// The tables of `target` that are other people's, or have rows of theirs. It begins no read after the deadline.
+Task<Result<std::vector<const cql::Table*>>> others_tables(Sessions sessions, const Book* book,
+                                                           routing::TenantColumns columns, cql::SchemaPtr target,
+                                                           Deadline by);
+
 /// Whether the source has the first partitions that the target has of this table.
 Task<Result<bool>> has_only_source_rows(Sessions sessions, TableName name);
 

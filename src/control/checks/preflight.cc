@@ -7,8 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "control/checks/cluster_advice.h"
 #include "control/checks/distance.h"
 #include "control/checks/missing_grants.h"
+#include "control/checks/others_rows.h"
 #include "control/checks/role_grants.h"
 #include "control/checks/schema_notes.h"
 #include "control/checks/server_versions.h"
@@ -212,6 +214,30 @@ Finding about_statements(std::vector<proxy::RefusedText> refused, routing::Side 
             "applications would get errors after a switch: " + some_of(said) + (gate.passed ? "" : ". " + gate.detail)};
 }
 
+Task<std::vector<Finding>> Preflight::advise_on_clusters() {
+    std::vector<Finding> findings;
+    const auto advise = [&findings](std::string about, const std::vector<std::string>& texts) {
+        if (texts.empty()) return;
+        findings.push_back({std::move(about), Verdict::advice, fmt::to_string(fmt::join(texts, ". Also, "))});
+    };
+    for (const auto side : routing::kSides) {
+        const auto& cluster = side == routing::Side::source ? surroundings_.source : surroundings_.target;
+        if (const auto status = cluster.status(); status.topology && cluster.is_up())
+            advise(fmt::format("{}_nodes", routing::to_string(side)), node_advice(side, *status.topology, status.down));
+    }
+    const auto source = surroundings_.source.schema();
+    const auto target = surroundings_.target.schema();
+    if (!source || !target || !surroundings_.source.is_up() || !surroundings_.target.is_up()) co_return findings;
+    // In another phase, rows outside migrations reach the target too, so they tell nothing about their owner.
+    const auto sessions = options_.default_phase == routing::Phase::source_only ? surroundings_.sessions : Sessions();
+    const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+    const auto held = co_await others_tables(sessions, &book_, options_.tenant_column, target, by);
+    advise("target_contents",
+           held ? target_advice(*source, held.value())
+                : std::vector{"the target cannot be checked for other people's rows: " + held.error().what});
+    co_return findings;
+}
+
 Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) {
     // As if a migration of everything began now.
     const Move begin{routing::Phase::source_only, routing::Phase::shadow_async};
@@ -315,6 +341,9 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     const auto unexpected = unexpected_clients(clients, options_.expected_clients);
     findings.push_back(
         {"other_clients", unexpected.empty() ? Verdict::good : Verdict::advice, clients_gate(unexpected).detail});
+    // The read of the clients has dialled every node.
+    auto advice_on_clusters = co_await advise_on_clusters();
+    std::ranges::move(advice_on_clusters, std::back_inserter(findings));
     if (tables && facts.source_problem.empty()) {
         const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
         const auto samples = co_await sample_keys(&surroundings_.source, tables.get(), soon);

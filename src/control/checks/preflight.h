@@ -53,6 +53,9 @@ class Preflight {
     Task<std::vector<Finding>> run(std::optional<routing::Side> retired);
 
   private:
+    /// About the nodes of the clusters that respond, and about what the target already holds.
+    Task<std::vector<Finding>> advise_on_clusters();
+
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     const Book& book_;

@@ -46,6 +46,7 @@ struct ClusterStatus {
     std::vector<std::string> local_nodes = {};  ///< their CQL addresses
     std::string rack = {};                      ///< of one of them
     Nanos round_trip{0};
+    cluster::TopologyPtr topology = {};  ///< null until it is known
 };
 
 /// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.
