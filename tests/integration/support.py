@@ -6,6 +6,7 @@ Addresses, all their own so that tests and the demo (127.0.0.x) run side by side
     127.0.21.3, .4  source, target as a "ScyllaDB" (tests/scylla_shim in front of them), when the options say so
     127.0.21.31-33  the three nodes of test_nodes.py   127.0.21.11  and up: clusters that a test makes for itself
     127.0.21.71-76  the two clusters of tests/operations
+    127.0.21.101-123  the nodes, nginx and shims of test_routes.py
     127.0.31.1, .2  clusters that want TLS             127.0.31.8, .9  penumbra before them (test_tls.py)
 
 PENUMBRA_TEST_NET=127.0.61 puts all of the first kind on 127.0.61.x, with cluster names of their own: two runs side by side.

@@ -6,6 +6,7 @@ import argparse
 import asyncio
 import contextlib
 import signal
+from pathlib import Path
 
 from .server import Manners, Shim
 
@@ -29,11 +30,13 @@ async def _run(arguments: argparse.Namespace) -> None:
     shim = Shim(Manners(arguments.backend, arguments.shards, arguments.shard_aware_port, arguments.page_rows,
                         arguments.empty_pages, not arguments.in_order, arguments.seed,
                         {arguments.backend[0]: host, **dict(arguments.peer)},
+                        client_routes=arguments.client_routes,
                         profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature),
                         tablets=arguments.tablets))
     await shim.listen(host, port)
     if arguments.shard_aware_port is not None and not arguments.closed_shard_port:
         await shim.listen(host, arguments.shard_aware_port)
+    asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, shim.reload_routes)
     print(f"listening on {host}:{port}", flush=True)
     ended = asyncio.Event()
     for each in (signal.SIGTERM, signal.SIGINT):
@@ -51,6 +54,8 @@ def main() -> None:
                         help="a feature that the profile 2026 does not announce")
     parser.add_argument("--tablets", choices=("enabled", "disabled", "enforced"), default="enabled",
                         help="tablets_mode_for_new_keyspaces of the profile 2026")
+    parser.add_argument("--client-routes", type=Path, metavar="FILE",
+                        help="the rows of system.client_routes, as JSON; SIGHUP reads it again and sends the event")
     parser.add_argument("--shards", type=int, default=1)
     parser.add_argument("--shard-aware-port", type=int, help="a port where the source port chooses the shard")
     parser.add_argument("--closed-shard-port", action="store_true",

@@ -304,6 +304,8 @@ class Session:
         where = statement.keyspace or keyspace
         if not where or not where.startswith("system"):
             return None
+        if self._shim.routes and (where, statement.table) == ("system", "client_routes"):
+            return self._shim.routes.select(statement)
         profile = self._shim.profile
         if profile and (fixed := profile.system_select(statement, where)):
             return fixed

@@ -9,8 +9,9 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
-from . import wire
+from . import client_routes, wire
 from .backend import Backend, BackendGone, Catalog, start
 from .list_cells import ListCells
 from .profile_2026 import Profile2026
@@ -39,6 +40,7 @@ class Manners:
     profile: str = "5.2"
     disabled_features: frozenset[str] = frozenset()          # of the profile 2026
     tablets: str = "enabled"                                 # the same
+    client_routes: Path | None = None                        # the rows of system.client_routes
 
 
 class Shim:
@@ -55,6 +57,7 @@ class Shim:
         self.pages = 0
         self.shards: set[tuple[str, int, bytes]] = set()  # of counters, that are there
         self.list_cells = ListCells()
+        self.routes = client_routes.ClientRoutes(manners.client_routes) if manners.client_routes else None
         self._servers: list[asyncio.Server] = []
         self._clients: set[Client] = set()
         self._accepted = 0
@@ -75,6 +78,11 @@ class Shim:
             self._watch.cancel()
         for client in list(self._clients):
             client.close()
+
+    def reload_routes(self) -> None:
+        if self.routes and (event := self.routes.reload()):
+            for client in self._clients:
+                client.tell_of_routes(event)
 
     def shard_of(self, port: int, source_port: int) -> int:
         if port == self.manners.shard_aware_port:
@@ -143,6 +151,7 @@ class Client:
         self._backend = Backend(self._event, self.close)
         self._session: Session | None = None
         self._started = False
+        self._hears_routes = False
         self._codec: wire.Codec | None = None
         self._ready: list[bytes] = []
         self._tasks: set[asyncio.Task[None]] = set()
@@ -229,11 +238,16 @@ class Client:
                 return
             if opcode == wire.REGISTER:
                 names = In(body)
+                behind = []
                 for _ in range(names.u16()):
                     name = names.string()
-                    if name not in _EVENTS:
+                    if name == client_routes.EVENT and self.shim.routes:
+                        self._hears_routes = True
+                    elif name in _EVENTS:
+                        behind.append(wire.string(name))
+                    else:
                         raise Refused(PROTOCOL_ERROR, f"Invalid value '{name}' for Event.Type")
-                answer = await self._backend.ask(opcode, body)
+                answer = await self._backend.ask(opcode, struct.pack(">H", len(behind)) + b"".join(behind))
                 self._send(stream, answer.opcode, answer.message)
                 return
             tracing, got_opcode, message = await self._session.request(
@@ -263,6 +277,10 @@ class Client:
         self._send(stream, answer.opcode, answer.message)
 
     # --- what leaves ---
+
+    def tell_of_routes(self, event: bytes) -> None:
+        if self._hears_routes:
+            self._writer.write(self._frame(-1, EVENT, event, 0))
 
     def _event(self, body: bytes) -> None:
         self.shim.catalog.forget()

@@ -368,7 +368,8 @@ class Node:
                 "store_type": "PKCS12",
                 "require_client_auth": spec.tls == "mutual",
             }
-        return yaml | spec.settings
+        return yaml | {key: value.replace("{node}", str(spec.number)) if isinstance(value, str) else value
+                       for key, value in spec.settings.items()}
 
 
 _KEYS_OF_ALL_RELEASES = """

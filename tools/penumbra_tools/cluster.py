@@ -363,7 +363,7 @@ def _parser() -> argparse.ArgumentParser:
     up.add_argument("--heap", default="512M")
     up.add_argument("--datacenter", default="datacenter1")
     up.add_argument("--set", action="append", default=[], type=_setting, metavar="KEY=VALUE",
-                    help="a setting of cassandra.yaml, the value as JSON or text")
+                    help="a setting of cassandra.yaml, the value as JSON or text; {node} is the node's number")
     up.add_argument("--jvm", action="append", default=[], metavar="OPTION", help="an extra JVM option")
     fresh = up.add_mutually_exclusive_group()
     fresh.add_argument("--fresh", action="store_true", help="first kill and delete an existing cluster of this name")

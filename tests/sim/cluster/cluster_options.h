@@ -29,8 +29,10 @@ struct ClusterOptions {
     bool has_passwords = false;
     /// CassandraAuthorizer, or else AllowAllAuthorizer. It applies only with `has_passwords`.
     bool checks_permissions = true;
-    std::size_t spare_nodes = 0;  ///< the last so many of `nodes` are not in the ring at first
+    std::size_t spare_nodes = 0;            ///< the last so many of `nodes` are not in the ring at first
+    std::vector<Endpoint> advertised = {};  ///< what system tables and events call the nodes; empty: `nodes`
 
+    const Endpoint& advertised_by(std::size_t node) const { return (advertised.empty() ? nodes : advertised)[node]; }
     bool has_authorizer() const { return has_passwords && checks_permissions; }
 };
 

@@ -45,6 +45,10 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     set("--unmergeable-reads", "refuse");
     set("--log-format", "text");
     set("--shards", dice.pick({"1", "1", "2"}));
+    if (features.has(Feature::routes)) {
+        set("--source-routes", source.routes());
+        set("--target-routes", target.routes());
+    }
     if (features.has(Feature::prefixes)) set("--tenant-rules", std::string(kTenantRule));
     if (features.has(Feature::small_quota)) set("--journal.quota", "1MiB");
     if (features.has(Feature::automatic_failover)) set("--failover.after", seconds(kFailoverAfter));

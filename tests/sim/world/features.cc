@@ -13,7 +13,7 @@ struct FeatureOdds {
     int percent;  ///< of the rounds
 };
 
-/// Only scenarios have such a feature.
+/// Only scenarios and companions turn such a feature on.
 constexpr int kOnlyByName = -1;
 
 constexpr auto kOdds = std::to_array<FeatureOdds>({
@@ -21,6 +21,7 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::etcd_state, "etcd_state", 15},                  // a single proxy starts with its state in etcd
     {Feature::replicas, "replicas", 25},                      // three nodes in each cluster
     {Feature::distance, "distance", 15},                      // one cluster is up to 150 ms away
+    {Feature::routes, "routes", kOnlyByName},                 // nodes advertise addresses that no host has
     {Feature::from_5_0, "from_5_0", 30},                      // the source is Cassandra 5.0, the target 4.1
     {Feature::small_quota, "small_quota", 25},                // a journal of 1 MiB, and large values
     {Feature::automatic_failover, "automatic_failover", 25},  // the setting failover.after
@@ -81,6 +82,8 @@ constexpr auto kCompanions = std::to_array<Companion>({
     {Feature::replicas, Feature::spare_nodes, 60},
     {Feature::batches, Feature::batch_frames, 70},
     {Feature::table_moves, Feature::shared_tables, 70},
+    {Feature::replicas, Feature::routes, 25},
+    {Feature::fleet, Feature::routes, 15},
 });
 
 }  // namespace

@@ -56,6 +56,7 @@ enum class Feature : std::uint8_t {
     steady_appends,
     table_moves,
     tuning,
+    routes,
     open_target,
 };
 

@@ -33,6 +33,8 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
         features.has(Feature::logins) && (side == routing::Side::source || !features.has(Feature::open_target));
     options.spare_nodes = spares_of(features);
     for (const auto& host : hosts) options.nodes.push_back(Endpoint::parse(host.address(), 9042).value());
+    for (const auto& host : features.has(Feature::routes) ? hosts : std::vector<Host>())
+        options.advertised.push_back(Endpoint::parse("10.9" + host.address().substr(4), 9042).value());
     return options;
 }
 
@@ -50,6 +52,15 @@ std::string Site::contact_points() const {
     for (const auto& node : cluster_.options().nodes) points.push_back(to_string(node));
     points.resize(points.size() - cluster_.options().spare_nodes);
     return fmt::to_string(fmt::join(points, ","));
+}
+
+std::string Site::routes() const {
+    const auto& options = cluster_.options();
+    std::vector<std::string> entries;
+    entries.reserve(options.nodes.size());
+    for (std::size_t node = 0; node < options.nodes.size(); ++node)
+        entries.push_back(fmt::format("{}={}", options.advertised_by(node).host(), to_string(options.nodes[node])));
+    return fmt::to_string(fmt::join(entries, ","));
 }
 
 std::vector<Endpoint> Site::responsive_nodes() const {

@@ -22,6 +22,8 @@ class Site {
     const std::vector<Host>& hosts() const { return hosts_; }
     /// Penumbra's setting: the first members of the ring.
     std::string contact_points() const;
+    /// Penumbra's setting with Feature::routes. It has the spare hosts too.
+    std::string routes() const;
     /// The nodes that run and are not frozen, which a driver with speculative executions would reach.
     std::vector<Endpoint> responsive_nodes() const;
     std::vector<std::size_t> members() const;

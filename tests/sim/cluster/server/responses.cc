@@ -120,9 +120,9 @@ void write_event(Bytes& out, cql::ProtocolVersion version, const Event& event, c
         cql::encode_event(out, head, cql::NodeEvent{type, change, address});
     };
     if (const auto* status = std::get_if<StatusEvent>(&event))
-        return announce("STATUS_CHANGE", status->is_up ? "UP" : "DOWN", cluster.nodes[status->node]);
+        return announce("STATUS_CHANGE", status->is_up ? "UP" : "DOWN", cluster.advertised_by(status->node));
     const auto& moved = std::get<TopologyEvent>(event);
-    announce("TOPOLOGY_CHANGE", moved.has_joined ? "NEW_NODE" : "REMOVED_NODE", cluster.nodes[moved.node]);
+    announce("TOPOLOGY_CHANGE", moved.has_joined ? "NEW_NODE" : "REMOVED_NODE", cluster.advertised_by(moved.node));
 }
 
 }  // namespace penumbra::sim

@@ -34,8 +34,10 @@ SystemRows::Values describe_node(const ClusterState& cluster, std::size_t node) 
         {"schema_version", cql::encode_uuid(cluster.catalog.version)},
         {"tokens", cql::encode_text_list(tokens)},
     };
-    for (const auto* name : {"peer", "broadcast_address", "listen_address", "native_address", "rpc_address"})
+    for (const auto* name : {"peer", "broadcast_address", "listen_address"})
         values.emplace_back(name, options.nodes[node].address());
+    for (const auto* name : {"native_address", "rpc_address"})
+        values.emplace_back(name, options.advertised_by(node).address());
     for (const auto* name : {"peer_port", "broadcast_port", "listen_port"})
         values.emplace_back(name, encode_int(kStoragePort));
     for (const auto* name : {"native_port", "rpc_port"})
