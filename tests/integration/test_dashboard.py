@@ -90,9 +90,17 @@ def accessible(page: Page) -> None:
     assert not violations, [(one["id"], [node["html"] for node in one["nodes"]]) for one in violations]
 
 
+def press(page: Page, button: str) -> None:
+    """Unfolds a migration's other commands, unless the button is its main one."""
+    page.get_by_text(button, exact=True).wait_for(state="attached")
+    if page.locator("details:not([open])").get_by_text(button, exact=True).count():
+        page.get_by_text("Other commands").click()
+    page.get_by_role("button", name=button).click()
+
+
 def confirm(page: Page, button: str, name: str = "acme") -> None:
     """Presses a button that asks first: the gates are shown, and the name is typed."""
-    page.get_by_role("button", name=button).click()
+    press(page, button)
     dialog = page.get_by_role("dialog")
     yes = dialog.locator("button.main")
     expect(yes).to_be_disabled()
@@ -107,21 +115,21 @@ def test_a_tenant_moves_and_comes_back_by_mouse_alone(page: Page, served: Penumb
     expect(page.get_by_text("2 nodes up")).to_have_count(0)
     expect(page.get_by_text("1 node up")).to_have_count(2)
     page.get_by_role("link", name="acme").click()
-    expect(phase).to_have_text("source only")
-    confirm(page, "Switch to shadow async…")
-    expect(phase).to_have_text("shadow async")
+    expect(phase).to_have_text("source_only")
+    confirm(page, "Switch to shadow_async…")
+    expect(phase).to_have_text("shadow_async")
     page.get_by_role("button", name="Copy", exact=True).click()
-    confirm(page, "Switch to shadow sync…")
-    expect(phase).to_have_text("shadow sync")
+    confirm(page, "Switch to shadow_sync…")
+    expect(phase).to_have_text("shadow_sync")
     page.get_by_role("button", name="Verify", exact=True).click()
-    confirm(page, "Switch to target primary…")
-    expect(phase).to_have_text("target primary")
+    confirm(page, "Switch to target_primary…")
+    expect(phase).to_have_text("target_primary")
     expect(page.get_by_text("The target is the primary.")).to_be_visible()
     assert served.cli("migration", "show", "acme", "-o", "json")["phase"] == "target_primary"
     confirm(page, "Reverse…")
-    expect(phase).to_have_text("shadow sync")
+    expect(phase).to_have_text("shadow_sync")
     confirm(page, "Cancel the migration…")
-    expect(phase).to_have_text("source only")
+    expect(phase).to_have_text("source_only")
     assert served.cli("migration", "show", "acme", "-o", "json")["phase"] == "source_only"
 
 
@@ -129,7 +137,7 @@ def test_one_button_for_the_whole_way(page: Page, served: Penumbra) -> None:
     page.goto(f"http://{served.admin}/#/migrations/acme")
     confirm(page, "Roll out…")
     expect(page.get_by_text("All migrations are in target_primary")).to_be_visible(timeout=60_000)
-    expect(page.locator("[aria-current=step]")).to_have_text("target primary")
+    expect(page.locator("[aria-current=step]")).to_have_text("target_primary")
 
 
 def test_a_rollout_of_a_selection_goes_on_after_its_tab_is_closed(page: Page, penumbra: Callable[..., Penumbra],
@@ -150,7 +158,7 @@ def test_a_rollout_of_a_selection_goes_on_after_its_tab_is_closed(page: Page, pe
     expect(page.get_by_text("3 migrations in 3 waves.")).to_be_visible()
     accessible(page)
     page.get_by_label("Type 3 to confirm").fill("3")
-    page.get_by_role("button", name="Roll out to target primary").click()
+    page.get_by_role("button", name="Roll out to target_primary").click()
     page.get_by_role("link", name="Rollout 1").click()
     expect(page.get_by_role("region", name="Progress by table")).to_contain_text(f"{keyspace}.notes")
     accessible(page)
@@ -215,7 +223,7 @@ def test_a_long_list_and_the_one_migration_whose_requests_fail(page: Page, penum
 def test_a_closed_gate_is_said_and_asks_for_a_reason(page: Page, served: Penumbra) -> None:
     served.cli("switch", "acme", "--to", "shadow_async")
     page.goto(f"http://{served.admin}/#/migrations/acme")
-    page.get_by_role("button", name="Pass closed gates…").click()
+    press(page, "Pass closed gates…")
     dialog = page.get_by_role("dialog")
     expect(dialog.get_by_text("closed", exact=True).first).to_be_visible()
     dialog.get_by_label("Type the migration’s name to confirm").fill("acme")
@@ -227,7 +235,7 @@ def test_a_closed_gate_is_said_and_asks_for_a_reason(page: Page, served: Penumbr
 
 def fail_over(page: Page, button: str, to: str) -> None:
     """Checks that the dry run is shown, then confirms."""
-    page.get_by_role("button", name=f"{button} to the {to}…").click()
+    press(page, f"{button} to the {to}…")
     dialog = page.get_by_role("dialog")
     expect(dialog.get_by_role("region", name="Dry run").get_by_role("rowheader", name="acme")).to_be_visible()
     expect(dialog.get_by_role("button", name="Fail over")).to_be_disabled()
@@ -242,7 +250,7 @@ def test_failover_of_one_migration(page: Page, served: Penumbra) -> None:
     page.goto(f"http://{served.admin}/#/migrations/acme")
     expect(page.get_by_role("region", name="Health")).to_contain_text("in step")
     fail_over(page, "Fail over", "target")
-    expect(page.locator("[aria-current=step]")).to_have_text("target primary")
+    expect(page.locator("[aria-current=step]")).to_have_text("target_primary")
 
 
 def test_failover_of_all_when_the_primary_is_lost(page: Page, served: Penumbra, target: CassandraCluster) -> None:
@@ -250,7 +258,7 @@ def test_failover_of_all_when_the_primary_is_lost(page: Page, served: Penumbra, 
     page.goto(f"http://{served.admin}/")
     target.do("pause", "--node", "1")
     try:
-        expect(page.get_by_role("heading", name="1 migration has no database")).to_be_visible(timeout=60_000)
+        expect(page.get_by_role("heading", name="The target is down: 1 migration has no database")).to_be_visible(timeout=60_000)
         expect(page.locator("tr[data-severity=down]")).to_contain_text("acme")
         accessible(page)
         fail_over(page, "Fail over all", "source")
@@ -260,6 +268,32 @@ def test_failover_of_all_when_the_primary_is_lost(page: Page, served: Penumbra, 
         target.do("resume", "--node", "1")
 
 
+def test_a_standby_through_an_incident(page: Page, served: Penumbra, source: CassandraCluster) -> None:
+    main, verdict = page.locator("main button.main"), page.locator(".verdict")
+    served.cli("run", "acme", "--purpose", "standby")
+    page.goto(f"http://{served.admin}/")
+    expect(page.get_by_role("region", name="Standby on the target")).to_contain_text("is ready to take over since")
+    accessible(page)
+    source.do("pause", "--node", "1")
+    try:
+        eventually(lambda: served.status()["clusters"]["source"]["state"] == "down", "the source is down", within=60)
+        page.reload()
+        expect(page.get_by_role("list", name="Marks")).to_contain_text("the source went down")
+        expect(main).to_have_text("Fail over all to the target…")
+        expect(verdict).to_have_text("safe")
+        fail_over(page, "Fail over all", "target")
+        expect(main).to_have_text("Reverse to the source…")
+        expect(verdict).to_have_text("not yet")
+    finally:
+        source.do("resume", "--node", "1")
+    expect(verdict).to_have_text("ready", timeout=90_000)
+    main.click()
+    page.get_by_label("Type the migration’s name to confirm").fill("acme")
+    page.get_by_role("button", name="Reverse 1 migration").click()
+    expect(page.get_by_role("list", name="Marks").get_by_role("listitem")).to_contain_text(
+        ["went down", "1 migration failed over to the target", "came back", "1 migration switched to the source"])
+
+
 def test_by_keyboard_alone(page: Page, served: Penumbra) -> None:
     page.goto(f"http://{served.admin}/")
     page.get_by_role("link", name="acme").wait_for()
@@ -267,11 +301,11 @@ def test_by_keyboard_alone(page: Page, served: Penumbra) -> None:
     expect(page.get_by_label("Search migrations")).to_be_focused()
     page.keyboard.type("acme")
     page.get_by_role("link", name="acme").press("Enter")
-    page.get_by_role("button", name="Switch to shadow async…").press("Enter")
+    page.get_by_role("button", name="Switch to shadow_async…").press("Enter")
     expect(page.get_by_label("Type the migration’s name to confirm")).to_be_focused()
     page.keyboard.type("acme")
     page.keyboard.press("Enter")
-    expect(page.locator("[aria-current=step]")).to_have_text("shadow async")
+    expect(page.locator("[aria-current=step]")).to_have_text("shadow_async")
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
@@ -284,11 +318,11 @@ def test_axe_finds_nothing(page: Page, served: Penumbra, scheme: str, size: dict
     accessible(page)
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "nothing sticks out sideways"
     page.get_by_role("link", name="acme").click()
-    page.get_by_role("button", name="Switch to shadow async…").click()
+    page.get_by_role("button", name="Switch to shadow_async…").click()
     page.get_by_label("Type the migration’s name to confirm").wait_for()
     accessible(page)
     page.keyboard.press("Escape")
-    page.get_by_text("Gates to shadow async").wait_for()
+    page.get_by_text("Gates to shadow_async").wait_for()
     accessible(page)
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "nothing sticks out sideways"
     page.get_by_role("link", name="Check", exact=True).click()

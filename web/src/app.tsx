@@ -8,7 +8,6 @@ import type { Overview, OverviewQuery } from "./api/types.js";
 import { ErrorBox } from "./components/basics.js";
 import { type Connection, Header, ProblemStrip } from "./components/header.js";
 import { PAGE_SIZE } from "./components/migration_list.js";
-import { trafficBetween, useSamples } from "./lib/history.js";
 import { POLL_MS, useLoad, useUnchangedFor } from "./lib/hooks.js";
 import { links, queryOf, type Route, useRoute } from "./lib/route.js";
 import { CheckPage } from "./pages/check.js";
@@ -23,7 +22,8 @@ const NEWS_MS = 10_000;
 
 function queryFor(route: Route): OverviewQuery {
   if (route.page === "overview") return { ...queryOf(route.filter), limit: PAGE_SIZE };
-  return route.page === "migration" ? { migration: route.name } : { limit: 1 };
+  // The card of a rollout shows the jobs of its wave.
+  return route.page === "migration" ? { migration: route.name } : { limit: route.page === "check" ? 1 : PAGE_SIZE };
 }
 
 function titleOf(route: Route): string {
@@ -51,7 +51,6 @@ export function App() {
     async () => ({ overview: await api.overview(query), pageKey }), [query, pageKey, revision], isLocked ? null : POLL_MS);
   const refusal = error instanceof ApiError ? error : null;
   const isStale = useUnchangedFor(data, STALE_AFTER_MS);
-  const traffic = useSamples(data?.overview.status, trafficBetween);
   const isNewsOld = useUnchangedFor(news, NEWS_MS);
   const connection: Connection = isLocked ? "locked" : error || isStale ? "lost" : data ? "live" : "connecting";
 
@@ -86,11 +85,11 @@ export function App() {
   function page(overview: Overview): ComponentChild {
     switch (route.page) {
       case "overview":
-        return <OverviewPage overview={overview} traffic={traffic} isLive={connection === "live"} filter={route.filter}
+        return <OverviewPage overview={overview} isLive={connection === "live"} filter={route.filter}
           onFilter={(filter) => replaceAddress(links.overview(filter))} selection={selection} onSelect={setSelection} />;
       case "migration": return <MigrationPage overview={overview} name={route.name} wayBack={wayBack.current} />;
-      case "rollout": return <RolloutPage id={route.id} />;
-      case "rollouts": return <RolloutsPage />;
+      case "rollout": return <RolloutPage id={route.id} migrations={overview.migrations} />;
+      case "rollouts": return <RolloutsPage migrations={overview.migrations} />;
       case "check": return <CheckPage />;
     }
   }

@@ -4,20 +4,71 @@ import assert from "node:assert/strict";
 import test from "node:test";
 
 import { api } from "../src/api/client.ts";
-import { PendingCard } from "../src/components/cards.tsx";
+import { ClusterCard, PendingCard } from "../src/components/cards.tsx";
 import { FleetSection } from "../src/components/fleet.tsx";
 import { AtRiskSection } from "../src/components/health.tsx";
 import { ProgressByTable } from "../src/components/jobs.tsx";
+import { MigrationButtons } from "../src/components/migration_buttons.tsx";
 import { fasterCluster } from "../src/components/reads.tsx";
+import { RolloutCard } from "../src/components/rollout_card.tsx";
+import { ShadowPanel } from "../src/components/shadows.tsx";
 import { outcomeOf } from "../src/dialogs/failover.tsx";
 import { requestOf } from "../src/dialogs/rollout.tsx";
 import { scopeOf } from "../src/dialogs/scope.tsx";
-import { health, job, migration, status, troubledFleet } from "./snapshots.js";
+import { away, health, job, migration, overview, rollout, status, troubledFleet } from "./snapshots.js";
 
 const entry = (number, key = "7") =>
   ({ entry: number, cluster: "target", at: new Date(Date.now() - 300_000).toISOString(), table: "shop.visits", key, reason: "outcome unknown" });
 const atRisk = (at_risk_listed, entries, session) =>
   rendered(AtRiskSection, { migration: migration({ health: health({ at_risk_listed }) }), entries }, session);
+
+const outlook = (more = {}) => ({ to: "target", verdict: "safe", detail: "", ready: true, since: "2026-11-22T16:00:00Z", ...more });
+const sourceDown = outlook({ to: "source", verdict: "unknown", detail: "the source is down", ready: false });
+const panel = (shadow, state = status()) => rendered(ShadowPanel, { overview: overview([], { status: state }),
+  shadow: { failover: outlook(), migration: "acme", migrations: 1, not_ready: 0, standbys: 0, failed_over: 0, ...shadow } });
+const decision = (element) => [...textsOf(element, "button.main"), ...textsOf(element, ".verdict")];
+
+test("each state of the overview has one main button, with its verdict", () => {
+  assert.equal(panel({}).textContent, "");
+  assert.deepEqual(decision(panel({}, away("source"))), ["Fail over all to the target…", "safe"]);
+  assert.deepEqual(decision(panel({ failed_over: 1, failover: sourceDown }, away("source"))), ["Reverse to the source…", "not yet"]);
+  assert.deepEqual(decision(panel({ failed_over: 1 })), ["Switch back to the target…", "ready"]);
+  assert.deepEqual(decision(panel({ failed_over: 1, failover: outlook({ to: "source" }) }, away("target"))), ["Fail over all to the source…", "safe"]);
+});
+
+test("a standby says whether it is ready, why not, and since when", () => {
+  assert.match(panel({ standbys: 1 }).textContent, /^The target is ready to take over since 2026-11-22 16:00:00 UTC/);
+  const failover = outlook({ verdict: "unknown", detail: "billing cannot log in", ready: false });
+  const unready = panel({ standbys: 3, migrations: 3, not_ready: 1, failover });
+  assert.match(unready.textContent, /not ready to take over.*unknown1 of 3 migrations not ready. acme: Billing cannot log in/);
+  assert.deepEqual(textsOf(unready, "button.main"), []);
+});
+
+test("a migration has one main button, and the others are folded", () => {
+  const buttons = (more, state, gates) => rendered(MigrationButtons, { migration: migration({ ...more, health: health(state) }), gates });
+  const synced = { phase: "shadow_sync", next: "target_primary" };
+  const closed = [{ gate: "copied", passed: true }, { gate: "users_ready", passed: false }];
+  for (const [element, expected] of [
+    [buttons({}, {}), ["Copy", "copy"]],
+    [buttons(synced, { next_action: "switch" }, closed), ["Switch to target_primary…", "1 gate is closed"]],
+    [buttons({ ...synced, purpose: "standby" }, { next_action: null, failover: outlook() }), ["Fail over to the target…", "safe"]],
+    [buttons({ phase: "target_primary", next: "target_only" }, { next_action: null, failed_over_at: "x", failover: sourceDown }), ["Reverse…", "not yet"]],
+  ]) {
+    assert.deepEqual(decision(element), expected);
+    assert.equal(textsOf(element, "button").length - textsOf(element, "details button").length, 1);
+  }
+});
+
+test("a cluster that is down is red, and says so", () => {
+  assert.deepEqual(textsOf(rendered(ClusterCard, { side: "source", cluster: away("source").clusters.source }), "p[data-severity=down]"), ["down"]);
+});
+
+test("the bar of a rollout moves with the job of its only migration", () => {
+  const one = rollout({ migrations_done: 0, migrations_total: 1, members: [{ name: "acme", state: "moving" }] });
+  const card = rendered(RolloutCard, { rollout: one, migrations: [migration({ job: job() })] });
+  assert.equal(card.querySelector("progress").value, 0.25);
+  assert.deepEqual(textsOf(card, "li"), ["acme copy 50 %, 4.2 s left"]);
+});
 
 test("the at-risk list names each row, or the whole table", () => {
   assert.equal(atRisk(0, []).textContent, "");

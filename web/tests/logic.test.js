@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 
 import { headlineOf, problemsOf } from "../src/lib/findings.ts";
-import { appended, trafficBetween } from "../src/lib/history.ts";
+import { markText, outagesOf, samplesOf } from "../src/lib/history.ts";
 import { links, routeOf } from "../src/lib/route.ts";
-import { duration, shorten } from "../src/lib/text.ts";
+import { cellOf, duration, shorten } from "../src/lib/text.ts";
 import { changed, copied, rpoOf, stateOf, verified } from "../src/lib/wording.ts";
 import { away, copyDone, health, job, migration, overview, rollout, status, troubledFleet, verifyClean } from "./snapshots.js";
 
@@ -21,8 +21,8 @@ test("the headline names the worst problem", () => {
   assert.equal(headline([]), "No problems");
   assert.equal(headline([rated("busy")]), "1 migration is in progress");
   assert.equal(headline([rated("trouble"), rated("trouble")]), "2 migrations need attention");
-  assert.equal(headline([rated("trouble")], { status: away("target") }), "The target is unreachable");
-  assert.equal(headline([rated("down")], { status: away("target") }), "1 migration has no database");
+  assert.equal(headline([rated("trouble")], { status: away("target") }), "The target is down");
+  assert.equal(headline([rated("down")], { status: away("target") }), "The target is down: 1 migration has no database");
   assert.equal(headline([], { status: status({ fleet: troubledFleet }) }), "Fleet: the journal of 10.0.0.2:9042 is missing");
   assert.equal(headline([], { status: status({ fleet: { ...troubledFleet, problems: [] } }) }), "The leader sees no problems");
 });
@@ -55,7 +55,7 @@ test("after a failover the headline says who serves, and nothing is red", () => 
 test("a retired cluster raises no alarm", () => {
   const lost = { ...away("source"), rest_served: false };
   assert.deepEqual(problemsOf(overview([], { status: lost })).map(({ text }) => text),
-    ["Tenants and tables outside migrations have no database", "The source is unreachable"]);
+    ["The source is down", "Tenants and tables outside migrations have no database"]);
   lost.clusters.source.state = "retired";
   assert.equal(headline([rated("done")], { status: lost }), "No problems");
 });
@@ -72,7 +72,7 @@ test("a copy is not complete before its last row", () => {
 
 test("a switch mentions only requests that waited", () => {
   assert.deepEqual([0, 3].map((held_requests) => changed({ name: "acme", to: "shadow_sync", held_requests, wait_ms: 2.5 })),
-    ["acme is in shadow sync.", "acme is in shadow sync. 3 requests waited up to 2.5 ms."]);
+    ["acme is in shadow_sync.", "acme is in shadow_sync. 3 requests waited up to 2.5 ms."]);
 });
 
 test("an address keeps its filter, and ignores what it does not know", () => {
@@ -82,11 +82,20 @@ test("an address keeps its filter, and ignores what it does not know", () => {
   assert.deepEqual(routeOf("#/migrations/50%"), { page: "migration", name: "50%" });
 });
 
-test("a chart has gaps for an outage and a restart, and forgets old samples", () => {
-  assert.deepEqual(appended([{ at: 1, v: 1 }, { at: 900, v: 2 }], { at: 930, v: 3 }), [{ at: 900, v: 2 }, { at: 901 }, { at: 930, v: 3 }]);
-  const later = status({ uptime_seconds: 14, requests: { total: 1100, errors: 4 } });
-  assert.deepEqual(trafficBetween(status(), later), { requests: 50, errors: 2, pending: 0, source: 2.2, target: undefined });
-  assert.equal(trafficBetween(later, status()).requests, undefined);
+test("a chart has a gap where samples are missing, and a band for each outage", () => {
+  const at = (seconds) => new Date(1000 * seconds).toISOString();
+  const mark = (seconds, kind, cluster = "source") => ({ at: at(seconds), kind, cluster, migrations: 2 });
+  const history = { now: at(99), step_seconds: 5, samples: [5, 10, 60].map((seconds) => ({ at: at(seconds), pending: 1 })),
+    marks: [mark(3, "down"), mark(7, "failover", "target"), mark(8, "down", "target"), mark(20, "up"), mark(70, "down")] };
+  assert.deepEqual(samplesOf(history), [{ at: 5, pending: 1 }, { at: 10, pending: 1 }, { at: 11 }, { at: 60, pending: 1 }]);
+  assert.deepEqual(outagesOf(history), [[3, 20], [8, 99], [70, 99]]);
+  assert.equal(markText(history.marks[1]), "2 migrations failed over to the target");
+});
+
+test("a difference has dates, and its value stays whole", () => {
+  assert.deepEqual(cellOf("'a written 7' written 1795363200000042 expires 1795363260"),
+    ["'a written 7'", "written 2026-11-22 16:00:00.000042 UTC", "expires 2026-11-22 16:01:00 UTC"]);
+  assert.deepEqual(["the row", "1 written 9223372036854775807"].map(cellOf), [["the row"], ["1 written 9223372036854775807"]]);
 });
 
 test("times and names fit their columns", () => {

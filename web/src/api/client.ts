@@ -50,6 +50,7 @@ const firstOf = (migration: string) => ({ params: { path: { migration }, query: 
 export const api = {
   overview: (query: OverviewQuery) =>
     bodyOf(GET("/v1/overview", { params: { query }, signal: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) })),
+  history: (seconds: number) => bodyOf(GET("/v1/history", { params: { query: { seconds } } })),
   check: () => bodyOf(GET("/v1/check")),
   failover: (body: FailoverRequest) => bodyOf(POST("/v1/failover", { body })),
 

@@ -12,8 +12,11 @@ export type Cluster = Schemas["Cluster"];
 export type Failover = Schemas["Failover"];
 export type Fleet = Schemas["Fleet"];
 export type Gate = Schemas["Gate"];
+export type History = Schemas["History"];
 export type Job = Schemas["Job"];
+export type Mark = History["marks"][number];
 export type Migration = Schemas["Migration"];
+export type Outlook = Schemas["FailoverOutlook"];
 export type Overview = Schemas["Overview"];
 export type Phase = Schemas["Phase"];
 /** The body of every refusal. Only a refused change of phase has gates. */
@@ -23,6 +26,7 @@ export type Rejected = Schemas["SetAside"];
 export type RejectedReport = Schemas["SetAsideReport"];
 export type Rollout = Schemas["Rollout"];
 export type Severity = Schemas["Severity"];
+export type Shadow = NonNullable<NonNullable<Status["serving"]>["shadows"]>[number];
 export type Side = Failover["to"];
 export type Status = Schemas["Status"];
 

@@ -1,5 +1,5 @@
 import type { AuditEntry, Severity } from "../api/types.js";
-import { ago, millis, plural, words } from "../lib/text.js";
+import { ago, millis, plural } from "../lib/text.js";
 import { Section } from "./basics.js";
 
 const SEVERITIES: Record<AuditEntry["outcome"], Severity> =
@@ -15,7 +15,7 @@ function Entry({ entry }: { entry: AuditEntry }) {
     <li data-severity={SEVERITIES[outcome]}>
       <time dateTime={at} title={at}>{ago(at)}</time>
       <div>
-        <strong>{command}</strong>{from && to && ` ${words(from)} → ${words(to)}`}: {isStart ? "started" : outcome}{" "}
+        <strong>{command}</strong>{from && to && ` ${from} → ${to}`}: {isStart ? "started" : outcome}{" "}
         <span class="quiet">{notes.join("; ")}</span>
         {error && <p>{error}</p>}
       </div>

@@ -5,7 +5,7 @@ import { ApiError } from "../api/client.js";
 import type { Phase, Severity } from "../api/types.js";
 import { asError } from "../lib/hooks.js";
 import { links } from "../lib/route.js";
-import { shorten, words } from "../lib/text.js";
+import { shorten } from "../lib/text.js";
 import { useSession } from "../session.js";
 
 /** The text beside a dot must say the same as its colour. */
@@ -14,7 +14,7 @@ export function Dot({ severity }: { severity: Severity }) {
 }
 
 export function PhaseBadge({ phase }: { phase: Phase }) {
-  return <span class="phase" data-phase={phase}>{words(phase)}</span>;
+  return <span class="phase" data-phase={phase}>{phase}</span>;
 }
 
 export function MigrationLink({ name }: { name: string }) {

@@ -1,26 +1,41 @@
 // A time series on uPlot. The caption has the newest values, or those under the pointer.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 
-import type { Sample } from "../lib/history.js";
-import { count } from "../lib/text.js";
+import type { History, Mark } from "../api/types.js";
+import { outagesOf, samplesOf, secondsOf, type Series } from "../lib/history.js";
+import { count, timeOfDay } from "../lib/text.js";
 import { NONE } from "../lib/wording.js";
 
 const HEIGHT = 120;
 const LEAST_SPAN_SECONDS = 60;
+/** app.css has the same colours for the list of marks. */
+const MARK_COLOURS: Record<Mark["kind"], string> = { down: "trouble", up: "calm", failover: "busy", switch: "quiet" };
 
-export interface Line<Name extends string> { of: Name; colour: "accent" | "second" | "trouble"; label?: string }
-interface Props<Name extends string> { title: string; samples: Sample<Name>[]; lines: Line<Name>[]; format?: (value: number) => string }
+export interface Line { of: Series; colour: "accent" | "second" | "trouble"; label?: string }
 
 const rounded = (value: number): string => count(Number(value.toFixed(value < 10 ? 1 : 0)));
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
-function timeOfDay(seconds: number, hasSeconds: boolean): string {
-  return new Date(seconds * 1000).toLocaleTimeString("en-GB", { timeStyle: hasSeconds ? "medium" : "short" });
+/** A band for each outage, and a line for each mark. */
+function drawMarks(plot: uPlot, history: History, colour: (name: string, alpha?: string) => () => string): void {
+  const { ctx, bbox: { left, top, width, height } } = plot;
+  const xOf = (at: number): number => plot.valToPos(at, "x", true);
+  ctx.save();
+  ctx.beginPath();
+  ctx.rect(left, top, width, height);
+  ctx.clip();
+  ctx.fillStyle = colour("trouble", "1c")();
+  for (const [start, end] of outagesOf(history)) ctx.fillRect(xOf(start), top, xOf(end) - xOf(start), height);
+  for (const { at, kind } of history.marks) {
+    ctx.fillStyle = colour(MARK_COLOURS[kind])();
+    ctx.fillRect(Math.round(xOf(secondsOf(at))) - devicePixelRatio, top, 1.5 * devicePixelRatio, height);
+  }
+  ctx.restore();
 }
 
-function optionsFor(element: HTMLElement, lines: Line<string>[], onCursor: (index: number | null) => void): uPlot.Options {
+function optionsFor(element: HTMLElement, lines: Line[], shown: () => History | undefined, onCursor: (index: number | null) => void): uPlot.Options {
   // uPlot calls these at each draw, so the chart follows a change between light and dark.
   const colour = (name: string, alpha = "") => () => getComputedStyle(element).getPropertyValue(`--${name}`).trim() + alpha;
   const axis = { stroke: colour("quiet"), font: "11px system-ui, sans-serif", grid: { stroke: colour("line"), width: 1 }, ticks: { show: false } };
@@ -30,9 +45,18 @@ function optionsFor(element: HTMLElement, lines: Line<string>[], onCursor: (inde
     padding: [8, 24, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
-    hooks: { setCursor: [(plot) => onCursor(plot.cursor.idx ?? null)] },
+    hooks: {
+      setCursor: [(plot) => onCursor(plot.cursor.idx ?? null)],
+      drawAxes: [(plot) => {
+        const history = shown();
+        if (history) drawMarks(plot, history, colour);
+      }],
+    },
     scales: {
-      x: { range: (_, first, last) => [Math.min(first, last - LEAST_SPAN_SECONDS), last] },
+      x: { range: (_, first) => {
+        const now = secondsOf(shown()?.now ?? new Date().toISOString());
+        return [Math.min(first || now, now - LEAST_SPAN_SECONDS), now];
+      } },
       y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] },
     },
     axes: [
@@ -45,7 +69,10 @@ function optionsFor(element: HTMLElement, lines: Line<string>[], onCursor: (inde
   };
 }
 
-export function Chart<Name extends string>({ title, samples, lines, format = rounded }: Props<Name>) {
+export function Chart({ title, history, lines }: { title: string; history: History | undefined; lines: Line[] }) {
+  const samples = useMemo(() => (history ? samplesOf(history) : []), [history]);
+  const shown = useRef(history);
+  shown.current = history;
   const holder = useRef<HTMLDivElement>(null);
   const [plot, setPlot] = useState<uPlot | null>(null);
   const [cursor, setCursor] = useState<number | null>(null);
@@ -57,7 +84,7 @@ export function Chart<Name extends string>({ title, samples, lines, format = rou
     // The observer also reports the first size.
     const observer = new ResizeObserver(() => {
       if (made) made.setSize({ width: element.clientWidth, height: HEIGHT });
-      else setPlot(made = new uPlot(optionsFor(element, lines, setCursor), undefined, element));
+      else setPlot(made = new uPlot(optionsFor(element, lines, () => shown.current, setCursor), undefined, element));
     });
     observer.observe(element);
     return () => {
@@ -65,18 +92,18 @@ export function Chart<Name extends string>({ title, samples, lines, format = rou
       made?.destroy();
     };
   }, []);
-  const valuesOf = (line: Line<Name>): (number | null)[] => samples.map((sample) => sample[line.of] ?? null);
+  const valuesOf = (line: Line): (number | null)[] => samples.map((sample) => sample[line.of] ?? null);
   useEffect(() => plot?.setData([samples.map(({ at }) => at), ...lines.map(valuesOf)]), [plot, samples]);
 
-  const say = (line: Line<Name>, value: number | null | undefined): string =>
-    (line.label ? `${line.label} ` : "") + (value === null || value === undefined ? NONE : format(value));
+  const say = (line: Line, value: number | null | undefined): string =>
+    (line.label ? `${line.label} ` : "") + (value === null || value === undefined ? NONE : rounded(value));
   const summary = lines.map((line) =>
-    `${say(line, valuesOf(line).at(-1))} now, at most ${format(Math.max(0, ...valuesOf(line).map(Number)))}`).join("; ");
+    `${say(line, valuesOf(line).at(-1))} now, at most ${rounded(Math.max(0, ...valuesOf(line).map(Number)))}`).join("; ");
   const pointed = cursor === null ? undefined : samples[cursor];
   return (
     <figure class="card chart">
       <figcaption>
-        <span>{pointed ? timeOfDay(pointed.at, true) : title}</span>
+        <span>{pointed ? timeOfDay(pointed.at) : title}</span>
         {lines.map((line) => <strong data-colour={line.colour}>{say(line, (pointed ?? samples.at(-1))?.[line.of])}</strong>)}
       </figcaption>
       <div class="plot" ref={holder} role="img" aria-label={`${title}: ${summary}`} />

@@ -1,13 +1,13 @@
 import type { Gate } from "../api/types.js";
-import { plural, words } from "../lib/text.js";
+import { plural } from "../lib/text.js";
 import { ServerText } from "./basics.js";
 
 function GateList({ gates }: { gates: Gate[] }) {
   return (
     <ul class="gates">{gates.map(({ gate, passed, detail, remedy }) => (
       <li key={gate}>
-        <strong>{words(gate)}</strong>
-        <span class={passed ? "good" : "error"}>{passed ? "open" : "closed"}</span>
+        <strong>{gate}</strong>
+        <span class={passed ? "good" : "error"}>{!passed ? "closed" : detail.startsWith("not checked,") ? "–" : "open"}</span>
         <span><span class="quiet"><ServerText text={detail} /></span>{remedy && <span class="remedy">To open it: <ServerText text={remedy} /></span>}</span>
       </li>
     ))}</ul>

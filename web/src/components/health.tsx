@@ -5,17 +5,17 @@ import type { AtRisk, Migration } from "../api/types.js";
 import { ConfirmDialog } from "../dialogs/dialog.js";
 import { ago, count, duration, plural } from "../lib/text.js";
 import { rpoOf, syncOf } from "../lib/wording.js";
-import { Buttons, DialogButton, Section, Table } from "./basics.js";
+import { Buttons, DialogButton, Section, ServerText, Table } from "./basics.js";
 
 const AT_RISK_SHOWN = 50;
 
 export function HealthCard({ migration }: { migration: Migration }) {
-  const { health, owed, oldest_owed_seconds } = migration;
+  const { health, purpose, owed, oldest_owed_seconds } = migration;
   const term = (name: string, value: string, isBad = false) => <div><dt>{name}</dt><dd class={isBad ? "error" : undefined}>{value}</dd></div>;
   return (
-    <section class="card" aria-label="Health" data-severity={health.severity}>
+    <section class="card" aria-label="Health">
       <dl>
-        {term("Sync", syncOf(migration), health.sync === "unknown")}
+        {term("Sync", syncOf(migration))}
         {term("RPO", rpoOf(migration))}
         {term("Pending writes", count(owed))}
         {term("At risk", count(health.at_risk))}
@@ -23,9 +23,10 @@ export function HealthCard({ migration }: { migration: Migration }) {
       </dl>
       {owed > 0 && <p>The oldest pending write is {duration(oldest_owed_seconds)} old.</p>}
       {health.unknown_reason && <p>The sync state became unknown{health.unknown_since && ` ${ago(health.unknown_since)}`}: {health.unknown_reason}</p>}
-      {health.obstacles?.map(({ gate, detail }) => <p class="error">A failover would break this ({gate}): {detail}</p>)}
-      {health.notes?.map((note) => <p>Note: {note}</p>)}
-      {typeof health.ready === "boolean" && <p>The automatic failover is {health.armed ? "armed" : `not armed: ${health.why_not_armed ?? ""}`}.</p>}
+      {purpose !== "standby" && health.sync !== "not_copied" && health.obstacles?.map(({ gate, detail }) =>
+        <p>A failover would pass the closed gate {gate}: <ServerText text={detail} /></p>)}
+      {health.notes?.map((note) => <p>Note: <ServerText text={note} /></p>)}
+      {purpose !== "standby" && health.armed && <p>The automatic failover is armed.</p>}
       {health.divergence && (
         <p>
           The {health.divergence.lost_on} lacks acknowledged writes. Rows or values only on the source: {count(health.divergence.only_on_source)},
@@ -35,7 +36,12 @@ export function HealthCard({ migration }: { migration: Migration }) {
       )}
       {health.doubt && <p>In doubt: {health.doubt.extent}.{health.doubt.seconds !== null && ` The verify takes about ${duration(Math.ceil(health.doubt.seconds))}.`}</p>}
       {health.failed_over_at && <p>The migration failed over {ago(health.failed_over_at)}.</p>}
-      {health.next_command && <p class="quiet">Next step in a terminal: <code>{health.next_command}</code></p>}
+      {health.next_command && (
+        <p class="quiet">
+          {health.next_action === "wait" ? "Penumbra verifies this by itself. To see what it waits for" : "Next step in a terminal"}:{" "}
+          <code>{health.next_command}</code>
+        </p>
+      )}
       {health.other_command && (
         <p class="quiet">
           {health.divergence ? "Or move the lost writes to the undo log" : "Or accept what the shadow may lack"}: <code>{health.other_command}</code>

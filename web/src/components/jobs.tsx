@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { api } from "../api/client.js";
 import type { Job, Pace } from "../api/types.js";
 import { ConfirmDialog, Field } from "../dialogs/dialog.js";
-import { capitalised, count, duration, mebibytes, plural, words } from "../lib/text.js";
+import { capitalised, cellOf, count, duration, mebibytes, plural, words } from "../lib/text.js";
 import { countOrNone, NONE, percentOf } from "../lib/wording.js";
 import { useSession } from "../session.js";
 import { Buttons, CommandButton, DialogButton, Dot, Section, Table, useCommand } from "./basics.js";
@@ -151,7 +151,12 @@ export function Differences({ job: { result: { samples = [], differences, repair
   return (
     <Section title="Differences" note={`${count(differences)} found, ${count(repaired)} repaired${shown}`}>
       <Table label="Differences" columns={["Table", "Key", "Column", "Kind", "Source", "Target"]}>
-        {samples.map((one) => <tr>{[one.table, one.key, one.column, words(one.kind), one.source, one.target].map((text) => <td class="text">{text}</td>)}</tr>)}
+        {samples.map((one) => (
+          <tr>
+            {[one.table, one.key, one.column, words(one.kind)].map((text) => <td class="text">{text}</td>)}
+            {[one.source, one.target].map(cellOf).map(([value, ...times]) => <td class="text">{value || NONE}{times.map((time) => <small>{time}</small>)}</td>)}
+          </tr>
+        ))}
       </Table>
     </Section>
   );

@@ -1,7 +1,9 @@
-// The commands for one migration. The main button is the next step that the server names.
+// The commands for one migration. The main button is the next step that the server names, and the others are folded.
+
+import type { ComponentChild } from "preact";
 
 import { api, type ChangeCommand } from "../api/client.js";
-import type { Migration } from "../api/types.js";
+import type { Gate, Migration } from "../api/types.js";
 import { ChangeDialog } from "../dialogs/change.js";
 import { ConfirmDialog } from "../dialogs/dialog.js";
 import { FailoverDialog } from "../dialogs/failover.js";
@@ -9,50 +11,95 @@ import { RolloutDialog } from "../dialogs/rollout.js";
 import { EditDialog } from "../dialogs/scope.js";
 import { PHASES, primaryOf, shadowOf } from "../lib/phases.js";
 import { links } from "../lib/route.js";
-import { words } from "../lib/text.js";
+import { failoverVerdict, gatesVerdict, type Verdict, wayBackVerdict } from "../lib/verdicts.js";
+import { useSession } from "../session.js";
 import { Buttons, CommandButton, DialogButton } from "./basics.js";
+import { Decision } from "./decision.js";
 
-export function MigrationButtons({ migration }: { migration: Migration }) {
-  const { name, phase, next, purpose, job, copy, verify, health: { next_action: due } } = migration;
+const JOBS = {
+  copy: "It writes the primary’s rows to the shadow. Applications go on.",
+  verify: "It compares both clusters, and changes nothing.",
+  repair: "It writes only to the shadow, and saves what it removes for undo.",
+};
+
+export type MainStep = "failover" | "switch" | "reverse" | "complete" | keyof typeof JOBS;
+
+/** Null while the operator has to wait, or while the next step is in a section of its own. */
+export function mainStepOf({ purpose, phase, health: { next_action: due, failed_over_at, failover, served } }: Migration): MainStep | null {
+  if (due === "failover" || due === "switch" || due === "reverse" || due === "complete") return due;
+  if (due === "copy" || due === "verify" || due === "repair") return due;
+  if (due !== null || !failover || !served) return null;
+  if (failed_over_at) return phase === "target_primary" ? "reverse" : "switch";
+  return purpose === "standby" ? "failover" : null;
+}
+
+function decisionOf({ health: { failover, failed_over_at } }: Migration, step: MainStep, gates: Gate[] | undefined): [string, Verdict] {
+  if (step === "failover" && failover) return ["A failover now", failoverVerdict(failover)];
+  if (step === "copy" || step === "verify" || step === "repair") return ["Next step", { severity: "busy", word: step, text: JOBS[step] }];
+  if (step === "complete")
+    return ["Last step", { severity: "busy", word: "complete", text: "It cannot be reversed. The dialog checks its gates first." }];
+  const title = failed_over_at ? "The way back" : "Next step";
+  if (failed_over_at && failover && !(failover.ready && gates)) return [title, wayBackVerdict(failover)];
+  return [title, gates ? gatesVerdict(gates) : { severity: "busy", word: step, text: "The dialog checks its gates first." }];
+}
+
+/** Every command that the migration's state allows, by its step if it can be the main one. */
+function commandsOf(migration: Migration, main: MainStep | null): Record<string, ComponentChild> {
+  const { name, phase, next, purpose, job, copy, verify, health: { next_action: due, failover, served } } = migration;
   const shadow = shadowOf(phase);
   const previous = PHASES[PHASES.indexOf(phase) - 1];
   const canStartJob = shadow !== null && job === null;
   const forward: ChangeCommand | null = next && (next === "target_only" ? { verb: "complete" } : { verb: "switch", to: next });
   const staysShadowed = next === "target_only" && (purpose === "standby" || due === "rollout");
+  const needsChoice = due === "discard_newer" || due === "failover";
 
-  const change = (text: string, command: ChangeCommand, isMain = false) =>
-    <DialogButton isMain={isMain} dialog={<ChangeDialog name={name} command={command} />}>{text}</DialogButton>;
-  const start = (text: string, action: typeof due, request: () => Promise<unknown>) => (
-    <CommandButton isMain={due === action} command={() => request().then(() => `Started a ${action ?? ""} of ${name}.`)}>{text}</CommandButton>
-  );
+  const change = (text: string, command: ChangeCommand) =>
+    <DialogButton isMain={main === command.verb && (command.verb !== "switch" || command.to === next)}
+      dialog={<ChangeDialog name={name} command={command} />}>{text}</DialogButton>;
+  const start = (text: string, step: MainStep, request: () => Promise<unknown>) =>
+    <CommandButton isMain={main === step} command={() => request().then(() => `Started a ${step} of ${name}.`)}>{text}</CommandButton>;
   const remove = async (): Promise<string> => {
     await api.remove(name);
     location.hash = links.overview();
     return `Deleted ${name}.`;
   };
 
-  return (
-    <Buttons>
-      {due === "switch" && next && change(`Switch to ${words(next)}`, { verb: "switch", to: next }, true)}
-      {canStartJob && start(due === "copy" || copy.state === "none" ? "Copy" : "Copy again", "copy", () => api.copy(name))}
-      {canStartJob && start(due === "verify" || verify.state === "none" ? "Verify" : "Verify again", "verify", () => api.verify(name))}
-      {canStartJob && (due === "repair" || verify.state === "differences") && due !== "discard_newer" && due !== "failover" &&
-        start("Verify and repair", "repair", () => api.verify(name, { repair: true }))}
-      {primaryOf(phase) === "source" && <DialogButton dialog={<RolloutDialog names={[name]} phase={phase} />}>Roll out</DialogButton>}
-      {forward && job === null && due !== "switch" && due !== "complete" && !staysShadowed && change("Pass closed gates", forward)}
-      {phase === "target_primary" ? change("Reverse", { verb: "reverse" }, due === "reverse")
-        : shadow && previous && change(`Back to ${words(previous)}`, { verb: "switch", to: previous })}
-      {shadow && (
-        <DialogButton isMain={due === "failover"} dialog={<FailoverDialog names={[name]} to={shadow} />}>Fail over to the {shadow}</DialogButton>
-      )}
-      {(phase === "shadow_sync" || phase === "target_primary") && change("Cancel the migration", { verb: "cancel" })}
-      {due === "complete" && change("Complete", { verb: "complete" })}
-      {phase === "source_only" && <>
-        <DialogButton dialog={<EditDialog name={name} />}>Edit</DialogButton>
-        <DialogButton dialog={
-          <ConfirmDialog title={`Delete ${name}`} name={name} command={remove}>Penumbra deletes this migration. No row changes.</ConfirmDialog>
-        }>Delete</DialogButton>
-      </>}
-    </Buttons>
-  );
+  return {
+    switch: main === "switch" && forward && change(`Switch to ${next ?? ""}`, forward),
+    complete: main === "complete" && change("Complete", { verb: "complete" }),
+    copy: canStartJob && start(main === "copy" || copy.state === "none" ? "Copy" : "Copy again", "copy", () => api.copy(name)),
+    verify: canStartJob && start(main === "verify" || verify.state === "none" ? "Verify" : "Verify again", "verify", () => api.verify(name)),
+    repair: canStartJob && (main === "repair" || verify.state === "differences") && !needsChoice &&
+      start("Verify and repair", "repair", () => api.verify(name, { repair: true })),
+    rollout: primaryOf(phase) === "source" && <DialogButton dialog={<RolloutDialog names={[name]} phase={phase} />}>Roll out</DialogButton>,
+    force: forward && job === null && main !== "switch" && main !== "complete" && !staysShadowed &&
+      change(purpose === "standby" && failover?.ready ? `Switch to ${next ?? ""}` : "Pass closed gates", forward),
+    reverse: phase === "target_primary" ? change("Reverse", { verb: "reverse" })
+      : shadow && previous && change(`Back to ${previous}`, { verb: "switch", to: previous }),
+    failover: shadow && (
+      <DialogButton isMain={main === "failover" && (!served || due === "failover" || Boolean(failover?.ready))}
+        dialog={<FailoverDialog names={[name]} to={shadow} />}>Fail over to the {shadow}</DialogButton>
+    ),
+    cancel: (phase === "shadow_sync" || phase === "target_primary") && change("Cancel the migration", { verb: "cancel" }),
+    edit: phase === "source_only" && <DialogButton dialog={<EditDialog name={name} />}>Edit</DialogButton>,
+    delete: phase === "source_only" && (
+      <DialogButton dialog={
+        <ConfirmDialog title={`Delete ${name}`} name={name} command={remove}>Penumbra deletes this migration. No row changes.</ConfirmDialog>
+      }>Delete</DialogButton>
+    ),
+  };
+}
+
+/** `gates` are those of the main step, if they are known. */
+export function MigrationButtons({ migration, gates }: { migration: Migration; gates: Gate[] | undefined }) {
+  const main = mainStepOf(migration);
+  const commands = commandsOf(migration, main);
+  const others = Object.entries(commands).filter(([step, button]) => step !== main && button);
+  const decision = main && decisionOf(migration, main, gates);
+  return <>
+    {decision && <Decision title={decision[0]} verdict={decision[1]}>{commands[main]}</Decision>}
+    {!useSession().isOperator ? <p class="quiet">You have a viewer’s token, which cannot change anything.</p> : others.length > 0 && (
+      <details><summary>Other commands</summary><Buttons>{others.map(([step, button]) => <span key={step}>{button}</span>)}</Buttons></details>
+    )}
+  </>;
 }

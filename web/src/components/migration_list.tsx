@@ -8,7 +8,7 @@ import { ScopeDialog } from "../dialogs/scope.js";
 import { countOf } from "../lib/findings.js";
 import { PHASES, primaryOf } from "../lib/phases.js";
 import { type Filter, links, queryOf, SEVERITIES } from "../lib/route.js";
-import { count, plural, shorten, words } from "../lib/text.js";
+import { count, plural, shorten } from "../lib/text.js";
 import { copied, countOrNone, rpoOf, stateOf, syncOf, verified } from "../lib/wording.js";
 import { useSession } from "../session.js";
 import { CommandButton, DialogButton, Dot, MigrationLink, PhaseBadge, Table } from "./basics.js";
@@ -17,7 +17,7 @@ import { SelectionBar } from "./selection_bar.js";
 export const PAGE_SIZE = 50;
 
 const SEVERITY_NAMES: Record<Severity, string> =
-  { down: "no database", trouble: "needs attention", busy: "in progress", ok: "ready for its next step", done: "moved" };
+  { down: "no database", trouble: "needs attention", busy: "in progress", ok: "fine", done: "moved" };
 
 export interface ListProps {
   overview: Overview;
@@ -46,7 +46,7 @@ function Filters({ overview, filter, onFilter }: ListProps) {
     <select aria-label="Phase" value={filter.phase ?? ""}
       onChange={({ currentTarget }) => change({ phase: PHASES.find((one) => one === currentTarget.value) })}>
       <option value="">All phases</option>
-      {PHASES.map((phase) => <option value={phase}>{words(phase)}</option>)}
+      {PHASES.map((phase) => <option value={phase}>{phase}</option>)}
     </select>
     <select aria-label="State" value={filter.severity ?? ""}
       onChange={({ currentTarget }) => change({ severity: SEVERITIES.find((one) => one === currentTarget.value) })}>
@@ -75,7 +75,7 @@ function Row({ migration, isSelected, onToggle }: { migration: Migration; isSele
       {[rpoOf(migration), countOrNone(owed), countOrNone(health.at_risk)].map((text) => <td class="wide number">{text}</td>)}
       {alarming(set_aside)}
       {alarming(health.client_errors)}
-      <td class="text state"><Dot severity={health.severity} />{stateOf(migration)}</td>
+      <td class="text state" data-severity={health.severity}><Dot severity={health.severity} />{stateOf(migration)}</td>
     </tr>
   );
 }

@@ -1,11 +1,12 @@
 // One rollout. The server takes its steps; the page shows them and can pause or cancel it.
 
 import { api } from "../api/client.js";
-import type { Rollout, Severity } from "../api/types.js";
+import type { Migration, Rollout, Severity } from "../api/types.js";
 import { Dialog } from "../dialogs/dialog.js";
 import { isActive } from "../lib/findings.js";
 import { links } from "../lib/route.js";
-import { capitalised, count, duration, plural, words } from "../lib/text.js";
+import { capitalised, count, duration, plural } from "../lib/text.js";
+import { percentOf } from "../lib/wording.js";
 import { Buttons, CommandButton, DialogButton, Dot, MigrationLink, ServerText } from "./basics.js";
 
 type Member = Rollout["members"][number];
@@ -26,13 +27,29 @@ function soakLeft(rollout: Rollout): string {
   return `. The soak ends in ${duration(Math.max(0, Date.parse(rollout.stage_began_at) + rollout.soak_ms - Date.now()) / 1000)}`;
 }
 
-function Members({ members }: { members: Member[] }) {
+/** How far a moving migration is, from 0 to 1. Its copy and its verify count half each. */
+function shareOf({ job, copy, verify }: Migration): number {
+  const running = job?.progress.share ?? 0;
+  if (job?.kind === "copy") return running / 2;
+  if (job?.kind === "verify") return 0.5 + running / 2;
+  return verify.state === "clean" ? 1 : copy.state === "done" ? 0.5 : 0;
+}
+
+function jobText({ job }: Migration): string | undefined {
+  if (!job) return undefined;
+  const percent = percentOf(job);
+  const left = job.progress.seconds_left;
+  return `${job.kind}${percent === null ? "" : ` ${percent} %`}${job.paused ? ", paused" : left === null ? "" : `, ${duration(left)} left`}`;
+}
+
+function Members({ members, moving }: { members: Member[]; moving: Migration[] }) {
+  const jobs = new Map(moving.map((one) => [one.name, jobText(one)]));
   if (members.length === 0) return null;
   return (
     <ul class="members" aria-label="Migrations of the wave">
       {[...members].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, MEMBERS_SHOWN).map(({ name, state, why, refusal }) => (
         <li key={name} class={why ? "explained" : undefined}>
-          <Dot severity={MEMBER_STATES[state]} /><MigrationLink name={name} /> <span class="quiet">{state}</span>
+          <Dot severity={MEMBER_STATES[state]} /><MigrationLink name={name} /> <span class="quiet">{jobs.get(name) ?? state}</span>
           {why && <>: <ServerText text={why} /></>}
           {refusal?.remedy && <span class="remedy">What to do: <ServerText text={refusal.remedy} /></span>}
         </li>
@@ -57,21 +74,24 @@ function Controls({ rollout: { id, state } }: { rollout: Rollout }) {
   );
 }
 
-export function RolloutCard({ rollout }: { rollout: Rollout }) {
+/** `migrations` are those that the page has loaded. The bar counts the others only when their wave is done. */
+export function RolloutCard({ rollout, migrations }: { rollout: Rollout; migrations: Migration[] }) {
   const { id, state, until, summary, members, migrations_done, migrations_total, waves_done, waves_total } = rollout;
   const severity = severityOf(rollout);
+  const moving = isActive(rollout) ? migrations.filter(({ name }) => members.some((one) => one.name === name)) : [];
+  const done = moving.reduce((sum, one) => sum + shareOf(one), migrations_done);
   return (
     <section class="card" data-severity={severity} aria-label={`Rollout ${id}`}>
       <div class="bar">
-        <h2><Dot severity={severity} /><a href={links.rollout(id)}>Rollout {id}</a> to {words(until)}: {state}</h2>
+        <h2><Dot severity={severity} /><a href={links.rollout(id)}>Rollout {id}</a> to {until}: {state}</h2>
         {isActive(rollout) && <Controls rollout={rollout} />}
       </div>
-      <progress max={Math.max(migrations_total, 1)} value={migrations_done} aria-label={`Rollout ${id}, migrations done`} />
+      <progress max={Math.max(migrations_total, 1)} value={done} aria-label={`Rollout ${id}, migrations done`} />
       <p class="split">
         <span><ServerText text={capitalised(summary)} />{soakLeft(rollout)}</span>
         <span class="quiet">{count(migrations_done)} of {plural(migrations_total, "migration")}, {count(waves_done)} of {plural(waves_total, "wave")} done</span>
       </p>
-      {state !== "done" && <Members members={members} />}
+      {state !== "done" && <Members members={members} moving={moving} />}
     </section>
   );
 }

@@ -6,7 +6,7 @@ import { api, ApiError } from "../api/client.js";
 import type { Severity } from "../api/types.js";
 import { Dot, ServerText, Table } from "../components/basics.js";
 import { asError } from "../lib/hooks.js";
-import { capitalised, count, listed, plural, shorten, words } from "../lib/text.js";
+import { capitalised, count, listed, plural, shorten } from "../lib/text.js";
 import { useSession } from "../session.js";
 import { FINAL } from "./change.js";
 import { Dialog, useConfirmation, Waiting } from "./dialog.js";
@@ -74,13 +74,13 @@ export function BulkChangeDialog({ names, verb }: { names: string[]; verb: "reve
   useEffect(() => void check(names, async (name) => {
     const { from, to, gates } = await api.change(name, { verb }, { dry_run: true });
     const closed = gates.find(({ passed }) => !passed);
-    if (closed) throw new ApiError(409, { error: { code: "conflict", message: `the gate “${words(closed.gate)}” is closed: ${closed.detail}` } });
-    return `${words(from)} → ${words(to)}`;
+    if (closed) throw new ApiError(409, { error: { code: "conflict", message: `the gate “${closed.gate}” is closed: ${closed.detail}` } });
+    return `${from} → ${to}`;
   }), []);
   const isChecked = checked?.length === names.length;
   const ready = (checked ?? []).filter(({ isOk }) => isOk).map(({ name }) => name);
   const [confirmation, isConfirmed] = useConfirmation(ready);
-  const { command, view } = useExecution(verb, ready, async (name) => `now in ${words((await api.change(name, { verb }, {})).to)}`);
+  const { command, view } = useExecution(verb, ready, async (name) => `now in ${(await api.change(name, { verb }, {})).to}`);
   const submit = isChecked && ready.length > 0 && !view
     ? { label: `${capitalised(verb)} ${plural(ready.length, "migration")}`, isEnabled: isConfirmed, command } : null;
   return (

@@ -7,7 +7,7 @@ import type { Change } from "../api/types.js";
 import { ErrorBox } from "../components/basics.js";
 import { Gates } from "../components/gates.js";
 import { useLoad } from "../lib/hooks.js";
-import { capitalised, plural, words } from "../lib/text.js";
+import { capitalised, plural } from "../lib/text.js";
 import { changed } from "../lib/wording.js";
 import { Dialog, Field, useConfirmation, Waiting } from "./dialog.js";
 
@@ -39,7 +39,7 @@ export function ChangeDialog({ name, command }: { name: string; command: ChangeC
       {error instanceof ApiError && <Gates gates={error.problem.gates ?? []} />}
       {error && <ErrorBox error={error} />}
       {plan && <>
-        <p>From {words(plan.from)} to {words(plan.to)}. Penumbra holds its tenants’ requests briefly during the change.</p>
+        <p>From {plan.from} to {plan.to}. Penumbra holds its tenants’ requests briefly during the change.</p>
         {command.verb === "complete" && <p class="error">{FINAL}</p>}
         <Gates gates={plan.gates} />
         <LeftOnSource change={plan} />

@@ -3,24 +3,22 @@
 import { useState } from "preact/hooks";
 
 import { api } from "../api/client.js";
-import type { Failover, Severity, Side } from "../api/types.js";
-import { Dot, ErrorBox, Table } from "../components/basics.js";
+import type { Failover, Side } from "../api/types.js";
+import { Dot, ErrorBox, ServerText, Table } from "../components/basics.js";
 import { useLoad } from "../lib/hooks.js";
 import { count, millis, plural, shorten, words } from "../lib/text.js";
+import { SEVERITY_OF } from "../lib/verdicts.js";
 import { Dialog, Field, useTypedWord, Waiting } from "./dialog.js";
 
 type Row = Failover["migrations"][number];
 
 const ROWS_SHOWN = 200;
-/** Worst first. */
-const VERDICTS: Record<Row["verdict"], Severity> =
-  { not_copied: "down", unknown: "trouble", at_risk: "trouble", pending: "busy", safe: "ok", already: "done" };
 
-const rankOf = ({ verdict }: Row): number => Object.keys(VERDICTS).indexOf(verdict);
+const rankOf = ({ verdict }: Row): number => Object.keys(SEVERITY_OF).indexOf(verdict);
 const moves = ({ verdict }: Row): boolean => verdict !== "not_copied" && verdict !== "already";
 
 function countsOf(rows: Row[]): string {
-  return Object.keys(VERDICTS).flatMap((wanted) => {
+  return Object.keys(SEVERITY_OF).flatMap((wanted) => {
     const found = rows.filter(({ verdict }) => verdict === wanted).length;
     return found > 0 ? [`${count(found)} ${wanted === "already" ? "already there" : words(wanted)}`] : [];
   }).join(", ");
@@ -38,8 +36,8 @@ function Plan({ plan: { to, notes, migrations } }: { plan: Failover }) {
       {[...migrations].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, ROWS_SHOWN).map(({ name, verdict, pending, at_risk, detail }) => (
         <tr key={name}>
           <th scope="row" title={name}>{shorten(name)}</th>
-          <td><Dot severity={VERDICTS[verdict]} />{verdict === "already" ? "already there" : words(verdict)}</td>
-          <td class="number">{count(pending)}</td><td class="number">{count(at_risk)}</td><td class="text">{detail}</td>
+          <td><Dot severity={SEVERITY_OF[verdict]} />{verdict === "already" ? "already there" : words(verdict)}</td>
+          <td class="number">{count(pending)}</td><td class="number">{count(at_risk)}</td><td class="text"><ServerText text={detail} /></td>
         </tr>
       ))}
     </Table>

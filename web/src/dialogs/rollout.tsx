@@ -8,7 +8,7 @@ import { ErrorBox } from "../components/basics.js";
 import { Gates } from "../components/gates.js";
 import { useLoad } from "../lib/hooks.js";
 import { PHASES } from "../lib/phases.js";
-import { count, listed, plural, words } from "../lib/text.js";
+import { count, listed, plural } from "../lib/text.js";
 import { Checkbox, Dialog, Field, useConfirmation } from "./dialog.js";
 
 const GOALS = ["shadow_async", "shadow_sync", "target_primary"] as const;
@@ -36,7 +36,7 @@ function Plan({ plan: { id, joined, waves = [], migrations_total, there_before, 
     <div role="status">
       <p>
         {plural(migrations_total, "migration")} in {plural(waves.length, "wave")}.
-        {there_before > 0 && ` Already in ${words(until)} or beyond: ${count(there_before)}.`}
+        {there_before > 0 && ` Already in ${until} or beyond: ${count(there_before)}.`}
       </p>
       <ol>{waves.slice(0, WAVES_SHOWN).map((wave) => <li>{wave.prepares && "Copy and verify only: "}{listed(wave.migrations, 8)}</li>)}</ol>
       {waves.length > WAVES_SHOWN && <p class="quiet">{plural(waves.length - WAVES_SHOWN, "more wave follows", "more waves follow")}.</p>}
@@ -46,7 +46,7 @@ function Plan({ plan: { id, joined, waves = [], migrations_total, there_before, 
 
 function FirstGates({ name, to }: { name: string; to: Phase }) {
   const { data, error } = useLoad(() => api.change(name, { verb: "switch", to }, { dry_run: true }), []);
-  return <><h3>Gates to {words(to)}</h3>{error ? <ErrorBox error={error} /> : data ? <Gates gates={data.gates} /> : <p>Checking the gates…</p>}</>;
+  return <><h3>Gates to {to}</h3>{error ? <ErrorBox error={error} /> : data ? <Gates gates={data.gates} /> : <p>Checking the gates…</p>}</>;
 }
 
 /** `phase` is that of a single migration. */
@@ -67,13 +67,13 @@ export function RolloutDialog({ names, phase, onStarted }: { names: string[]; ph
   const isEnabled = isConfirmed && isCurrent && !error && !plan?.joined && plan?.waves_total !== 0;
   return (
     <Dialog title={`Roll out ${names.length === 1 ? names.join() : plural(names.length, "migration")}`}
-      submit={{ label: `Roll out to ${words(options.until)}`, isEnabled, command }}>
+      submit={{ label: `Roll out to ${options.until}`, isEnabled, command }}>
       <p>The server copies, verifies and switches each wave. It reverses a wave that exceeds its limits during the soak.</p>
       <div class="fields">
         <label>Goal
           <select value={options.until}
             onChange={({ currentTarget }) => bind("until").onValue(GOALS.find((goal) => goal === currentTarget.value) ?? options.until)}>
-            {goals.map((goal) => <option value={goal}>{words(goal)}</option>)}
+            {goals.map((goal) => <option value={goal}>{goal}</option>)}
           </select>
         </label>
         {names.length > 1 && <>

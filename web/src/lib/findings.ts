@@ -3,7 +3,7 @@
 import type { Overview, Rollout, Severity } from "../api/types.js";
 import { primaryOf, SIDES } from "./phases.js";
 import { links } from "./route.js";
-import { count, plural } from "./text.js";
+import { capitalised, count, plural } from "./text.js";
 
 export interface Finding { severity: Severity; text: string; link?: string }
 type Group = Overview["counts"][number];
@@ -32,22 +32,28 @@ export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
     found.push(link ? { severity, text, link } : { severity, text });
   };
 
+  const lost = SIDES.filter((side) => clusters[side].state === "down");
+  const cause = lost.length === 2 ? "Both clusters are down" : lost.map((side) => `The ${side} is down`).join();
   const down = countOf(overview, ({ severity }) => severity === "down");
-  if (down > 0) add("down", `${plural(down, "migration has", "migrations have")} no database`, links.overview({ severity: "down" }));
-  if (!rest_served && !rest_migration && clusters[primaryOf(default_phase)].state !== "retired")
-    add("down", "Tenants and tables outside migrations have no database");
-  // The errors of the minute before a failover are explained, and require nothing.
-  const severity = hasJustFailedOver(overview, now) ? "trouble" : "down";
+  const isRestDown = !rest_served && !rest_migration && clusters[primaryOf(default_phase)].state !== "retired";
+  if (down > 0)
+    add("down", `${cause && `${cause}: `}${plural(down, "migration has", "migrations have")} no database`, links.overview({ severity: "down" }));
+  else if (cause) add(isRestDown ? "down" : "trouble", cause);
+  if (isRestDown) add("down", "Tenants and tables outside migrations have no database");
+  // An outage explains the errors, also for a minute after its failover.
+  const severity = down > 0 || hasJustFailedOver(overview, now) ? "trouble" : "down";
   if (errors.migrations > 0)
     add(severity, `Clients of ${plural(errors.migrations, "migration")} got errors in the last minute`, links.overview({ sort: "errors" }));
   else if (errors.total) add(severity, `Clients got ${plural(errors.total, "error")} in the last minute`);
   for (const side of SIDES) {
-    const { state } = clusters[side];
-    if (state === "replaced") add("trouble", `A different cluster has the ${side}’s address`);
-    if (state === "down") add("trouble", `The ${side} is unreachable`);
+    if (clusters[side].state === "replaced") add("trouble", `A different cluster has the ${side}’s address`);
   }
-  if (serving?.exposure) add("trouble", `Exposed: ${serving.exposure}`);
-  for (const obstacle of serving?.would_break ?? []) add("trouble", `If the primary died now: ${obstacle}`);
+  if (serving?.exposure) add("trouble", capitalised(serving.exposure));
+  // The panel of a standby has its reasons, and so has that of an outage.
+  const shadows = serving?.shadows ?? [];
+  const unready = shadows.some(({ standbys, failed_over, failover }) => standbys > 0 && failed_over === 0 && !failover.ready);
+  if (unready && down === 0 && !overview.rollouts.some(isActive)) add("trouble", "The standby is not ready");
+  if (down === 0 && !unready) for (const line of serving?.would_break ?? []) add("trouble", `If the primary died now: ${line}`);
   for (const { summary } of fleet?.problems ?? []) add("trouble", `Fleet: ${summary}`);
   for (const { id, state, stage } of currentRollouts(overview)) {
     if (state === "stopped") add("trouble", `Rollout ${id} has stopped`, links.rollout(id));
@@ -55,14 +61,14 @@ export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
   }
   const troubled = countOf(overview, ({ severity }) => severity === "trouble");
   // An outage puts every shadowed migration into trouble, and the exposure has counted them.
-  if (troubled > 0 && SIDES.every((side) => clusters[side].state !== "down"))
+  if (troubled > 0 && lost.length === 0)
     add("trouble", `${plural(troubled, "migration needs", "migrations need")} attention`, links.overview({ severity: "trouble" }));
   if (journal.set_aside > 0) add("trouble", `${plural(journal.set_aside, "write was", "writes were")} rejected`);
   for (const side of SIDES) {
     const { state, nodes, nodes_up } = clusters[side];
     if (state === "up" && nodes_up < nodes) add("trouble", `Nodes of the ${side} are down: ${count(nodes - nodes_up)} of ${count(nodes)}`);
   }
-  return found;
+  return found.sort((a, b) => Number(b.severity === "down") - Number(a.severity === "down"));
 }
 
 export function headlineOf(overview: Overview, now = Date.now()): Finding {

@@ -22,11 +22,33 @@ export function ago(iso: string, now = Date.now()): string {
   return `${duration(Math.max(0, (now - Date.parse(iso)) / 1000))} ago`;
 }
 
+/** All times are in UTC, as in the terminal and the log. */
+export function timeOfDay(seconds: number, hasSeconds = true): string {
+  return new Date(seconds * 1000).toISOString().slice(11, hasSeconds ? 19 : 16);
+}
+
+/** 2026-11-22 16:00:00 UTC */
+export function dateOf(time: string | number, fraction = ""): string {
+  return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")}${fraction} UTC`;
+}
+
+/** Splits the server's "VALUE written MICROSECONDS expires SECONDS" into the value and its times as dates. */
+export function cellOf(text: string): string[] {
+  // A longer number is no date: a client may use any number as a timestamp.
+  const [, value = text, micros, expires] = /^(.*?)(?: written (\d{1,17}))?(?: expires (\d{1,11}))?$/s.exec(text) ?? [];
+  const digits = micros?.padStart(7, "0");
+  return [
+    value,
+    ...(digits ? [`written ${dateOf(1000 * Number(digits.slice(0, -6)), `.${digits.slice(-6)}`)}`] : []),
+    ...(expires ? [`expires ${dateOf(1000 * Number(expires))}`] : []),
+  ];
+}
+
 export function millis(value: number): string {
   return value < 10 ? `${value.toFixed(1)} ms` : `${count(Math.round(value))} ms`;
 }
 
-/** shadow_async → shadow async: the API's names are also what `penumbra switch --to` takes. */
+/** in_step → in step. Phases and gates keep their names, because commands and the manual have them so. */
 export function words(name: string): string {
   return name.replaceAll("_", " ");
 }

@@ -49,5 +49,5 @@ export function rpoOf({ health: { rpo_seconds, sync } }: Migration): string {
 
 export function changed({ name, to, held_requests, wait_ms }: Change): string {
   const waited = held_requests > 0 ? ` ${plural(held_requests, "request")} waited up to ${millis(wait_ms)}.` : "";
-  return `${name} is in ${words(to)}.${waited}`;
+  return `${name} is in ${to}.${waited}`;
 }

@@ -3,19 +3,19 @@
 import { api, ApiError } from "../api/client.js";
 import type { Gate, Migration, Overview, Phase } from "../api/types.js";
 import { AuditLog } from "../components/audit.js";
-import { Dot, ErrorBox, Section } from "../components/basics.js";
-import { Chart } from "../components/chart.js";
+import { Dot, ErrorBox, PhaseBadge, Section } from "../components/basics.js";
+import { Charts } from "../components/charts.js";
+import { Readiness } from "../components/decision.js";
 import { Gates } from "../components/gates.js";
 import { AtRiskSection, HealthCard } from "../components/health.js";
 import { Differences, JobCard } from "../components/jobs.js";
-import { MigrationButtons } from "../components/migration_buttons.js";
+import { mainStepOf, MigrationButtons } from "../components/migration_buttons.js";
 import { ShadowReads } from "../components/reads.js";
 import { RejectedSection } from "../components/rejected.js";
 import { RolloutCard } from "../components/rollout_card.js";
-import { useSamples } from "../lib/history.js";
 import { POLL_MS, useLoad } from "../lib/hooks.js";
 import { PHASES, primaryOf } from "../lib/phases.js";
-import { listed, words } from "../lib/text.js";
+import { listed } from "../lib/text.js";
 import { stateOf } from "../lib/wording.js";
 import { useSession } from "../session.js";
 
@@ -23,14 +23,15 @@ function Steps({ phase }: { phase: Phase }) {
   const now = PHASES.indexOf(phase);
   return (
     <ol class="steps" aria-label="Phases">
-      {PHASES.map((one, at) => <li class={at < now ? "past" : undefined} aria-current={at === now ? "step" : undefined}>{words(one)}</li>)}
+      {PHASES.map((one, at) => <li class={at < now ? "past" : undefined} aria-current={at === now ? "step" : undefined}>{one}</li>)}
     </ol>
   );
 }
 
-function Scope({ migration: { phase, tenants, tenants_total, tables } }: { migration: Migration }) {
+function Scope({ migration: { phase, purpose, tenants, tenants_total, tables } }: { migration: Migration }) {
   return (
     <p class="scope">
+      {purpose === "standby" && <span>Standby in <PhaseBadge phase={phase} /></span>}
       <span>The {primaryOf(phase)} is the primary.</span>
       <span>Tenants: {tenants.length === 0 ? "all" : listed(tenants, 5, tenants_total)}</span>
       <span>Tables: {tables.allow.join(", ")}{tables.deny.length > 0 && ` except ${tables.deny.join(", ")}`}</span>
@@ -38,25 +39,20 @@ function Scope({ migration: { phase, tenants, tenants_total, tables } }: { migra
   );
 }
 
-function MigrationCharts({ migration }: { migration: Migration }) {
-  const samples = useSamples(migration, (_, { owed, health, job }) =>
-    ({ pending: owed, errors: health.client_errors, rows: job?.progress.rows_per_second ?? 0 }));
-  return (
-    <div class="cards">
-      <Chart title="Client errors in the last minute" samples={samples} lines={[{ of: "errors", colour: "trouble" }]} />
-      <Chart title="Pending writes" samples={samples} lines={[{ of: "pending", colour: "accent" }]} />
-      <Chart title="Rows copied or verified per second" samples={samples} lines={[{ of: "rows", colour: "accent" }]} />
-    </div>
-  );
+/** The phase whose gates the page shows. The gates before `complete` read the source, so only its dialog asks for them. */
+function goalOf(migration: Migration): Phase | null {
+  const { next, purpose, health: { served, failed_over_at, failover } } = migration;
+  const step = mainStepOf(migration);
+  if (!served || (failed_over_at && !failover?.ready)) return null;
+  if (step === "reverse") return "shadow_sync";
+  return next === "target_only" || (purpose === "standby" && step !== "switch") ? null : next;
 }
 
-/** The gates before `complete` read the source, so only its dialog asks for them. */
-async function gatesAhead({ name, next }: Migration): Promise<{ to: Phase; gates: Gate[] } | null> {
-  if (next === null || next === "target_only") return null;
+async function gatesTo(name: string, to: Phase): Promise<{ to: Phase; gates: Gate[] }> {
   try {
-    return await api.change(name, { verb: "switch", to: next }, { dry_run: true });
+    return await api.change(name, { verb: "switch", to }, { dry_run: true });
   } catch (error) {
-    if (error instanceof ApiError && error.problem.gates) return { to: next, gates: error.problem.gates };
+    if (error instanceof ApiError && error.problem.gates) return { to, gates: error.problem.gates };
     throw error;
   }
 }
@@ -64,7 +60,7 @@ async function gatesAhead({ name, next }: Migration): Promise<{ to: Phase; gates
 /** Changes whenever the audit log, the gates or the lists of writes may have changed. */
 function versionOf({ epoch, phase, copy, verify, job, set_aside, health }: Migration): unknown[] {
   return [epoch, phase, copy.state, copy.outdated, verify.state, verify.outdated, verify.finished_at, job?.id, job?.paused, set_aside,
-    health.served, health.sync, health.at_risk_listed];
+    health.served, health.sync, health.at_risk_listed, health.failover?.ready];
 }
 
 /** The latest rollout whose current wave has this migration. A finished one is shown while its result holds. */
@@ -78,7 +74,9 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
   const { name, health } = migration;
   const version = [revision, ...versionOf(migration)];
   const lists = useLoad(() => Promise.all([api.audit(name), api.rejected(name), health.at_risk_listed > 0 ? api.atRisk(name) : null]), version);
-  const ahead = useLoad(async () => (isOperator ? gatesAhead(migration) : null), version);
+  const goal = isOperator ? goalOf(migration) : null;
+  const ahead = useLoad(async () => goal && gatesTo(name, goal), [goal, ...version]);
+  const gates = ahead.isCurrent && ahead.data?.to === goal ? ahead.data.gates : undefined;
   const lastJob = useLoad(async () => {
     const id = migration.job?.id ?? (await api.jobsOf(name)).jobs[0]?.id;
     return id === undefined ? null : api.job(id);
@@ -89,17 +87,20 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
   return <>
     <div class="bar headline"><h1>{name}</h1><p class="figure" data-severity={health.severity}><Dot severity={health.severity} />{stateOf(migration)}</p></div>
     <Scope migration={migration} />
-    <Steps phase={migration.phase} />
-    {isOperator ? <MigrationButtons migration={migration} /> : <p class="quiet">You have a viewer’s token, which cannot change anything.</p>}
+    {migration.purpose !== "standby" ? <Steps phase={migration.phase} /> : health.failover && !health.failed_over_at && (
+      <Readiness outlook={health.failover}
+        note={health.served ? `the automatic failover is ${health.armed ? "armed" : `not armed: ${health.why_not_armed ?? ""}`}` : null} />
+    )}
+    <MigrationButtons migration={migration} gates={gates} />
     {error && <ErrorBox error={error} />}
     <HealthCard migration={migration} />
     <AtRiskSection migration={migration} entries={atRisk?.at_risk ?? []} />
     <RejectedSection name={name} total={rejected?.total ?? 0} entries={rejected?.set_aside ?? []} />
-    {rollout && <RolloutCard rollout={rollout} />}
-    {lastJob.data && <JobCard job={lastJob.data} />}
     {lastJob.data && <Differences job={lastJob.data} />}
-    {ahead.data?.to === migration.next && <Section title={`Gates to ${words(ahead.data.to)}`}><Gates gates={ahead.data.gates} /></Section>}
-    <MigrationCharts migration={migration} />
+    {rollout && <RolloutCard rollout={rollout} migrations={[migration]} />}
+    {lastJob.data && <JobCard job={lastJob.data} />}
+    {gates && <Section title={`Gates to ${goal ?? ""}`}><Gates gates={gates} /></Section>}
+    <Charts titles={["Errors per second", "Pending writes", "Rows copied or verified per second"]} />
     <ShadowReads migration={migration} />
     {audit && <AuditLog entries={audit.audit} />}
   </>;

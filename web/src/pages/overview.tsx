@@ -3,30 +3,25 @@
 import type { Overview } from "../api/types.js";
 import { Buttons, DialogButton, Dot } from "../components/basics.js";
 import { ClusterCard, PendingCard, PhasesCard } from "../components/cards.js";
-import { Chart } from "../components/chart.js";
+import { Charts } from "../components/charts.js";
 import { ErrorsByMigration } from "../components/errors.js";
 import { FleetSection } from "../components/fleet.js";
 import { STALE } from "../components/header.js";
 import { type ListProps, MigrationList } from "../components/migration_list.js";
 import { RolloutCard } from "../components/rollout_card.js";
+import { ShadowPanel, situationOf } from "../components/shadows.js";
 import { FailoverDialog } from "../dialogs/failover.js";
 import { countOf, currentRollouts, type Finding, hasJustFailedOver, headlineOf, problemsOf } from "../lib/findings.js";
-import type { TrafficSample } from "../lib/history.js";
 import { primaryOf, shadowOf, SIDES } from "../lib/phases.js";
-import { words } from "../lib/text.js";
 
-/** One button for each cluster that is up and is the shadow of a migration. */
+/** For the shadows that have no panel. */
 function FailoverButtons({ overview }: { overview: Overview }) {
+  const { clusters, serving } = overview.status;
+  const sides = (serving?.shadows ?? []).filter((one) => situationOf(overview, one) === null).map(({ failover }) => failover.to);
   return (
-    <Buttons>{SIDES.map((side) => {
-      const shadowed = overview.counts.filter(({ phase }) => shadowOf(phase) === side);
-      const { clusters } = overview.status;
-      return shadowed.length > 0 && clusters[side].state === "up" && (
-        <DialogButton isMain={shadowed.some(({ phase }) => clusters[primaryOf(phase)].state !== "up")} dialog={<FailoverDialog to={side} />}>
-          Fail over all to the {side}
-        </DialogButton>
-      );
-    })}</Buttons>
+    <Buttons>{sides.map((side) =>
+      clusters[side].state === "up" && <DialogButton dialog={<FailoverDialog to={side} />}>Fail over all to the {side}</DialogButton>)}
+    </Buttons>
   );
 }
 
@@ -49,42 +44,31 @@ function Headline({ overview, isLive }: { overview: Overview; isLive: boolean })
   );
 }
 
-function TrafficCharts({ samples }: { samples: TrafficSample[] }) {
-  return (
-    <div class="cards">
-      <Chart title="Requests per second" samples={samples} lines={[{ of: "requests", colour: "accent" }]} />
-      <Chart title="Errors per second" samples={samples} lines={[{ of: "errors", colour: "trouble" }]} />
-      <Chart title="Pending writes" samples={samples} lines={[{ of: "pending", colour: "accent" }]} />
-      <Chart title="p99, ms" samples={samples}
-        lines={[{ of: "source", colour: "second", label: "source" }, { of: "target", colour: "accent", label: "target" }]} />
-    </div>
-  );
-}
-
-export function OverviewPage({ traffic, isLive, ...list }: ListProps & { traffic: TrafficSample[]; isLive: boolean }) {
+export function OverviewPage({ isLive, ...list }: ListProps & { isLive: boolean }) {
   const { overview } = list;
   const { status } = overview;
   const hasFleetProblems = Boolean(status.fleet?.problems.length);
-  const isAfterFailover = hasJustFailedOver(overview);
+  const areErrorsExplained = hasJustFailedOver(overview) || countOf(overview, ({ severity }) => severity === "down") > 0;
   const rest = status.default_phase;
   const restIs = status.rest_migration ? `are in the migration ${status.rest_migration}`
-    : shadowOf(rest) ? `are in ${words(rest)}` : `use only the ${primaryOf(rest)}`;
+    : shadowOf(rest) ? `are in ${rest}` : `use only the ${primaryOf(rest)}`;
   return <>
     <Headline overview={overview} isLive={isLive} />
+    {isLive && status.serving?.shadows?.map((one) => <ShadowPanel key={one.failover.to} overview={overview} shadow={one} />)}
     <div class="cards">
       {SIDES.map((side) => <ClusterCard side={side} cluster={status.clusters[side]} />)}
       <PendingCard status={status} />
-      <PhasesCard overview={overview} />
+      {countOf(overview) > 1 && <PhasesCard overview={overview} />}
     </div>
     {hasFleetProblems && <FleetSection fleet={status.fleet} />}
-    {!isAfterFailover && <ErrorsByMigration errors={overview.errors} />}
-    {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} />)}
-    <TrafficCharts samples={traffic} />
+    {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} migrations={overview.migrations} />)}
+    <Charts titles={["Requests per second", "Errors per second", "Pending writes", "p99, ms"]} />
     {status.fleet && (
       <p class="quiet">Requests and errors are the leader’s. It serves every tenant that has a shadow; each proxy’s metrics have the rest.</p>
     )}
+    {!areErrorsExplained && <ErrorsByMigration errors={overview.errors} />}
     <MigrationList {...list} />
-    {isAfterFailover && <ErrorsByMigration errors={overview.errors} />}
+    {areErrorsExplained && <ErrorsByMigration errors={overview.errors} />}
     <p class="quiet">{countOf(overview) > 0 ? "All other tenants" : "All tenants"} and tables {restIs}.</p>
     {!hasFleetProblems && <FleetSection fleet={status.fleet} />}
   </>;

@@ -3,14 +3,14 @@
 import { useRef } from "preact/hooks";
 
 import { api } from "../api/client.js";
-import type { Rollout, Severity } from "../api/types.js";
+import type { Migration, Rollout, Severity } from "../api/types.js";
 import { Dot, ErrorBox, MigrationLink, Section, ServerText, Table } from "../components/basics.js";
 import { ProgressByTable } from "../components/jobs.js";
 import { RolloutCard, severityOf } from "../components/rollout_card.js";
 import { isActive } from "../lib/findings.js";
 import { POLL_MS, useLoad } from "../lib/hooks.js";
 import { links } from "../lib/route.js";
-import { ago, capitalised, count, duration, words } from "../lib/text.js";
+import { ago, capitalised, count, duration } from "../lib/text.js";
 import { changed, NONE } from "../lib/wording.js";
 import { useSession } from "../session.js";
 
@@ -21,20 +21,20 @@ const WAVES_BEHIND = 5;
 const WAVES_SHOWN = 30;
 const NAMES_SHOWN = 20;
 
-export function RolloutsPage() {
+export function RolloutsPage({ migrations }: { migrations: Migration[] }) {
   const { data, error } = useLoad(api.rollouts, [useSession().revision], POLL_MS);
   const rollouts = data?.rollouts ?? [];
   return <>
     <div class="bar headline"><h1>Rollouts</h1></div>
     {error && <ErrorBox error={error} />}
-    {rollouts.filter(isActive).map((one) => <RolloutCard key={one.id} rollout={one} />)}
+    {rollouts.filter(isActive).map((one) => <RolloutCard key={one.id} rollout={one} migrations={migrations} />)}
     {rollouts.length > 0 && (
       <Table label="Rollouts" columns={["Rollout", "State", "Goal", "#Migrations done", "Started", "By", "Summary"]}>
         {rollouts.map((one) => (
           <tr key={one.id}>
             <th scope="row"><a href={links.rollout(one.id)}>Rollout {one.id}</a></th>
             <td><Dot severity={severityOf(one)} />{one.state}</td>
-            <td>{words(one.until)}</td>
+            <td>{one.until}</td>
             <td class="number">{count(one.migrations_done)} of {count(one.migrations_total)}</td>
             <td>{ago(one.created_at)}</td><td>{one.by ?? NONE}</td><td class="text"><ServerText text={one.summary} /></td>
           </tr>
@@ -100,7 +100,7 @@ function useRolloutWithEvents(id: number) {
   }, [useSession().revision], POLL_MS);
 }
 
-export function RolloutPage({ id }: { id: number }) {
+export function RolloutPage({ id, migrations }: { id: number; migrations: Migration[] }) {
   const { data: rollout, error } = useRolloutWithEvents(id);
   const plan = useLoad(() => api.rolloutPlan(id), [Boolean(rollout)]);
   const problem = error ?? plan.error;
@@ -114,7 +114,7 @@ export function RolloutPage({ id }: { id: number }) {
         {rollout.soak_ms > 0 && ` Each wave soaks for ${duration(rollout.soak_ms / 1000)}.`}
         {isActive(rollout) && " The rollout continues if you close this page."}
       </p>
-      <RolloutCard rollout={rollout} />
+      <RolloutCard rollout={rollout} migrations={migrations} />
       {typeof job === "number" && <JobOfWave id={job} />}
       {plan.data?.waves && <Waves rollout={rollout} waves={plan.data.waves} />}
       {rollout.events.length > 0 && (

@@ -9,13 +9,13 @@ const { PENUMBRA_OPERATOR, PENUMBRA_VIEWER } = process.env;
 
 test("the page asks for a token, says when it is wrong, and opens with the right one", async (t) => {
   const browser = await opened(t, { path: "#/migrations/acme" });
-  for (const [token, after] of [["not-the-right-token", "The server refused the token."], [PENUMBRA_OPERATOR, "source only"]]) {
+  for (const [token, after] of [["not-the-right-token", "The server refused the token."], [PENUMBRA_OPERATOR, "source_only"]]) {
     await browser.fill("Token of a viewer or an operator", token);
     assert.deepEqual(await violations(browser.document), []);
     await browser.press("Log in");
     await browser.text(after);
   }
-  await browser.button("Switch to shadow async…");
+  await browser.button("Switch to shadow_async…");
 });
 
 test("a viewer sees everything and no button", async (t) => {

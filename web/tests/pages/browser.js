@@ -64,8 +64,12 @@ export class Browser {
     return waitFor(look, { container: this.body, ...PATIENCE });
   }
 
+  /** Unfolds the page's other commands, if it has some. */
   button(name) {
-    return this.eventually(() => this.page.getByRole("button", { name }));
+    return this.eventually(() => {
+      this.page.queryByText("Other commands")?.parentElement.setAttribute("open", "");
+      return this.page.getByRole("button", { name });
+    });
   }
 
   text(text) {

@@ -24,5 +24,5 @@ test("a job is paused, resumed, given another pace, and stopped", async (t) => {
   await browser.eventually(() => assert.equal(browser.page.getByLabelText("Rows per second (0: no limit)").value, "2"));
   await browser.pace("0");
   await browser.text("Last job: copy");
-  await browser.button("Switch to shadow sync…");
+  await browser.button("Switch to shadow_sync…");
 });

@@ -13,64 +13,64 @@ test("a tenant moves there step by step, and back", async (t) => {
   await browser.eventually(() => assert.equal(browser.page.getAllByText(/1 node up/).length, 2));
   assert.deepEqual(await violations(browser.document), []);
   await browser.follow("acme");
-  await browser.phase("source only");
+  await browser.phase("source_only");
 
-  await browser.press("Switch to shadow async…");
-  await browser.eventually(() => within(browser.page.getByRole("dialog")).getByText("schemas agree"));
+  await browser.press("Switch to shadow_async…");
+  await browser.eventually(() => within(browser.page.getByRole("dialog")).getByText("schemas_agree"));
   assert.deepEqual(await violations(browser.document), []);
   await browser.confirm("acme", "Switch acme");
-  await browser.phase("shadow async");
+  await browser.phase("shadow_async");
 
   await browser.press("Copy");
-  await browser.press("Switch to shadow sync…");
+  await browser.press("Switch to shadow_sync…");
   await browser.confirm("acme");
   await browser.press("Verify");
-  await browser.press("Switch to target primary…");
+  await browser.press("Switch to target_primary…");
   await browser.confirm("acme");
-  await browser.phase("target primary");
+  await browser.phase("target_primary");
   await browser.text(/The target is the primary\./);
   await browser.eventually(() => assert.ok(browser.page.getByText("Audit log").parentElement.querySelectorAll("li").length >= 5));
   assert.deepEqual(await violations(browser.document), []);
 
   await browser.press("Reverse…");
   await browser.confirm("acme");
-  await browser.phase("shadow sync");
+  await browser.phase("shadow_sync");
   await browser.press("Cancel the migration…");
   await browser.confirm("acme");
-  await browser.phase("source only");
+  await browser.phase("source_only");
 });
 
 test("one order takes a tenant the whole way", async (t) => {
   const browser = await opened(t, { path: "#/migrations/acme" });
   await browser.press("Roll out…");
-  await browser.confirm("acme", "Roll out to target primary");
+  await browser.confirm("acme", "Roll out to target_primary");
   await browser.text("All migrations are in target_primary");
-  await browser.phase("target primary");
+  await browser.phase("target_primary");
   await browser.press("Cancel the migration…");
   await browser.confirm("acme");
-  await browser.phase("source only");
+  await browser.phase("source_only");
 });
 
 test("a closed gate asks for a reason, and says what opens it", async (t) => {
   const browser = await opened(t, { path: "#/migrations/acme" });
-  await browser.press("Switch to shadow async…");
+  await browser.press("Switch to shadow_async…");
   await browser.confirm("acme");
-  await browser.phase("shadow async");
-  await browser.text("Gates to shadow sync");
+  await browser.phase("shadow_async");
+  await browser.text("Gates to shadow_sync");
   await browser.text(/To open it: penumbra copy acme/);
   await browser.press("Pass closed gates…");
   await browser.fill("Type the migration’s name to confirm", "acme");
   assert.equal((await browser.button("Switch acme by force")).disabled, true);
   await browser.fill("Reason to pass the closed gates, for the audit log", "a test");
   await browser.press("Switch acme by force");
-  await browser.phase("shadow sync");
+  await browser.phase("shadow_sync");
   await browser.text(/forced; a test/);
-  await browser.press("Back to shadow async…");
+  await browser.press("Back to shadow_async…");
   await browser.confirm("acme");
-  await browser.phase("shadow async");
-  await browser.press("Back to source only…");
+  await browser.phase("shadow_async");
+  await browser.press("Back to source_only…");
   await browser.confirm("acme");
-  await browser.phase("source only");
+  await browser.phase("source_only");
 });
 
 test("a migration is made, edited and deleted", async (t) => {

@@ -1,0 +1,31 @@
+// The words on a main button: what would happen if the operator pressed it.
+
+import type { Gate, Outlook, Severity } from "../api/types.js";
+import { capitalised, listed, plural, words } from "./text.js";
+
+export interface Verdict { severity: Severity; word: string; text: string }
+
+/** Worst first. None is red, because a verdict is not the cause of an outage. */
+export const SEVERITY_OF = { not_copied: "trouble", unknown: "trouble", at_risk: "trouble", pending: "ok", safe: "ok", already: "done" } as const;
+
+const CONSEQUENCES: Partial<Record<Outlook["verdict"], string>> = {
+  safe: "No acknowledged write is lost.",
+  pending: "No acknowledged write is lost. Requests wait until the pending writes are applied.",
+  at_risk: "Some pending writes cannot be applied exactly. The failover lists them.",
+};
+
+export function failoverVerdict({ verdict, detail }: Outlook): Verdict {
+  return { severity: SEVERITY_OF[verdict], word: words(verdict), text: CONSEQUENCES[verdict] ?? `${capitalised(detail)}.` };
+}
+
+/** Of the planned switch that undoes a failover. Its dialog checks the gates. */
+export function wayBackVerdict({ ready, detail, to }: Outlook): Verdict {
+  return ready ? { severity: "ok", word: "ready", text: `The ${to} is back and verified.` }
+    : { severity: "trouble", word: "not yet", text: `${capitalised(detail)}.` };
+}
+
+export function gatesVerdict(gates: Gate[]): Verdict {
+  const closed = gates.filter(({ passed }) => !passed).map(({ gate }) => gate);
+  return closed.length === 0 ? { severity: "ok", word: "all gates are open", text: "" }
+    : { severity: "trouble", word: `${plural(closed.length, "gate is", "gates are")} closed`, text: listed(closed, 4) };
+}
