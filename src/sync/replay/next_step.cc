@@ -60,7 +60,9 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
     if (facts.is_too_old && is_missing)
         return reject_because("the write is older than gc_grace_seconds, so a replay could restore deleted data");
     if (facts.is_overtaken && is_missing && item.kind == Item::Kind::mutation)
-        return reject_because("the write is older than a TRUNCATE or DROP, so a replay could undo that");
+        return reject_because(
+            "the write is older than a TRUNCATE or DROP, so a replay could undo that; run the statement from "
+            "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`");
     if (facts.is_too_old || facts.is_overtaken) return std::nullopt;
     // Until the primary is known to have the write, a resync of its rows would delete it from the shadow.
     if (item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::unsent)

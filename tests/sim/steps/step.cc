@@ -192,7 +192,10 @@ std::string follow_advice(World& world, const MigrationView& migration) {
     auto result = run_freeing_undo(world, words);
     // A list asks for a decision.
     if (words[0] == "at-risk") result = world.command({"at-risk", "drop", migration.name});
-    if (words[0] == "rejected") {
+    if (words[0] == "rejected" && result.output.find("`penumbra rejected drop`") != std::string::npos) {
+        world.explain_differences();
+        result = world.command({"rejected", "drop", migration.name, "--all", "--confirm", migration.name});
+    } else if (words[0] == "rejected") {
         world.command({"schema", "copy"});
         result = world.command({"rejected", "retry", migration.name});
     }
