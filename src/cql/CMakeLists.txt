@@ -1,11 +1,11 @@
 # Its parts, each a library of its own so that a change of one recompiles little; other modules use `cql` whole.
-foreach(part types schema protocol language ddl select)
+foreach(part types schema protocol language ddl select names)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
     add_subdirectory(${part})
   endif()
 endforeach()
 add_library(penumbra_cql INTERFACE)
-foreach(part types schema protocol language ddl select)
+foreach(part types schema protocol language ddl select names)
   if(TARGET penumbra_cql_${part})
     target_link_libraries(penumbra_cql INTERFACE penumbra_cql_${part})
   endif()

@@ -1,7 +1,6 @@
 #include "routing/scope.h"
 
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 
@@ -136,18 +135,6 @@ bool Scope::overlaps(const Scope& other) const {
         }
     }
     return false;
-}
-
-bool is_system_keyspace(std::string_view keyspace) {
-    static constexpr std::array kNames{
-        "system", "system_schema", "system_auth", "system_distributed", "system_traces", "system_views",
-        "system_virtual_schema", "system_distributed_everywhere", "system_replicated_keys", "system_cluster_metadata",
-        // Cassandra 6
-        "system_accord", "system_accord_debug", "system_accord_debug_remote", "system_metrics",
-        // DataStax Enterprise
-        "dse_analytics", "dse_insights", "dse_insights_local", "dse_leases", "dse_perf", "dse_security", "dse_system",
-        "dse_system_local", "solr_admin", "system_backups"};
-    return std::ranges::find(kNames, keyspace) != kNames.end();
 }
 
 }  // namespace penumbra::routing

@@ -72,7 +72,7 @@ struct Scope {
     bool operator==(const Scope&) const = default;
 };
 
-/// system, system_schema, system_auth, …: never shadowed, never moved.
-bool is_system_keyspace(std::string_view keyspace);
+/// Such a keyspace is never shadowed and never moved.
+using cql::is_system_keyspace;
 
 }  // namespace penumbra::routing

@@ -1,6 +1,7 @@
 #include "cql/schema/schema.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 
 #include "base/enum_names.h"
@@ -150,6 +151,18 @@ void Schema::add_udt(TypePtr type) {
     auto& types = udts_[type->keyspace];
     const auto name = type->name;
     types.insert_or_assign(name, std::move(type));
+}
+
+bool is_system_keyspace(std::string_view keyspace) {
+    static constexpr std::array kNames{
+        "system", "system_schema", "system_auth", "system_distributed", "system_traces", "system_views",
+        "system_virtual_schema", "system_distributed_everywhere", "system_replicated_keys", "system_cluster_metadata",
+        // Cassandra 6
+        "system_accord", "system_accord_debug", "system_accord_debug_remote", "system_metrics",
+        // DataStax Enterprise
+        "dse_analytics", "dse_insights", "dse_insights_local", "dse_leases", "dse_perf", "dse_security", "dse_system",
+        "dse_system_local", "solr_admin", "system_backups"};
+    return std::ranges::find(kNames, keyspace) != kNames.end();
 }
 
 std::string mask_problem(const Table& table) {

@@ -148,6 +148,9 @@ class Schema {
 };
 using SchemaPtr = std::shared_ptr<const Schema>;
 
+/// system, system_schema, system_auth, …: the keyspaces of the servers themselves.
+bool is_system_keyspace(std::string_view keyspace);
+
 /// What to do about Table::masked; empty: nothing.
 std::string mask_problem(const Table& table);
 

@@ -1,0 +1,47 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cql/language/statement.h"
+#include "cql/names/keyspace_map.h"
+#include "cql/protocol/frame_edit.h"
+
+namespace penumbra::cql {
+
+/// Whether the statement is a DESCRIBE, a LIST or a SELECT of a system table. `keyspace` completes unqualified names.
+bool is_system_read(const Statement& statement, std::string_view keyspace);
+/// The column that names the keyspace of each row in this system table. Empty for other tables.
+std::string_view keyspace_column(const ObjectName& table, std::string_view keyspace);
+
+/// One page of a read whose values can be keyspace names. Its rows get the applications' names, and those of hidden
+/// keyspaces are left out.
+class SystemRead {
+  public:
+    /// Edits the request's parameters, and gives its new text in `text`. That text still has the applications' names
+    /// where renamed_statement() finds them. Errc::unsupported if the result could not be made right.
+    static Result<SystemRead> begin(const Statement& statement, std::string_view keyspace,
+                                    const ParametersView& parameters, const Renaming& to_target, FrameEdit& edit,
+                                    std::string& text);
+
+    /// Appends the frame that the caller gets in place of these rows.
+    Status answer(const FrameView& frame, const Renaming& to_source, Bytes& out) const;
+
+  private:
+    class RequestEdit;
+
+    Status choose_columns(const Statement& select, bool may_meet_hidden, RequestEdit& request);
+    std::optional<std::string> shown(const ColumnSpec& column, std::string_view name, std::string_view value,
+                                     const Renaming& to_source) const;
+
+    bool is_describe_ = false;
+    std::string_view key_;               ///< see keyspace_column()
+    std::vector<std::string> selected_;  ///< the table's name for each column; empty if the result has those names
+    bool has_added_key_ = false;         ///< as the first column
+    std::optional<std::int32_t> limit_;  ///< taken out of the request, because hidden rows must not count
+};
+
+}  // namespace penumbra::cql
