@@ -237,7 +237,7 @@ Task<void> Coordinator::on_pending_schema() {
 Task<Result<std::string>> Coordinator::check_removal_of_rows(TableName subject) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
-    auto why = co_await removes_others_rows(&surroundings_, &book_, options_.tenant_column, std::move(subject));
+    auto why = co_await removes_others_rows(&surroundings_, &book_, &options_, std::move(subject));
     co_return why;
 }
 

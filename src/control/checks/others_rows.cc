@@ -159,6 +159,19 @@ Task<Result<std::optional<OthersRows>>> find_others_rows(Sessions sessions, cons
     co_return Answer();
 }
 
+Task<Result<bool>> has_others_rows(Sessions sessions, const Book* book, routing::TenantColumns columns,
+                                   const cql::Table* table) {
+    const TableName name{table->keyspace, table->name};
+    if (columns.of(*table).is_in_partition_key()) {
+        AWAIT_VALUE(const auto tenant, other_tenant_in(sessions, book, columns, table));
+        co_return tenant.has_value();
+    }
+    const auto is_ours = co_await has_only_source_rows(sessions, name);
+    if (!is_ours && cql::has_code(is_ours.error(), cql::ErrorCode::unauthorized)) co_return false;
+    CO_TRY(is_ours);
+    co_return !is_ours.value();
+}
+
 Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::TenantColumns columns,
                                 const cql::Table* table, Deadline by) {
     const TableName name{table->keyspace, table->name};
@@ -174,14 +187,38 @@ Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::Te
         return types;
     };
     if (key_types(*table) != key_types(*source->table(name.first, name.second))) co_return true;
-    if (columns.of(*table).is_in_partition_key()) {
-        AWAIT_VALUE(const auto tenant, other_tenant_in(sessions, book, columns, table));
-        co_return tenant.has_value();
+    auto has_rows = co_await has_others_rows(sessions, book, columns, table);
+    co_return has_rows;
+}
+
+/// As find_others_rows(), in a keyspace that no migration reaches. Its tables may have no records.
+Task<Result<std::optional<OthersRows>>> find_outside_migrations(const Surroundings* with, const Book* book,
+                                                                const CoordinatorOptions* options,
+                                                                std::function<bool(const cql::Table&)> is_wanted) {
+    using Answer = std::optional<OthersRows>;
+    // With target_only, the operator has given the applications the whole target.
+    if (!with->sessions[1] || options->default_phase == routing::Phase::target_only ||
+        INJECT("control.spare_only_migrated"))
+        co_return Answer();
+    const auto source = with->source.schema();
+    const auto target = with->target.schema();
+    if (!source || !target) co_return fail(Errc::unavailable, "the schema of a cluster is not known yet");
+    // Any other phase owns every row of the source's tables.
+    const bool owns_rows = options->default_phase != routing::Phase::source_only;
+    for (const auto* table : target->tables()) {
+        if (!routing::is_application_table(*target, *table) || !is_wanted(*table)) continue;
+        const TableName name(table->keyspace, table->name);
+        const auto is_pending = [&](auto side) { return with->pending_ddl->concerns(side, name.first, name.second); };
+        const auto record = book->tables().find(name);
+        const bool is_own = record != book->tables().end() ? record->second.origin == TableRecord::Origin::own
+                                                           : source->table(name.first, name.second) != nullptr ||
+                                                                 std::ranges::any_of(routing::kSides, is_pending);
+        if (!is_own) co_return Answer(OthersRows{table->cql_name()});
+        if (owns_rows || has_had_every_tenant(*book, *table)) continue;
+        AWAIT_VALUE(const bool is_shared, has_others_rows(with->sessions, book, options->tenant_column, table));
+        if (is_shared) co_return Answer(OthersRows{table->cql_name()});
     }
-    const auto is_ours = co_await has_only_source_rows(sessions, name);
-    if (!is_ours && cql::has_code(is_ours.error(), cql::ErrorCode::unauthorized)) co_return false;
-    CO_TRY(is_ours);
-    co_return !is_ours.value();
+    co_return Answer();
 }
 
 }  // namespace
@@ -223,13 +260,15 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
 }
 
 Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Book* book,
-                                              routing::TenantColumns columns, TableName subject) {
+                                              const CoordinatorOptions* options, TableName subject) {
     const auto reaches = [&subject](const auto& one) { return one.second.scope.reaches_keyspace(subject.first); };
-    if (std::ranges::none_of(book->all(), reaches)) co_return std::string();
     const std::function<bool(const cql::Table&)> is_removed = [&subject](const cql::Table& table) {
         return table.keyspace == subject.first && (subject.second.empty() || table.name == subject.second);
     };
-    AWAIT_VALUE(const auto found, find_others_rows(with->sessions, book, columns, is_removed));
+    auto looking = std::ranges::any_of(book->all(), reaches)
+                       ? find_others_rows(with->sessions, book, options->tenant_column, is_removed)
+                       : find_outside_migrations(with, book, options, is_removed);
+    AWAIT_VALUE(const auto found, std::move(looking));
     if (!found) co_return std::string();
     // The client may have no right to see the tenant.
     co_return fmt::format(

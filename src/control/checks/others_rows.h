@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
 #include "control/store/book.h"
 
@@ -14,9 +15,9 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
                                     Migration migration);
 
 /// Why a TRUNCATE or DROP of a table, or of a keyspace if the name is empty, must not run on the target. Empty if it
-/// may, or if no migration reaches the keyspace.
+/// may.
 Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Book* book,
-                                              routing::TenantColumns columns, TableName subject);
+                                              const CoordinatorOptions* options, TableName subject);
 
 /// The tables of `target` that are other people's, or have rows of theirs. It begins no read after the deadline.
 Task<Result<std::vector<const cql::Table*>>> others_tables(Sessions sessions, const Book* book,

@@ -289,6 +289,36 @@ TEST(Ownership, ATableWithOtherTenantsMovesOnlyByTenant) {
     });
 }
 
+TEST(Ownership, ADropSparesOthersRowsBeforeAnyMigration) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& target = world.site(Side::target);
+        for (const auto* text :
+             {"CREATE TABLE ref.notes (id int PRIMARY KEY, n int)", "CREATE TABLE ref.drafts (id int PRIMARY KEY)"})
+            ASSERT_EQ(answer_to(world, text), "");
+        for (const auto* text :
+             {"INSERT INTO ref.notes (id, n) VALUES (7, 7)", "CREATE TABLE ref.wages (id int PRIMARY KEY)"})
+            target.execute(text);
+        share_the_ledger(world);
+        for (const auto* text : {"DROP TABLE shop.ledger", "ALTER TABLE shop.ledger DROP n", "DROP KEYSPACE shop",
+                                 "DROP TABLE ref.notes", "DROP KEYSPACE ref"})
+            EXPECT_THAT(answer_to(world, text), HasSubstr("did not come from this source")) << text;
+        for (const auto* text : {"TRUNCATE shop.ledger", "DROP TABLE IF EXISTS ref.wages"})
+            EXPECT_EQ(answer_to(world, text), "") << text;
+
+        scenario.set_links(Side::target, network::cut);
+        for (const auto* text : {"DROP TABLE ref.drafts", "DROP TABLE ref.notes"})
+            EXPECT_EQ(answer_to(world, text), "");
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_FALSE(target.cluster().catalog().table("ref", "drafts"));
+        ASSERT_TRUE(target.cluster().catalog().table("ref", "wages") &&
+                    target.cluster().catalog().table("ref", "notes"));
+        EXPECT_EQ(stored_on(world, Side::target, "SELECT n FROM ref.notes"), "(7)");
+        EXPECT_EQ(stored_on(world, Side::target, "SELECT id FROM shop.ledger"), "(7)");
+    });
+}
+
 /// A third cluster with a Penumbra of its own before the world's target.
 class SecondSource {
   public:
