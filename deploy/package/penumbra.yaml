@@ -332,6 +332,10 @@ state: /var/lib/penumbra
 # in a keyspace's replication.
 #map-datacenter: []
 
+# Comma-separated SOURCE=TARGET: the name that a keyspace has on the target. Applications keep the source's. The
+# state stores the map, and uses it if this is not set.
+#map-keyspace: []
+
 # What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl or =index; during a copy =cdc or
 # =vector-index. * is a wildcard.
 # A reload applies a change.

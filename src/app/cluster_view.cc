@@ -71,6 +71,7 @@ Task<Status> LiveClusterView::see_schema(Deadline by) {
 
 control::ClusterStatus LiveClusterView::status() const {
     control::ClusterStatus status;
+    status.keyspace_map = cluster_.options().pool.keyspace_map;
     if (const auto topology = cluster_.topology()) {
         status.name = topology->cluster_name;
         status.topology = topology;

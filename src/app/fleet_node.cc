@@ -230,12 +230,21 @@ std::vector<routing::ClosedTable> FleetNode::undecided_tables() const {
     return control::undecided_tables(earlier_tables_, schemas(), migrations_);
 }
 
+Status FleetNode::check_keyspace_map() const {
+    const auto& map = with_->context.cluster(routing::Side::target).options().pool.keyspace_map;
+    // As the next leader, this proxy would replace the stored map by one that no operator gave it.
+    if (with_->settings.map_keyspace.origin().empty() && state().keyspace_map != (map ? map->text() : ""))
+        return fail(Errc::conflict, "the fleet's map-keyspace has changed; start this proxy again");
+    return control::check_keyspace_map(state(), map.get());
+}
+
 Task<Status> FleetNode::follow(std::shared_ptr<const fleet::Record> record) {
     Status read = ok();
     if (!workflow_routes_ && (!followed_ || !record->has_same_scopes_as(*followed_))) read = co_await read_migrations();
     if (workflow_routes_)
         co_return record->term == workflow_term_ ? Status(ok()) : fail(Errc::cancelled, "the workflow is stopping");
     CO_TRY(read);
+    CO_TRY(check_keyspace_map());
     followed_ = record;
     // No request of the new term is served before this returns.
     const bool is_new_term = std::exchange(routed_term_, record->term) != record->term;
@@ -351,6 +360,10 @@ Task<void> FleetNode::watch_leader() {
         if (const auto now = leader(); std::exchange(known, now) != now) admin_->leader_changed();
         if (with_->settings.worker() && store_.view().is_older) {
             fatal_({Errc::conflict, "etcd has gone back to an older state; start this worker again"});
+            co_return;
+        }
+        if (const auto agreed = check_keyspace_map(); !agreed) {
+            fatal_(agreed.error());
             co_return;
         }
         // The leader closes and opens tables without a change of the fleet's record.

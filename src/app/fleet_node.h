@@ -50,6 +50,8 @@ class FleetNode {
     Task<Status> await_closures();
     Task<bool> await_abandoned_writes(routing::Side side);
     Task<Status> read_closures();
+    /// Members may differ in the map of keyspaces that have not begun to move, as they do in a rolling restart.
+    Status check_keyspace_map() const;
     control::Schemas schemas() const;
     std::vector<routing::ClosedTable> undecided_tables() const;
     routing::Closures closures() const;

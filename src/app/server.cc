@@ -20,6 +20,7 @@
 #include "app/settings/admin_tokens.h"
 #include "app/settings/certificate_login.h"
 #include "app/settings/combinations.h"
+#include "app/settings/keyspace_names.h"
 #include "app/settings/login_map.h"
 #include "base/capacities.h"
 #include "base/inject.h"
@@ -209,6 +210,20 @@ Status Server::choose_default_phase() {
     return ok();
 }
 
+Result<cql::KeyspaceMapPtr> Server::keyspace_map() {
+    auto stored = fleet_ ? fleet_->state() : control::RoutingState();
+    if (store_) {
+        TRY(const auto rest, store_->rest());
+        stored.default_phase = rest.phase;
+        stored.keyspace_map = rest.keyspace_map;
+        TRY(stored.migrations, store_->migrations());
+    }
+    auto map = choose_keyspace_map(settings_, INJECT("app.forget_keyspace_map") ? "" : stored.keyspace_map);
+    if (!map) return fail(map.error().in("--map-keyspace"));
+    TRY(control::check_keyspace_map(stored, map.value().get()));
+    return map;
+}
+
 Result<bool> Server::can_start_with_either() {
     const auto* stored = fleet_ ? &fleet_->state() : nullptr;
     TRY(cluster_records_, store_ ? store_->clusters() : stored->clusters);
@@ -241,6 +256,7 @@ Task<Status> Server::start_clusters() {
     target_options.local_datacenter = settings_.target_datacenter();
     CO_TRY(source_options.routes, node_routes(settings_, routing::Side::source, tls_.source));
     CO_TRY(target_options.routes, node_routes(settings_, routing::Side::target, tls_.target));
+    CO_TRY(target_options.pool.keyspace_map, keyspace_map());
     evidence_.clusters_changed = target_options.changed = source_options.changed;
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);

@@ -85,6 +85,8 @@ class Server {
     Workflow* workflow() const { return fleet_ ? fleet_->workflow() : workflow_.get(); }
     /// The default phase's, which must be there.
     cluster::Cluster& primary() const;
+    /// Errc::conflict if it would rename a keyspace that has begun to move.
+    Result<cql::KeyspaceMapPtr> keyspace_map();
 
     cluster::ClusterOptions cluster_options(routing::Side side, const std::vector<HostPort>& contacts,
                                             const std::string& user, const std::string& password,

@@ -347,6 +347,7 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Node to, Topolog
     options.resolver = &resolver_;
     options.tls = options_.pool.tls;
     options.has_certificate = options_.pool.has_certificate;
+    options.keyspace_map = options_.pool.keyspace_map;
     if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(control_.clock(), options_.pool.connect_timeout);

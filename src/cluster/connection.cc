@@ -15,6 +15,7 @@ namespace {
 /// What is written for a node that takes nothing grows by steps of its queue's, not by doubling.
 constexpr std::size_t kRoomOfBlocked = 32 * 1024;
 constexpr std::size_t kLargeRequest = 64 * 1024;
+constexpr std::size_t kKeptForRenaming = 2u << 20;
 /// On the narrowest link that is allowed for: 100 kB a second.
 constexpr Nanos kByteTime = Micros(10);
 
@@ -36,6 +37,7 @@ Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options
       ids_(options_.max_in_flight + 1) {  // one more, for the probe
     last_heard_ = Shard::here().now();
     waiting_since_ = last_heard_;
+    if (options_.keyspace_map) renamer_ = std::make_unique<cql::FrameRenamer>(options_.keyspace_map);
     reader_.ask(this);
     stream_->charge(Shard::here().memory());
     stream_->start(*this);
@@ -66,6 +68,7 @@ bool Connection::take_id_and_write(Request& request) {
     auto& out = stream_->out();
     const auto before = out.size();
     request.write_to(out, *id);
+    if (renamer_) renamer_->request(out, before, options_.keyspace);
     if (const auto size = out.size() - before; size > kLargeRequest) [[unlikely]]
         sending_until_ = std::max(sending_until_, Shard::here().now() + kByteTime * static_cast<Nanos::rep>(size));
     stream_->flush_soon();
@@ -102,7 +105,7 @@ std::size_t Connection::on_data(MutableBytes data) {
             close(cql::frame_error(scan).in(fmt::format("{} sent an invalid CQL frame", to_string(peer()))));
             return data.size();
         }
-        if (!take_frame(scan.frame)) return data.size();
+        if (!(renamer_ ? take_renamed(scan.frame) : take_frame(scan.frame))) return data.size();
     }
     return open_ ? at : data.size();
 }
@@ -143,6 +146,16 @@ void Connection::tell_capacity() {
     if (!was_full_ || !can_send()) return;
     was_full_ = false;
     if (owner_) owner_->on_capacity(*this);
+}
+
+bool Connection::take_renamed(const cql::FrameView& frame) {
+    // The connections of a shard share one buffer. It is taken out, because a reply may lead here again.
+    thread_local Bytes spare;
+    auto buffer = std::move(spare);
+    const auto renamed = renamer_->response(frame, buffer);
+    const bool is_open = !renamed || take_frame(*renamed);
+    if (buffer.capacity() <= kKeptForRenaming) spare = std::move(buffer);
+    return is_open;
 }
 
 bool Connection::take_frame(const cql::FrameView& frame) {

@@ -14,6 +14,7 @@
 #include "cluster/request.h"
 #include "cluster/supported.h"
 #include "cluster/topology.h"
+#include "cql/names/frame_renamer.h"
 #include "cql/protocol/frame.h"
 #include "cql/protocol/frame_edit.h"
 #include "cql/protocol/responses.h"
@@ -51,6 +52,8 @@ struct ConnectionOptions {
     StartupOptions startup = {};
     bool has_certificate = false;  ///< `tls` presents one, from which a node may take the role
     bool is_for_client = false;    ///< `login` is an application's, so the node must check it
+    /// The cluster's names for keyspaces; null if they are the applications'. Nothing above the connection sees them.
+    cql::KeyspaceMapPtr keyspace_map = nullptr;
 };
 
 /// One connection to one node, shared by many clients' requests. Made by open(), which returns it ready for requests;
@@ -140,6 +143,7 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     void tell_capacity();
     void before_flush(Bytes& out, std::size_t from) override;
     bool take_frame(const cql::FrameView& frame);
+    bool take_renamed(const cql::FrameView& frame);
     void give(Request& request, const cql::FrameView& frame);
     Task<Status> start_up(Deadline by);
     Task<Status> log_in(Deadline by);
@@ -172,6 +176,7 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     Nanos handshake_time_{0};
     cql::FrameEdit edit_;
     Bytes edited_;
+    std::unique_ptr<cql::FrameRenamer> renamer_;  ///< null without a keyspace map
 };
 
 }  // namespace penumbra::cluster

@@ -69,6 +69,7 @@ ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& 
     ConnectionOptions options;
     options.version = key.version;
     options.keyspace = key.keyspace;
+    options.keyspace_map = options_.keyspace_map;
     options.startup = key.startup;
     options.max_in_flight = options_.max_in_flight;
     options.max_unsent = options_.max_unsent;

@@ -46,6 +46,7 @@ struct PoolOptions {
     std::uint64_t seed = 0;                            ///< of the jitter; 0: of the clock
     bool checks_membership = false;                    ///< see ConnectionOptions::member_of
     Resolver* resolver = nullptr;                      ///< required if a node has a route; outlives the pool
+    cql::KeyspaceMapPtr keyspace_map = nullptr;        ///< see ConnectionOptions
     std::shared_ptr<Link> link = std::make_shared<Link>();
     /// Set for the pools of background work. They meter their bytes, and use this compression to a far cluster.
     std::optional<cql::Compression> background = std::nullopt;

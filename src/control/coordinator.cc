@@ -85,8 +85,9 @@ Task<Status> Coordinator::load() {
     if (checked) checked = co_await restore_check_.begin(is_state_empty, &audit_);
     CO_TRY(std::move(checked));
     auto begun_task = book_.on_store([phase = options_.default_phase, column = options_.tenant_column.text(),
+                                      map = surroundings_.target.status().keyspace_map,
                                       now](StateStore& store) -> Result<StateStore::Rest> {
-        TRY(auto rest, store.begin(phase, column, now));
+        TRY(auto rest, store.begin(phase, column, now, map.get()));
         TRY(store.mark_interrupted(now));
         return rest;
     });

@@ -315,12 +315,14 @@ json::object to_json(const control::FinishReport& report) {
                                   : report.can_retire
                                       ? "run `penumbra cluster retire source`, then switch the source off"
                                       : "restart penumbra serve with --phase target_only, then switch the source off";
+    const auto& map = report.target.keyspace_map;
     return {{"can_go", report.can_go()},
             {"served_without_source", report.served_without_source},
             {"left", to_json(report.left)},
             {"applications", json::object{{"contact_points", json::value_from(report.target.local_nodes)},
                                           {"local_datacenter", text_or_null(report.target.local_datacenter)},
-                                          {"source_datacenter", text_or_null(report.source.local_datacenter)}}},
+                                          {"source_datacenter", text_or_null(report.source.local_datacenter)},
+                                          {"keyspaces", map ? json::value_from(map->pairs()) : json::object()}}},
             {"next", next}};
 }
 

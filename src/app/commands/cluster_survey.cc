@@ -11,6 +11,7 @@
 
 #include "app/settings/addresses.h"
 #include "app/settings/certificate_login.h"
+#include "app/settings/keyspace_names.h"
 #include "app/settings/tls_legs.h"
 #include "cluster/clients.h"
 #include "cluster/cluster.h"
@@ -35,6 +36,9 @@ Result<cluster::ClusterOptions> survey_options(const Settings& settings, routing
     options.pool.connect_timeout = settings.connect_timeout();
     options.local_datacenter = is_source ? settings.source_datacenter() : settings.target_datacenter();
     options.request_timeout = settings.request_timeout();
+    if (!is_source) {
+        TRY(options.pool.keyspace_map, choose_keyspace_map(settings));
+    }
     return options;
 }
 

@@ -9,6 +9,7 @@
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/combinations.h"
+#include "app/settings/keyspace_names.h"
 #include "app/settings/live_config.h"
 #include "app/settings/login_map.h"
 #include "app/settings/memory.h"
@@ -128,6 +129,7 @@ Status check_settings(const Settings& settings) {
     }
     see(admin_access(settings), "admin");
     see(cql::ddl::parse_datacenter_names(settings.map_datacenter()), "map-datacenter");
+    see(choose_keyspace_map(settings), "map-keyspace");
     see(check_live_settings(settings));
     if (!settings.live_config().empty()) see(read_again(settings));
     see(check_combinations(settings));

@@ -347,6 +347,12 @@ struct Settings {
         "Comma-separated SOURCE=TARGET[:RF]: the target's name, and optionally replication factor, for each data "
         "centre in a keyspace's replication.",
         {}};
+    config::Setting<std::vector<std::string>> map_keyspace{
+        registry,
+        "map-keyspace",
+        "Comma-separated SOURCE=TARGET: the name that a keyspace has on the target. Applications keep the source's. "
+        "The state stores the map, and uses it if this is not set.",
+        {}};
     config::Setting<std::vector<std::string>> accept_schema_loss{
         registry,
         "accept-schema-loss",

@@ -404,6 +404,10 @@ std::string application_changes(const json::value& finish) {
     table.add({"local data centre", before.empty() || before == datacenter
                                         ? datacenter
                                         : fmt::format("{}; a driver that keeps {} finds no host", datacenter, before)});
+    if (const auto* renamed = find(finish, "applications/keyspaces"); renamed && renamed->is_object()) {
+        for (const auto& one : renamed->get_object())
+            table.add({"keyspace " + std::string(one.key()), text(*renamed, one.key())});
+    }
     table.add({"logins and TLS", "those of the target"});
     return "\nTo take Penumbra out, change these in each application, one instance at a time:\n" + table.str("  ");
 }

@@ -17,6 +17,7 @@
 #include "control/model/scope_tables.h"
 #include "control/readiness/readiness.h"
 #include "control/tenants/column_advice.h"
+#include "cql/names/renamed_text.h"
 #include "cql/protocol/error_message.h"
 #include "routing/own_tables.h"
 #include "runtime/open_files.h"
@@ -62,6 +63,22 @@ Finding about_disk(const storage::DiskRoom::Look& disk, std::uint64_t journal, s
 Finding about_open_files(std::size_t limit) {
     return {"open_files", limit < kFewOpenFiles ? Verdict::advice : Verdict::good,
             fmt::format("the limit is {}, which is enough for {} clients", limit, limit - limit / 4)};
+}
+
+Finding about_keyspace_map(const cql::KeyspaceMap& map, const cql::Schema& source) {
+    for (const auto& [name, there] : map.pairs()) {
+        if (source.has_keyspace(there) && !map.to_target()(there)) {
+            return {"keyspace_map", Verdict::problem,
+                    fmt::format("{0} is {1} on the target, so the source's {1} has no name there. Add {1} to "
+                                "map-keyspace",
+                                name, there)};
+        }
+    }
+    for (const auto& [name, there] : map.pairs()) {
+        if (!source.has_keyspace(name))
+            return {"keyspace_map", Verdict::advice, fmt::format("the source has no keyspace {}; case matters", name)};
+    }
+    return {"keyspace_map", Verdict::good, map.text()};
 }
 
 /// The tables that an operator means to move, and the others of the source.
@@ -123,9 +140,10 @@ Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table
 }
 
 /// Whole: they are there to be pasted into cqlsh.
-std::string to_text(const std::vector<std::string>& grants) {
+std::string to_text(const std::vector<std::string>& grants, const ClusterView& cluster) {
+    const auto map = cluster.status().keyspace_map;
     std::string out;
-    for (const auto& grant : grants) out += (out.empty() ? "" : " ") + grant + ";";
+    for (const auto& grant : grants) out += (out.empty() ? "" : " ") + cql::for_operator(grant, map.get()) + ";";
     return out;
 }
 
@@ -155,7 +173,7 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     }
     if (!missing.empty()) {
         auto said = fmt::format("the user {} lacks permissions that a migration requires. Run as an administrator: {}",
-                                own.value().user, to_text(missing));
+                                own.value().user, to_text(missing, *cluster));
         if (!rows.refused.empty() && !rows.unauthorized) said += " Also refused: " + some_of(rows.refused);
         co_return Finding{std::move(about), Verdict::problem, std::move(said)};
     }
@@ -174,7 +192,7 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
             std::move(about), Verdict::advice,
             fmt::format("sufficient for the existing migrations. For other tables, new keyspaces, `rehearse`, "
                         "and the checks of guardrails and stale peers, the user {} needs: {}",
-                        own.value().user, to_text(later))};
+                        own.value().user, to_text(later, *cluster))};
     }
     if (rows.read == 0) co_return Finding{std::move(about), Verdict::good, "the user can create the tables"};
     co_return Finding{std::move(about), Verdict::good,
@@ -261,6 +279,8 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
     const auto tables = surroundings_.source.schema();
+    if (const auto map = surroundings_.target.status().keyspace_map; map && tables)
+        findings.push_back(about_keyspace_map(*map, *tables));
     const auto moving = tables ? moving_tables(*tables, book_.all(), options_) : Moving();
     for (const auto side : {routing::Side::source, routing::Side::target}) {
         const bool is_source = side == routing::Side::source;

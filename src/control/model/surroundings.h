@@ -15,6 +15,7 @@
 #include "cluster/topology.h"
 #include "control/model/migration.h"
 #include "control/model/verify_plan.h"
+#include "cql/names/keyspace_map.h"
 #include "cql/schema/schema.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
@@ -47,6 +48,7 @@ struct ClusterStatus {
     std::string rack = {};                      ///< of one of them
     Nanos round_trip{0};
     cluster::TopologyPtr topology = {};  ///< null until it is known
+    cql::KeyspaceMapPtr keyspace_map = nullptr;  ///< null if its keyspaces have the applications' names
 };
 
 /// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.

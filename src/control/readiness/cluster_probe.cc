@@ -5,6 +5,7 @@
 #include "cluster/clients.h"
 #include "cluster/cluster.h"
 #include "control/readiness/own_roles.h"
+#include "cql/names/renamed_text.h"
 #include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
@@ -27,6 +28,9 @@ class LiveProbe final : public ClusterProbe {
 
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
     std::string own_user() const override { return cluster_.options().pool.credentials.username; }
+    std::string for_operator(const std::string& statement) const override {
+        return cql::for_operator(statement, cluster_.options().pool.keyspace_map.get());
+    }
 
     Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override {
         AWAIT_VALUE(const auto verdict, cluster_.pool().log_in(login, cluster_.newest_version(), by));

@@ -105,8 +105,8 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
     if (!is_accepted) problems.push_back(fmt::format("{} cannot log in on the {}", login->user, cluster));
     for (const auto& right : lacking) {
         if (here.rights && !is_allowed(*here.rights, right.reason)) continue;
-        problems.push_back(
-            fmt::format("the {} needs GRANT {} TO {}", cluster, right.grant, cql::quote_identifier(login->user)));
+        const auto grant = fmt::format("GRANT {} TO {}", right.grant, cql::quote_identifier(login->user));
+        problems.push_back(fmt::format("the {} needs {}", cluster, next_.for_operator(grant)));
     }
     co_return problems;
 }

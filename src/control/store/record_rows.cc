@@ -281,12 +281,16 @@ Rows rows_of(const AuditEntry& entry) {
     return rows;
 }
 
+std::string default_phase_note(std::optional<routing::Phase> phase, std::string_view keyspace_map) {
+    return fmt::format("{}{}{}", encode_phase(phase), keyspace_map.empty() ? "" : " ", keyspace_map);
+}
+
 Rows rows_of(const RoutingState& state) {
     Rows rows;
     for (const auto& migration : state.migrations) rows.merge(rows_of(migration));
     for (const auto& [key, number] : plain_counters(state)) apply_changes({number_change(key, *number)}, rows);
     set_note(rows, kEpochNote, std::to_string(state.epoch.value()));
-    set_note(rows, kDefaultPhaseNote, encode_phase(state.default_phase));
+    set_note(rows, kDefaultPhaseNote, default_phase_note(state.default_phase, state.keyspace_map));
     set_note(rows, kDefaultSinceNote, std::to_string(state.default_since));
     set_note(rows, kTenantColumnNote, state.tenant_column);
     set_note(rows, kClustersNote, encode_clusters(state.clusters));
@@ -330,7 +334,9 @@ Result<RoutingState> routing_notes_in(const Rows& rows) {
     TRY(const auto epoch, read_number(rows, kEpochNote));
     state.epoch = routing::Epoch(epoch);
     TRY(const auto phase, read_note(rows, kDefaultPhaseNote));
-    TRY(state.default_phase, decode_phase(phase));
+    const auto space = phase.find(' ');
+    TRY(state.default_phase, decode_phase(phase.substr(0, space)));
+    if (space != std::string::npos) state.keyspace_map = phase.substr(space + 1);
     TRY(const auto since, read_number(rows, kDefaultSinceNote));
     state.default_since = static_cast<WallMicros>(since);
     TRY(state.tenant_column, read_note(rows, kTenantColumnNote));

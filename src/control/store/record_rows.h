@@ -23,4 +23,8 @@ Result<RoutingState> routing_notes_in(const Rows& rows);
 /// Each running job has this note, so that opening a store need not read finished jobs.
 inline constexpr std::string_view kRunningJobNotes = "notes/job_running:";
 
+/// The keyspace map follows the phase, so that a release without maps refuses the state. It would write to the target's
+/// own keyspaces.
+std::string default_phase_note(std::optional<routing::Phase> phase, std::string_view keyspace_map);
+
 }  // namespace penumbra::control

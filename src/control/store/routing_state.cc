@@ -1,7 +1,10 @@
 #include "control/store/routing_state.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/store/record_rows.h"
 #include "control/store/row_archive.h"
 #include "storage/whole_file.h"
@@ -10,6 +13,31 @@ namespace penumbra::control {
 
 namespace {
 constexpr std::string_view kRoutingKind = "penumbra-routing-state";
+}
+
+Status check_keyspace_map(const RoutingState& stored, const cql::KeyspaceMap* map) {
+    const auto given = map ? *map : cql::KeyspaceMap();
+    if (given.text() == stored.keyspace_map || INJECT("control.change_keyspace_map")) return ok();
+    TRY(const auto before, cql::KeyspaceMap::parse(stored.keyspace_map));
+    const auto is_renamed_in_use = [&](const std::string& keyspace) {
+        const auto uses_it = [&keyspace](const Migration& migration) {
+            return has_ever_begun(migration) && migration.scope.reaches_keyspace(keyspace);
+        };
+        return before.to_target()(keyspace) != given.to_target()(keyspace) &&
+               (stored.default_phase.value_or(routing::Phase::source_only) != routing::Phase::source_only ||
+                std::ranges::any_of(stored.migrations, uses_it));
+    };
+    for (const auto* one : {&before, &given}) {
+        for (const auto& [source, target] : one->pairs()) {
+            if (!is_renamed_in_use(source) && !is_renamed_in_use(target)) continue;
+            return fail(Errc::conflict,
+                        fmt::format("--map-keyspace is '{}', but the keyspace {} has begun to move with the map '{}'. "
+                                    "Start with that map. It can change once the keyspace's migrations are cancelled "
+                                    "and deleted, and --phase is source_only",
+                                    given.text(), is_renamed_in_use(source) ? source : target, stored.keyspace_map));
+        }
+    }
+    return ok();
 }
 
 bool is_older(const RoutingState& state, const RoutingState& than) {

@@ -14,6 +14,7 @@
 #include "control/model/migration.h"
 #include "control/model/ownership.h"
 #include "control/store/rows.h"
+#include "cql/names/keyspace_map.h"
 #include "etcd/options.h"
 #include "sync/evidence/observations.h"
 
@@ -36,7 +37,11 @@ struct RoutingState {
     TableRecords tables = {};
     ServiceRecord service = {};
     std::map<std::string, std::string> cleanups = {};  ///< the notes of the CleanupLog
+    std::string keyspace_map = {};                     ///< cql::KeyspaceMap::text()
 };
+
+/// Errc::conflict if a process with this map, which may be null, would look elsewhere for rows that the target has got.
+Status check_keyspace_map(const RoutingState& stored, const cql::KeyspaceMap* map);
 
 /// Compares the epoch, then the version. Neither decreases in a healthy store. The exception is a leader of an older
 /// release: it lowers the epoch by one when it rolls back a write that etcd did not confirm.

@@ -228,12 +228,19 @@ const storage::StateDirectory& StateStore::directory() const {
 
 Result<StateStore::Rest> StateStore::rest() {
     TRY(const auto state, routing_notes_in(state_->rows.routing()));
-    return Rest{state.default_phase, state.tenant_column, state.default_since, state.epoch};
+    return Rest{state.default_phase, state.tenant_column, state.default_since, state.epoch, state.keyspace_map};
 }
 
-Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_column, WallMicros now) {
+Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_column, WallMicros now,
+                                           const cql::KeyspaceMap* keyspace_map) {
     TRY(auto before, rest());
-    if (before.phase == phase && before.tenant_column == tenant_column && before.epoch.value() > 0) return before;
+    const auto map = keyspace_map ? keyspace_map->text() : std::string();
+    if (map != before.keyspace_map) {
+        TRY(const auto stored, routing_state_in(state_->rows.routing()));
+        TRY(check_keyspace_map(stored, keyspace_map));
+    } else if (before.phase == phase && before.tenant_column == tenant_column && before.epoch.value() > 0) {
+        return before;
+    }
     const auto column_in = [](std::string_view text) { return text.substr(0, text.find('\n')); };
     if (before.phase && column_in(before.tenant_column) != column_in(tenant_column)) {
         const auto all = state_->migrations.all();
@@ -249,7 +256,7 @@ Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_
         }
     }
     Batch batch;
-    batch.add(note_change(kDefaultPhaseNote, routing::to_string(phase)));
+    batch.add(note_change(kDefaultPhaseNote, default_phase_note(phase, map)));
     batch.add(note_change(kDefaultSinceNote, std::to_string(now)));
     batch.add(note_change(kTenantColumnNote, tenant_column));
     TRY(state_->next_epoch(batch));

@@ -18,6 +18,7 @@
 #include "control/store/checkpoint_row.h"
 #include "control/store/history_records.h"
 #include "control/store/routing_state.h"
+#include "cql/names/keyspace_map.h"
 #include "etcd/options.h"
 #include "storage/disk_room.h"
 #include "storage/state_directory.h"
@@ -85,12 +86,15 @@ class StateStore {
         std::string tenant_column;
         WallMicros since = 0;  ///< since when it is in that phase
         routing::Epoch epoch{0};
+        std::string keyspace_map = {};
     };
     Result<Rest> rest();
     /// The same of the process that begins. Another phase or column than before is stored under the next epoch; what is
     /// the same keeps `since` and the epoch. Errc::conflict: the migrations go by another column.
     /// `tenant_column` is routing::TenantColumns::text(). The caller checks a change of its rules.
-    Result<Rest> begin(routing::Phase phase, std::string_view tenant_column, WallMicros now);
+    /// Another keyspace map is stored too, if check_keyspace_map() allows it.
+    Result<Rest> begin(routing::Phase phase, std::string_view tenant_column, WallMicros now,
+                       const cql::KeyspaceMap* keyspace_map = nullptr);
 
     Result<sync::Observations::Seen> observations();
     Status set_observations(const sync::Observations::Seen& seen);

@@ -1,5 +1,6 @@
 #include "sim/cluster/cluster.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <list>
 #include <utility>
@@ -47,9 +48,35 @@ Result<ResultSet> rows_of(Result<Answer> result) {
     return rows != nullptr ? std::move(*rows) : ResultSet();
 }
 
+/// Replaces whole words. It shares no code with Penumbra's translation, which it helps to judge.
+std::string own_text(const ClusterOptions& options, std::string_view text) {
+    std::string out;
+    while (!text.empty()) {
+        const auto word = text.substr(0, std::max<std::size_t>(text.find_first_of(" .,;()"), 1));
+        const auto own = options.own_names.find(word);
+        out += own == options.own_names.end() ? word : own->second;
+        text.remove_prefix(word.size());
+    }
+    return out;
+}
+
+std::string name_in_test(const ClusterOptions& options, const std::string& keyspace) {
+    const auto found = std::ranges::find_if(options.own_names, [&](const auto& one) { return one.second == keyspace; });
+    return found == options.own_names.end() ? keyspace : found->first;
+}
+
+template <class Report>
+void report_names_of_test(const ClusterOptions& options, std::function<void(const Report&)>& tell) {
+    if (!tell || options.own_names.empty()) return;
+    tell = [&options, inner = std::move(tell)](Report report) {
+        report.keyspace = name_in_test(options, report.keyspace);
+        inner(report);
+    };
+}
+
 Result<PlanPtr> plan_now(ClusterState& cluster, std::string_view cql) {
     cluster.replication.apply_due();
-    return cluster.planner.plan(cql, {}, cluster.catalog);
+    return cluster.planner.plan(own_text(cluster.options, cql), {}, cluster.catalog);
 }
 
 NodeFaults& faults_of(ClusterState& cluster, std::size_t node) {
@@ -95,7 +122,7 @@ bool Cluster::allows(std::string_view user, Right right, std::string_view keyspa
     if (const auto found = catalog().table(keyspace, table))
         return (reads ? actor.check_read(*found) : actor.check_write(*found)).has_value();
     return actor.has(reads ? auth::Permission::select : auth::Permission::modify,
-                     auth::Resource::table(keyspace, table));
+                     auth::Resource::table(with_own_names(keyspace), table));
 }
 
 bool Cluster::is_member(std::size_t node) const {
@@ -280,7 +307,16 @@ Result<ResultSet> Cluster::read_replica(std::size_t node, std::string_view cql) 
 }
 
 const Catalog& Cluster::catalog() const {
-    return state_->catalog;
+    if (options().own_names.empty()) return state_->catalog;
+    if (renamed_catalog_.version == state_->catalog.version) return renamed_catalog_;
+    renamed_catalog_ = {.keyspaces = {}, .version = state_->catalog.version};
+    for (const auto& [name, keyspace] : state_->catalog.keyspaces)
+        renamed_catalog_.keyspaces.emplace(name_in_test(options(), name), keyspace);
+    return renamed_catalog_;
+}
+
+std::string Cluster::with_own_names(std::string_view text) const {
+    return own_text(options(), text);
 }
 
 std::size_t Cluster::pending_writes() {
@@ -289,6 +325,8 @@ std::size_t Cluster::pending_writes() {
 }
 
 void Cluster::observe(Observer observer) {
+    report_names_of_test(options(), observer.on_change);
+    report_names_of_test(options(), observer.on_read);
     state_->replication.observe(std::move(observer));
 }
 

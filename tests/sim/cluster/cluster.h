@@ -152,6 +152,8 @@ class Cluster {
     /// Runs a SELECT on one replica alone.
     Result<ResultSet> read_replica(std::size_t node, std::string_view cql);
     const Catalog& catalog() const;
+    /// The text with ClusterOptions::own_names, for a direct client.
+    std::string with_own_names(std::string_view text) const;
     /// The number of late writes and hints that replicas have yet to apply.
     std::size_t pending_writes();
     void observe(Observer observer);
@@ -161,6 +163,7 @@ class Cluster {
 
   private:
     std::unique_ptr<ClusterState> state_;
+    mutable Catalog renamed_catalog_;
 };
 
 }  // namespace penumbra::sim

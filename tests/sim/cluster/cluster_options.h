@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,9 @@ struct ClusterOptions {
     bool checks_permissions = true;
     std::size_t spare_nodes = 0;            ///< the last so many of `nodes` are not in the ring at first
     std::vector<Endpoint> advertised = {};  ///< what system tables and events call the nodes; empty: `nodes`
+    /// The cluster's own name for keyspaces that the test calls otherwise. It applies to the statements, catalog and
+    /// observer of Cluster, and not to clients.
+    std::map<std::string, std::string, std::less<>> own_names = {};
 
     const Endpoint& advertised_by(std::size_t node) const { return (advertised.empty() ? nodes : advertised)[node]; }
     bool has_authorizer() const { return has_passwords && checks_permissions; }

@@ -32,7 +32,7 @@ bool is_of_sample(const Read& read) {
 }  // namespace
 
 void BackgroundChecker::observe(const Read& read) {
-    if (read.keyspace == kForeignKeyspace)
+    if (read.keyspace == kForeignKeyspace || read.keyspace == kDecoyKeyspace)
         world_.history.violate({"foreign_data_touched", "Penumbra reads another team's rows: " + read.statement});
     if (read.table != kColdTable) return;
     const bool is_sample = is_of_sample(read);
@@ -44,15 +44,27 @@ void BackgroundChecker::observe(const Read& read) {
 }
 
 void BackgroundChecker::observe(const Change& change) {
+    if (change.keyspace == kDecoyKeyspace)
+        world_.history.violate({"foreign_data_touched", "Penumbra writes to the decoy: " + change.statement});
     if (change.table == kColdTable) cold_is_synced_at_ = elapsed() + kRecent;
 }
 
 void BackgroundChecker::check() {
     if (world_.site(Side::source).cluster().catalog().table(kForeignKeyspace, "wages"))
         world_.history.violate({"foreign_data_touched", "Penumbra has created another team's table on the source"});
+    check_decoy();
     check_jobs();
     update_explanations();
     check_scans();
+}
+
+void BackgroundChecker::check_decoy() {
+    const auto decoy = world_.decoy();
+    if (decoy.tables.empty() && world_.is_cluster_rebuilt) return;
+    // A power loss or a change of the ring may take rows, as it does in any keyspace.
+    const bool may_lose_rows = world_.has_lost_tombstones || world_.features.has(Feature::spare_nodes);
+    if (decoy.tables != world_.first_decoy.tables || (decoy.rows != world_.first_decoy.rows && !may_lose_rows))
+        world_.history.violate({"foreign_data_touched", "the target's own keyspace shop has changed"});
 }
 
 void BackgroundChecker::check_jobs() {

@@ -19,6 +19,7 @@ class BackgroundChecker {
     void check();
 
   private:
+    void check_decoy();
     void check_jobs();
     void check_differences(std::uint64_t id, const JobView& job);
     void update_explanations();

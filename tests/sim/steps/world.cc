@@ -50,6 +50,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
         set("--target-routes", target.routes());
     }
     if (features.has(Feature::prefixes)) set("--tenant-rules", std::string(kTenantRule));
+    if (features.has(Feature::renamed_keyspaces)) set("--map-keyspace", kKeyspaceMap);
     if (features.has(Feature::small_quota)) set("--journal.quota", "1MiB");
     if (features.has(Feature::automatic_failover)) set("--failover.after", seconds(kFailoverAfter));
     if (features.has(Feature::automatic_failover) && features.has(Feature::concurrent_clients))
@@ -133,6 +134,7 @@ World::World(const Features& chosen, Dice& dice, History& notes)
         }
     }
     create_side_tables();
+    if (features.has(Feature::renamed_keyspaces)) create_decoy();
     if (features.has(Feature::logins)) create_users();
     if (features.has(Feature::small_capacities))
         history.note("small capacities:" + draw_capacities(features, Dice(dice.next())));
@@ -181,6 +183,33 @@ void World::create_side_tables() {
     }
 }
 
+/// The decoy has the tables of `shop`, and a row in each of their partitions.
+void World::create_decoy() {
+    const auto in_decoy = [](std::string text) {
+        constexpr std::string_view kQualifier = "shop.";
+        return text.replace(text.find(kQualifier), kQualifier.size(), kDecoyKeyspace + ".");
+    };
+    target_.execute(application.tables.keyspace_definition(kDecoyKeyspace));
+    Dice dice(1);
+    for (const auto* table : application.tables.in_use()) {
+        if (table->keyspace != "shop") continue;
+        target_.execute(in_decoy(table->definition));
+        for (const auto& partition : table->partitions)
+            target_.execute(in_decoy(partition.bind(first_insertion(*table, 0, Features(), dice).text)));
+    }
+    first_decoy = decoy();
+}
+
+World::Decoy World::decoy() {
+    Decoy now;
+    const auto* const keyspace = target_.cluster().catalog().keyspace(kDecoyKeyspace);
+    if (!keyspace) return now;
+    now.tables = keyspace->tables;
+    for (const auto& [name, table] : now.tables)
+        now.rows += target_.cluster().read(fmt::format("SELECT * FROM {}.{}", kDecoyKeyspace, name)).value().print();
+    return now;
+}
+
 bool World::succeeds_directly(const Partition& partition, const Request& request, const Login* login, Nanos began) {
     const auto side = authority_of(partition);
     if (!disturbances.was_spared_since(side, began)) return false;
@@ -190,6 +219,7 @@ bool World::succeeds_directly(const Partition& partition, const Request& request
         twin = {.text = void_deletion(partition.table()).text, .values = partition.key()};
         twin.consistency = request.consistency;
     }
+    twin.text = site(side).cluster().with_own_names(twin.text);
     history.count("errors compared with a direct client");
     const auto nodes = site(side).responsive_nodes();
     return !nodes.empty() && Client(nodes, login).execute(twin).has_value();

@@ -89,6 +89,13 @@ class World {
     /// The ids of the partition's rows on one cluster.
     std::set<int> rows_on(routing::Side side, const Partition& partition);
 
+    /// The content of kDecoyKeyspace. Any change of a table replaces its TablePtr.
+    struct Decoy {
+        ByName<TablePtr> tables;
+        std::string rows;
+    };
+    Decoy decoy();
+
     const Features features;
     History& history;
     Application application;
@@ -127,10 +134,12 @@ class World {
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
     std::set<std::string> users_with_remedies;  ///< the remedies may change their rights
+    Decoy first_decoy;
 
   private:
     void create_users();
     void create_side_tables();
+    void create_decoy();
     bool succeeds_directly(const Partition& partition, const Request& request, const Login* login, Nanos began);
     bool excuse_writes_at_risk();
 

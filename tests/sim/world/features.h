@@ -58,6 +58,7 @@ enum class Feature : std::uint8_t {
     tuning,
     routes,
     open_target,
+    renamed_keyspaces,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

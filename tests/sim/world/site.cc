@@ -32,6 +32,8 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
     options.has_passwords =
         features.has(Feature::logins) && (side == routing::Side::source || !features.has(Feature::open_target));
     options.spare_nodes = spares_of(features);
+    if (side == routing::Side::target && features.has(Feature::renamed_keyspaces))
+        options.own_names = {{"shop", "ref"}, {"ref", "reference_data"}, {kDecoyKeyspace, "shop"}};
     for (const auto& host : hosts) options.nodes.push_back(Endpoint::parse(host.address(), 9042).value());
     for (const auto& host : features.has(Feature::routes) ? hosts : std::vector<Host>())
         options.advertised.push_back(Endpoint::parse("10.9" + host.address().substr(4), 9042).value());

@@ -11,6 +11,11 @@
 
 namespace penumbra::sim::rounds {
 
+/// With Feature::renamed_keyspaces. The chain gives the target's `ref` the rows of `shop`.
+inline constexpr const char* kKeyspaceMap = "shop=ref,ref=reference_data";
+/// What a round calls the target's own keyspace `shop`, which Penumbra must leave alone.
+inline const std::string kDecoyKeyspace = "decoy";
+
 /// A simulated cluster with the hosts and the processes of its nodes.
 class Site {
   public:
