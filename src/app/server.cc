@@ -107,6 +107,7 @@ Status Server::open_state() {
     options.directory = directory_ / "journal";
     sync::tag_entries(options);
     options.window = capacities().pending_window;
+    options.uncounted_window = capacities().follow_ups;
     // Beyond the quota there is room for orders to resync ranges and tables, which are few and small.
     const auto quota = settings_.journal_quota().bytes;
     const auto orders_room = std::max(quota / 8, kOrdersRoom);

@@ -43,6 +43,8 @@ struct Capacities {
 
     /// Pending entries of a cluster that the replay has in memory. Younger ones are only on disk. At least 1.
     std::size_t pending_window = 16'384;
+    /// The same for its follow-ups, of which one scope gets half. A switch waits while its scope has some on disk.
+    std::size_t follow_ups = 32'768;
     /// Finished resyncs that are remembered while their scope has younger entries on disk. At least 1.
     std::size_t remembered_resyncs = 65'536;
     /// Entries that cannot leave memory: those in flight, the rejected ones, ranges and logged batches. Past it token
@@ -95,6 +97,7 @@ enum class Capacity : std::uint8_t {
     sampled_write_keys,
 
     pending_window,
+    follow_ups,
     remembered_resyncs,
     pending_entries,
     row_marker_expiries,

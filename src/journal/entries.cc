@@ -49,9 +49,17 @@ Entry* Entries::find(EntryId id) {
     return found == by_id_.end() ? nullptr : &found->second;
 }
 
-std::size_t Entries::share(const Stream& stream) const {
-    return std::max(std::clamp<std::size_t>(window_, 1, kMinShare),
-                    window_ / std::max<std::size_t>(stream.active_queues, 1));
+std::size_t Entries::share(std::uint8_t stream) const {
+    const auto& of = streams[stream];
+    const auto window = stream < counted_streams_ ? window_ : uncounted_window_;
+    const auto part = stream < counted_streams_ ? window / std::max<std::size_t>(of.active_queues, 1)
+                                                : window - std::min(window, of.offered.size());
+    return std::max(std::clamp<std::size_t>(window, 1, kMinShare), part);
+}
+
+void Entries::count_spilled(const Ledger& ledger) {
+    ++spilled;
+    count_exceeded(ledger.stream < counted_streams_ ? Capacity::pending_window : Capacity::follow_ups);
 }
 
 void Entries::accept(Ledger& ledger, std::uint64_t count) {
@@ -78,7 +86,7 @@ void Entries::update(const Ledger& ledger, SpillQueue& queue) {
             stream.spilled_queues.erase(&queue);
         }
     }
-    if (queue.is_listed && !stream.can_load && queue.resident <= share(stream) / 2) stream.can_load = true;
+    if (queue.is_listed && !stream.can_load && queue.resident <= share(ledger.stream) / 2) stream.can_load = true;
 }
 
 void Entries::check_drained(Segment& segment) {
@@ -117,7 +125,7 @@ void Entries::count_added(const NewEntry& added) {
 bool Entries::must_spill(const Ledger& ledger, EntryId id, Tags tags) const {
     const auto& queue = ledger.queues[tags != 0];
     if ((tags & resident_tags_) != 0 || id < queue.floor) return false;
-    return !queue.runs.empty() || queue.resident >= share(streams[ledger.stream]);
+    return !queue.runs.empty() || queue.resident >= share(ledger.stream);
 }
 
 void Entries::add_released(const NewEntry& added) {
@@ -127,8 +135,7 @@ void Entries::add_released(const NewEntry& added) {
     count_added(added);
     queue.push(*added.at.segment, added.at.offset,
                {.id = added.id, .appended_at = added.appended_at, .tags = added.tags});
-    ++spilled;
-    count_exceeded(Capacity::pending_window);
+    count_spilled(ledger);
     update(ledger, queue);
 }
 
@@ -160,8 +167,7 @@ bool Entries::release(Entry& entry) {
     unlink(entry);
     queue.push(*entry.at.segment, entry.at.offset, entry.info());
     by_id_.erase(std::uint64_t{entry.id.value()});
-    ++spilled;
-    count_exceeded(Capacity::pending_window);
+    count_spilled(ledger);
     update(ledger, queue);
     return false;
 }

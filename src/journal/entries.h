@@ -22,7 +22,11 @@ struct NewEntry {
 /// ledgers, queues and segments right. The caller holds the index's mutex, except for the atomics.
 class Entries {
   public:
-    Entries(std::size_t window, Tags resident_tags) : window_(window), resident_tags_(resident_tags) {}
+    explicit Entries(const Options& options)
+        : window_(options.window),
+          uncounted_window_(options.uncounted_window),
+          counted_streams_(options.counted_streams),
+          resident_tags_(options.resident_tags) {}
     Entries(const Entries&) = delete;
 
     Ledger& ledger(std::uint8_t stream, std::uint32_t scope);
@@ -30,7 +34,7 @@ class Entries {
     /// Null for a spilled entry.
     Entry* find(EntryId id);
     /// The number of entries that one queue of the stream may keep in memory.
-    std::size_t share(const Stream& stream) const;
+    std::size_t share(std::uint8_t stream) const;
 
     /// An append is accepted. Needs no mutex.
     void accept(Ledger& ledger, std::uint64_t count = 1);
@@ -80,8 +84,11 @@ class Entries {
     void check_drained(Segment& segment);
     /// Call it after each change of a queue.
     void update(const Ledger& ledger, SpillQueue& queue);
+    void count_spilled(const Ledger& ledger);
 
     const std::size_t window_;
+    const std::size_t uncounted_window_;
+    const unsigned counted_streams_;
     const Tags resident_tags_;
     std::pmr::unsynchronized_pool_resource pool_;
     std::pmr::unordered_map<std::uint64_t, Entry> by_id_{&pool_};

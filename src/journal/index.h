@@ -31,8 +31,7 @@ class Index {
         Entries& entries_;
     };
 
-    explicit Index(const Options& options = {})
-        : tags_of_(options.tags_of), entries_(options.window, options.resident_tags) {}
+    explicit Index(const Options& options = {}) : tags_of_(options.tags_of), entries_(options) {}
     Index(const Index&) = delete;
 
     Locked lock() { return {mutex_, entries_}; }

@@ -50,6 +50,8 @@ struct Options {
     Millis checkpoint_interval = Seconds(5);
     /// owed_total() counts the streams below this number.
     unsigned counted_streams = 256;
+    /// The window of the other streams. Their entries wait for a time, so a scope may use what the others leave.
+    std::size_t uncounted_window = SIZE_MAX;
 };
 
 /// The memory of an entry that is not spilled, in bytes.

@@ -17,9 +17,10 @@ struct ReadPosition {
 };
 
 /// The lowest cursor of the hungry queues. Without one, it resets the stream's flag.
-std::optional<ReadPosition> next_to_load(Entries& entries, Stream& stream, SteadyTime now) {
+std::optional<ReadPosition> next_to_load(Entries& entries, std::uint8_t number, SteadyTime now) {
+    auto& stream = entries.streams[number];
     const auto key = [](const SpillRun& run) { return std::pair(run.segment->header.id, run.offset); };
-    const auto half = entries.share(stream) / 2;
+    const auto half = entries.share(number) / 2;
     const SpillRun* lowest = nullptr;
     auto again_at = SteadyTime::max();
     for (const auto* queue : stream.spilled_queues) {
@@ -78,7 +79,7 @@ class Admission {
             run.appended_at = record.header.appended_at;
             const bool is_duplicate = entries_.find(id) != nullptr;
             if (is_duplicate) duplicate_at = offset;
-            if (is_duplicate || queue.resident >= entries_.share(entries_.streams[stream_])) {
+            if (is_duplicate || queue.resident >= entries_.share(stream_)) {
                 stopped_.insert(&queue);
                 return;
             }
@@ -154,7 +155,7 @@ Tags tags_in_run(const SpillRun& run, std::optional<Tags> of_payload) {
 Status load_spilled(Index& index, const Clock& clock, std::uint8_t stream, std::vector<std::uint32_t>* scopes) {
     const auto from = [&] {
         const auto entries = index.lock();
-        return next_to_load(*entries, entries->streams[stream], clock.now());
+        return next_to_load(*entries, stream, clock.now());
     }();
     if (!from) return ok();
     const auto pause = [&](std::uint32_t offset, Error error) -> Status {

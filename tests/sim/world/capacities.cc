@@ -23,9 +23,7 @@ std::string draw_capacities(const Features& features, Dice dice) {
     draw("user_permissions", values.user_permissions, 1, 2);
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
-    // A switch waits while follow-ups are spilled, and steady traffic of these kinds would keep them so.
-    const bool has_steady_follow_ups = features.has(Feature::steady_timeouts) || features.has(Feature::steady_appends);
-    draw("pending_window", values.pending_window, 1, 4, !has_steady_follow_ups);
+    draw("pending_window", values.pending_window, 1, 4);
     draw("remembered_resyncs", values.remembered_resyncs, 1, 4);
     draw("pending_entries", values.pending_entries, 4, 32);
     draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);
@@ -39,6 +37,10 @@ std::string draw_capacities(const Features& features, Dice dice) {
     draw("narrow_pools", values.narrow_pools, 0, 2);
     draw("background_statements", values.background_statements, 1, 8);
     draw("key_only_rows", values.key_only_rows, 1, 4);
+    draw("reported_uses", values.reported_uses, 0, 2);
+    // Past this capacity a switch is refused, and steady traffic of these kinds would stay past it.
+    const bool has_steady_follow_ups = features.has(Feature::steady_timeouts) || features.has(Feature::steady_appends);
+    draw("follow_ups", values.follow_ups, 1, 4, !has_steady_follow_ups);
     set_capacities(values);
     return drawn;
 }
