@@ -91,6 +91,17 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="PenumbraShadowNotReady"}', value: 1}
+  - name: an expiry that stays overdue
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_migration_expiry_overdue{migration="acme"}', values: 1+0x15}
+      - {series: 'penumbra_migration_expiry_overdue{migration="birch"}', values: 0+0x12 1+0x2}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraExpiryOverdue"}', value: 1}
   - name: writes at risk
     interval: 1m
     input_series:

@@ -64,6 +64,14 @@ groups:
           summary: Migration {{ $labels.migration }} has no database
           description: Its primary is down, or a failover is still applying pending writes. `penumbra status` shows the next command.
           runbook: docs/failover.md
+      - alert: PenumbraExpiryOverdue
+        expr: penumbra_migration_expiry_overdue == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Copied rows of migration {{ $labels.migration }} outlive their TTL
+          description: The application may see expired locks as held. `penumbra status` names the table and the reason.
+          runbook: docs/copy.md#rows-with-a-hidden-ttl
       - alert: PenumbraClusterReplaced
         expr: penumbra_cluster_replaced == 1 unless penumbra_cluster_retired == 1
         labels: {severity: critical}
