@@ -99,6 +99,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     member::MemberProcess process;
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
     process.pending = [this] { return pending(); };
+    process.pending_changed = &context.journal->changed();
     process.tables = [this] { return written_tables(); };
     process.called = [this](fleet::MemberId from, Bytes call) { return answer(from, std::move(call)); };
     process.collect_late_writes = [this] {
@@ -569,8 +570,8 @@ Task<void> FleetNode::hand_over(Deadline by) {
         if (!next) break;
         if (next->second.protocol != fleet::Protocol::v1) co_await stop_workflow();
         // Protocol 1 takes no journal over, so the replay has to empty it.
-        const auto is_drained = [&] { return !workflow_ || pending().empty(); };
-        co_await membership_->changed().wait_until(by, is_drained);
+        const std::function<bool()> is_drained = [&] { return !workflow_ || pending().empty(); };
+        co_await membership_->await_pending(is_drained, by);
         co_await membership_->hand_over(next->first);
     }
     co_await stop_workflow();
@@ -585,6 +586,7 @@ Task<void> FleetNode::leave(Deadline by) {
     co_await gate_.drained();
     co_await hand_over(by);
     co_await resume_paused();
+    co_await membership_->end_slow_writes(by);
     // A leader of protocol 1, or none, takes no journal.
     sent_at_ = Shard::here().now();
     while (sender_->has_work() && !by.passed(Shard::here().clock().now()) &&

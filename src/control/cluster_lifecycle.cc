@@ -221,6 +221,12 @@ Task<void> ClusterLifecycle::poll() {
         if (!started)
             log_.warn("cannot start the job that brings a shadow back in sync", {kv("error", started.error())});
     }
+}
+
+Task<void> ClusterLifecycle::see_clusters() {
+    const auto turn = co_await commands_.take(0);
+    if (!turn) co_return;
+    const auto& with = coordinator_.surroundings();
     for (const auto side : routing::kSides) {
         auto record = book_.cluster(side);
         record.is_rebuilt &= with_shadow(routing::other(side)).empty();

@@ -32,6 +32,8 @@ class ClusterLifecycle {
     Task<Result<ClusterReport>> retire(ClusterOrder order);
     /// Starts the jobs by which Penumbra regains proof: see Health::starts_next_job.
     Task<void> poll();
+    /// Stores the names and nodes of the clusters, and the end of a rebuild.
+    Task<void> see_clusters();
     /// Such a job gives way to an operator's.
     bool has_started(const JobRecord& job) const {
         return started_.contains(job.scope) && started_.at(job.scope).id == job.id;

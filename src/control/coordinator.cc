@@ -60,7 +60,8 @@ Task<Status> Coordinator::start() {
              kv("quota_bytes", options_.journal_quota)});
     }
     queue_.gate.spawn(follow_state(this));
-    queue_.gate.spawn(watch(this));
+    queue_.gate.spawn(decide(this));
+    queue_.gate.spawn(measure(this));
     queue_.gate.spawn(watch_clusters(this));
     queue_.gate.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
     log_.info("state loaded", {kv("migrations", book_.all().size()), kv("epoch", book_.epoch),
@@ -283,24 +284,47 @@ Task<void> Coordinator::follow_state(Coordinator* self) {
     }
 }
 
-Task<void> Coordinator::watch(Coordinator* self) {
+Task<void> Coordinator::decide(Coordinator* self) {
+    const auto& with = self->surroundings_;
+    const std::array notifiers{&self->book_.changed(), with.evidence.clusters_changed.get(),
+                               &with.evidence.observations->changed()};
+    const auto is_away = [&](Side side) {
+        return !with.cluster(side).is_up() && !self->book_.cluster(side).is_retired;
+    };
+    const auto is_in_doubt = [](const auto& one) { return one.second.sync.is_in_doubt(); };
     while (!self->stop_watching_.requested()) {
+        // A turn reads every migration, so the changes of a wave share one.
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
-        co_await self->state_watch_.see_disk();
-        co_await self->health_.poll();
+        if (self->stop_watching_.requested()) break;
+        const auto seen = Notifier::version_of(notifiers);
         co_await self->failover_.poll();
         co_await self->lifecycle_.poll();
+        co_await self->state_watch_.store_observations(false);
+        // A failover, a job and a retry become due by the clock.
+        const bool counts_time = std::ranges::any_of(routing::kSides, is_away) ||
+                                 std::ranges::any_of(self->book_.all(), is_in_doubt) ||
+                                 self->state_watch_.has_unstored_observations();
+        if (!counts_time) co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &self->stop_watching_);
+    }
+    co_await self->state_watch_.store_observations(true);
+}
+
+Task<void> Coordinator::measure(Coordinator* self) {
+    while (!self->stop_watching_.requested()) {
+        co_await sleep(self->options_.watch_interval, &self->stop_watching_);  // between two samples
+        co_await self->state_watch_.see_disk();
+        co_await self->health_.poll();
         co_await self->history_.poll();
         self->state_watch_.see_pending();
         self->state_watch_.see_lost_ttls();
         self->state_watch_.see_journal_demand();
         self->state_watch_.see_proofs();
-        co_await self->state_watch_.store_observations(self->stop_watching_.requested());
     }
 }
 
 Task<void> Coordinator::watch_clusters(Coordinator* self) {
     while (!self->stop_watching_.requested()) {
+        co_await self->lifecycle_.see_clusters();
         co_await self->restarts_.poll();
         co_await self->state_watch_.see_returned_nodes();
         self->losses_.poll();

@@ -163,9 +163,11 @@ class Coordinator {
     Task<void> flush();
     /// Passes on what follows from the state alone, when that has changed.
     static Task<void> follow_state(Coordinator* self);
-    /// Samples the disk and the counters, and acts on Health, which changes with the clock and the fleet's lease.
-    static Task<void> watch(Coordinator* self);
-    /// The part of the watch that asks the clusters, which may be slow.
+    /// Starts automatic failovers and jobs, and stores the observations.
+    static Task<void> decide(Coordinator* self);
+    /// Measures what changes without an event: the disk, rates and ages.
+    static Task<void> measure(Coordinator* self);
+    /// Asks the clusters, which may be slow.
     static Task<void> watch_clusters(Coordinator* self);
 
     CoordinatorOptions options_;

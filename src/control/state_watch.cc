@@ -103,9 +103,18 @@ void StateWatch::see_lost_follow_ups() {
 }
 
 void StateWatch::see_lost_ttls() {
-    for (const auto scope : surroundings_.owed.take_expired_losses(Shard::here().clock().wall_micros() / 1'000'000)) {
-        if (book_.find(scope) != nullptr)
-            book_.note(scope, event::WritesLost{"rows were resynced without their TTL while the journal was full"});
+    constexpr std::int64_t kClockTolerance = 5;
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    auto& observations = *surroundings_.evidence.observations;
+    for (const auto& [loss, last_expiry] : observations.of_table(sync::Observation::Kind::lost_ttls, {}, {})) {
+        const auto* migration = book_.find(loss.scope);
+        if (migration != nullptr && routing::is_shadowed(migration->phase)) {
+            if (now <= last_expiry + kClockTolerance) continue;
+            book_.note(loss.scope,
+                       event::WritesLost{"rows were resynced without their TTL while the journal was full"});
+        }
+        observations.erase(loss);
+        surroundings_.owed.forget_lost_ttls(loss.scope);
     }
 }
 

@@ -40,6 +40,9 @@ class StateWatch {
     Task<void> see_returned_nodes();
     /// After a failure it waits before it tries again, unless `is_last`.
     Task<void> store_observations(bool is_last);
+    bool has_unstored_observations() const {
+        return surroundings_.evidence.observations->version() != stored_observations_;
+    }
     const storage::DiskRoom::Look& disk() const { return disk_; }
     /// How long an outage of the shadows the journal can cover from now on. Nothing without shadowed writes.
     std::optional<double> covers_seconds() const;

@@ -15,23 +15,13 @@ std::string abandoned_write_call(routing::Side side) {
     return fmt::format("abandoned-writes:{}", routing::to_string(side));
 }
 
-/// A link carries one call at a time.
-Task<Status> call_when_free(Membership* membership, fleet::MemberId to, Bytes call) {
-    const auto by = Deadline::in(Shard::here().clock(), Seconds(4));
-    for (;;) {
-        auto answer = co_await membership->links().call(to, call);
-        if (answer || answer.error().code != Errc::overloaded || by.passed(Shard::here().now())) co_return answer;
-        co_await sleep(Millis(20));
-    }
-}
-
 }  // namespace
 
 Task<bool> await_abandoned_writes(Membership* membership, routing::Side side) {
     Bytes call;
     Writer(call).raw(abandoned_write_call(side));
     std::vector<Task<Status>> calls;
-    for (const auto id : membership->callable_followers()) calls.push_back(call_when_free(membership, id, call));
+    for (const auto id : membership->callable_followers()) calls.push_back(membership->links().call(id, call));
     const auto answers = co_await when_all(std::move(calls));
     co_return std::ranges::none_of(answers, [](const Status& answer) {
         return !answer && answer.error().what.find(kHasAbandonedWrite) != std::string::npos;

@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::size_t kBatchItems = 4096;
 constexpr std::size_t kBatchBytes = 1 << 20;
+constexpr std::string_view kRetried = "retried";
 
 BacklogItem item_of(const schema::OwedSchemaChange& change) {
     BacklogItem item{Kind::schema_change,
@@ -82,7 +83,8 @@ Bytes encode(const BacklogItems& items) {
         out.u32(item.entry.scope);
         out.i64(item.entry.appended_at);
         sync::write_run(out, BytesView(item.payload));
-        sync::write_run(out, item.reason);
+        const bool is_retried = item.kind == Kind::pending && item.entry.is_retried;
+        sync::write_run(out, is_retried ? kRetried : std::string_view(item.reason));
     }
     return bytes;
 }
@@ -101,6 +103,7 @@ Result<BacklogItems> decode_backlog(BytesView bytes) {
         TRY(const auto payload, sync::read_run(in));
         item.payload = copy_of(payload);
         TRY(item.reason, sync::read_text(in));
+        item.entry.is_retried = item.kind == Kind::pending && !item.reason.empty();
     }
     return items;
 }
@@ -273,6 +276,9 @@ Task<Status> Backlog::append(const BacklogItem* item) {
     AWAIT_VALUE(const auto id, durable);
     if (item->kind == Kind::rejected) {
         journal.set_aside(id, item->reason);
+    } else if (item->entry.is_retried && !INJECT("member.forget_retry")) {
+        journal.set_aside(id, std::string(kRetried));
+        journal.retry_set_aside(id);
     } else {
         journal.release(id);
     }

@@ -26,7 +26,8 @@ struct BacklogItem {
 };
 using BacklogItems = std::vector<BacklogItem>;
 
-/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs.
+/// For each item: u8 kind, u8 stream, u32 scope, i64 time, then payload and reason as runs. A pending write has a
+/// reason if it was rejected and retried.
 Bytes encode(const BacklogItems& items);
 Result<BacklogItems> decode_backlog(BytesView bytes);
 

@@ -7,6 +7,7 @@ namespace penumbra::member {
 sync::LeaseTable::Options LeaseLinks::options() {
     sync::LeaseTable::Options options;
     options.members = [this] { return call_on(control_, [this] { return members(); }); };
+    options.members_changed = &membership_.addresses_changed();
     options.call = [this](sync::LeaseTable::MemberId to, const sync::LeaseOrder& order) {
         return call(fleet::MemberId(to), encode_lease_order(order));
     };

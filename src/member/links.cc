@@ -166,9 +166,12 @@ Task<Status> Links::call(fleet::MemberId to, Bytes payload) {
     if (known.at(to).protocol == fleet::Protocol::v1)
         co_return fail(Errc::unsupported, "the other proxy runs an older version");
     auto& link = links_.at(to);
+    const auto is_free = [&link] { return !link.is_calling; };
+    co_await link.call_ended.wait_until(Deadline::in(Shard::here().clock(), 4s), is_free, &stop_);
     if (std::exchange(link.is_calling, true)) co_return fail(Errc::overloaded, "another call is in progress");
     auto done = co_await call_over(&link.for_calls, to, std::move(payload));
     link.is_calling = false;
+    link.call_ended.notify();
     CO_TRY(std::move(done));
     co_return ok();
 }

@@ -13,6 +13,7 @@
 #include "fleet/message.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::member {
 
@@ -31,7 +32,7 @@ class Links {
     void set_address(fleet::MemberId member, const Endpoint& address);
     void send(fleet::MemberId to, const fleet::Message& message);
     /// Returns when the receiver has carried it out. It has a connection of its own, so it delays no beat.
-    /// Errc::overloaded while another call to that proxy is under way.
+    /// It waits for other calls to that proxy, and fails with Errc::overloaded if they take seconds.
     Task<Status> call(fleet::MemberId to, Bytes payload);
     /// A connection for calls to one proxy, one call at a time.
     class Channel {
@@ -79,6 +80,7 @@ class Links {
         SteadyTime replied_at = {};
         std::optional<Peer> peer = {};  ///< known from the first reply on a connection
         Channel for_calls;
+        Notifier call_ended;
     };
     static Task<void> deliver(Links* self, fleet::MemberId to);
     Task<Status> connect(std::unique_ptr<cluster::Connection>* connection, Endpoint address);

@@ -83,6 +83,7 @@ void Membership::see_proxies() {
     // A member of protocol 1 has no lease in etcd. It takes over, or renews by writes, within this many polls.
     constexpr int kVacantPolls = 3;
     const auto& addresses = store_.view().addresses;
+    addresses_changed_.notify();
     links_->set_secret(store_.view().secret);
     bool is_vacant = true;
     bool one_is_gone = options_.is_forced && !was_member_;
@@ -122,20 +123,41 @@ Task<void> Membership::hand_over(MemberId successor) {
     told_ = part();
     auto told = proxy_.take_part(*told_);
     co_await std::move(told);
-    // The rest of the hold is for the journal entries of the writes that time out.
-    auto ending = proxy_.end_leased_requests(moving_scopes(), fleet::kLongestHold * 3 / 4,
-                                             Deadline::in(control_.clock(), fleet::kLongestHold));
-    const auto drained = co_await std::move(ending);
-    const auto is_ready = [&] {
+    // Protocol 1 takes no journal over, and waits for no request of an earlier leader.
+    const auto takes_journal = [&] {
         const auto peers = links_->peers();
-        if (peers.contains(successor) && peers.at(successor).protocol != fleet::Protocol::v1) return true;
-        // Protocol 1 takes no journal over, and waits for no request of an earlier leader.
-        return member_.is_calm(lease_clock()) && process_.pending().empty();
+        return peers.contains(successor) && peers.at(successor).protocol != fleet::Protocol::v1;
     };
-    while (member_.is_handing_over() && !is_ready()) co_await changed_.wait(5ms);
+    // The rest of the hold is for the journal entries of the writes that time out.
+    auto ending = proxy_.end_leased_requests(
+        moving_scopes(), takes_journal() ? proxy::SlowWrites::await : proxy::SlowWrites::time_out,
+        fleet::kLongestHold * 3 / 4, Deadline::in(control_.clock(), fleet::kLongestHold));
+    const auto drained = co_await std::move(ending);
+    const std::function<bool()> is_ready = [&] {
+        return !member_.is_handing_over() || takes_journal() ||
+               (member_.is_calm(lease_clock()) && process_.pending().empty());
+    };
+    co_await await_pending(is_ready, Deadline::never());
     if (drained) member_.offer(held(), lease_clock());
     input_done();
     while (member_.is_handing_over()) co_await changed_.wait(fleet::kBeat);
+}
+
+Task<void> Membership::await_pending(std::function<bool()> holds, Deadline by) {
+    std::vector<const Notifier*> notifiers(1, &changed_);
+    if (process_.pending_changed != nullptr) notifiers.push_back(process_.pending_changed);
+    for (auto seen = Notifier::version_of(notifiers); !holds() && !by.passed(control_.clock().now());
+         seen = Notifier::version_of(notifiers))
+        co_await Notifier::wait_for_any(notifiers, seen, by);
+}
+
+Task<void> Membership::end_slow_writes(Deadline by) {
+    if (member_.is_leader()) co_return;
+    // The rest of the time is for the journal.
+    const auto longest = by.left(control_.clock().now()) * 3 / 4;
+    auto ending = proxy_.end_leased_requests(moving_scopes(), proxy::SlowWrites::time_out, longest, by);
+    const auto ended = co_await std::move(ending);
+    if (!ended) log_.warn("writes from before the handover are still running", {kv("error", ended.error())});
 }
 
 Task<void> Membership::resign(Deadline by) {

@@ -41,6 +41,8 @@ struct MemberProcess {
     std::function<fleet::Scopes()> tables = [] { return fleet::Scopes(); };
     /// See collect_late_writes().
     std::function<Task<void>()> collect_late_writes;
+    /// Notified when `pending` may have fewer scopes. May be null.
+    const Notifier* pending_changed = nullptr;
 };
 
 /// This proxy in its fleet: carries out what fleet::Member decides. Lives on the control shard.
@@ -61,6 +63,10 @@ class Membership final : public control::Others {
     void decline_lead();
     /// Offers the lead to that member, once. No client sees an error.
     Task<void> hand_over(fleet::MemberId successor);
+    /// Waits until `holds` is true, which may depend on the member and on MemberProcess::pending.
+    Task<void> await_pending(std::function<bool()> holds, Deadline by);
+    /// For a process that stops: waits for the writes that have outlived a handover, and times out the slowest.
+    Task<void> end_slow_writes(Deadline by);
     /// Ends the term in order. Requires a stopped proxy.
     Task<void> resign(Deadline by);
     /// The workflow has stopped, so the routes come from the record again.
@@ -78,6 +84,8 @@ class Membership final : public control::Others {
     const fleet::Member& member() const { return member_; }
     /// Notified after each input.
     Notifier& changed() { return changed_; }
+    /// Notified when addresses() may have changed.
+    const Notifier& addresses_changed() const { return addresses_changed_; }
     /// From start() on.
     Links& links() { return *links_; }
     const Addresses& addresses() const { return store_.view().addresses; }
@@ -167,6 +175,7 @@ class Membership final : public control::Others {
     int hang_ups_ = 0;  ///< in progress
     std::map<routing::ScopeId, Change> changes_;
     Notifier changed_;
+    Notifier addresses_changed_;
     Gate gate_;
     StopSignal stop_;
 };

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/clock.h"
@@ -14,6 +15,7 @@
 #include "routing/router.h"
 #include "runtime/task.h"
 #include "sync/locks/live_traffic.h"
+#include "sync/locks/watched_rows.h"
 
 namespace penumbra::proxy {
 
@@ -43,8 +45,12 @@ class DataPlane : public sync::LiveTraffic {
     /// For a held scope whose primary is about to be `next`. On success each slow write has ended, or `next` has it.
     /// Until release(), a request that delays the resync of its rows gives way too.
     virtual Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) = 0;
-    /// The reads of these places that are in flight run again after the hold.
-    virtual Task<void> restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) = 0;
+    /// The reads of these rows that are in flight run again after the hold.
+    virtual Task<void> restart_reads(routing::ScopeId scope, sync::WatchedRowsPtr rows) = 0;
+    /// From now on, the scope's requests touch `rows` when they end, and not those of the last call. May be null.
+    virtual Task<void> watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) = 0;
+    /// From now on, the scope's counter updates reach that shadow only by a resync. An empty `shadow` ends that.
+    virtual Task<void> defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) = 0;
     /// Of a scope that the caller holds: repairs get their places under that hold. A switch waits until nothing is
     /// pending, and a pending list or counter requires such a place.
     virtual void share_hold(routing::ScopeId scope) = 0;

@@ -203,17 +203,37 @@ Task<Status> Proxy::hand_over(routing::ScopeId scope, routing::Side next, SlowWr
     return await_shards([=](ProxyShard* proxy) { return proxy->drains().hand_over(scope, next, slow, by); });
 }
 
-Task<void> Proxy::restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) {
-    return visit_shards([scope, places](ProxyShard& proxy) { proxy.drains().restart_reads(scope, places); });
+Task<void> Proxy::restart_reads(routing::ScopeId scope, sync::WatchedRowsPtr rows) {
+    return visit_shards([scope, rows](ProxyShard& proxy) { proxy.drains().restart_reads(scope, *rows); });
+}
+
+Task<void> Proxy::watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) {
+    return visit_shards([scope, rows](ProxyShard& proxy) { proxy.drains().watch(scope, rows); });
+}
+
+Task<void> Proxy::defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) {
+    const std::lock_guard lock(mutex_);
+    if (shadow) {
+        deferring_.insert(scope);
+    } else {
+        deferring_.erase(scope);
+    }
+    return visit_shards([=](ProxyShard& proxy) { proxy.services().gate(scope).defers_counters_for = shadow; });
+}
+
+bool Proxy::defers_counters(routing::ScopeId scope) const {
+    const std::lock_guard lock(mutex_);
+    return deferring_.contains(scope);
 }
 
 Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by) {
     return await_shards([scopes, by](ProxyShard* proxy) { return proxy->drains().settle_all(scopes, by); });
 }
 
-Task<Status> Proxy::end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by) {
+Task<Status> Proxy::end_leased_requests(std::vector<routing::ScopeId> scopes, SlowWrites slow, Nanos longest_write,
+                                        Deadline by) {
     return await_shards(
-        [=](ProxyShard* proxy) { return proxy->drains().end_leased_requests(scopes, longest_write, by); });
+        [=](ProxyShard* proxy) { return proxy->drains().end_leased_requests(scopes, slow, longest_write, by); });
 }
 
 Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {

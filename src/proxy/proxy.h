@@ -45,7 +45,10 @@ class Proxy final : public DataPlane {
     Task<Status> settle(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
     Task<Status> hold(routing::ScopeId scope, Deadline by) override;
     Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) override;
-    Task<void> restart_reads(routing::ScopeId scope, std::vector<sync::PlacePtr> places) override;
+    Task<void> restart_reads(routing::ScopeId scope, sync::WatchedRowsPtr rows) override;
+    Task<void> watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) override;
+    Task<void> defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) override;
+    bool defers_counters(routing::ScopeId scope) const override;
     Task<void> release(routing::ScopeId scope) override;
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
     Task<void> release(routing::ScopeId scope, sync::PlacePtr place) override;
@@ -57,9 +60,11 @@ class Proxy final : public DataPlane {
     Task<std::set<routing::ScopeId>> sweep_writes();
     /// Waits for all requests of the scopes that are in flight, reads too.
     Task<Status> settle_all(std::vector<routing::ScopeId> scopes, Deadline by);
-    /// For a leader that takes no more requests. Its reads in flight go to the next leader, and a write times out once
-    /// it has taken `longest_write`.
-    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by);
+    /// For a leader that takes no more requests. Its reads in flight go to the next leader. With SlowWrites::await, a
+    /// slow write gets a follow-up and may end without the lease. Any other times out once it has taken
+    /// `longest_write`.
+    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, SlowWrites slow, Nanos longest_write,
+                                     Deadline by);
     /// Closes every client's connection; drivers connect anew.
     Task<void> hang_up();
 
@@ -114,6 +119,7 @@ class Proxy final : public DataPlane {
     std::unordered_map<routing::ScopeId, Hold> holds_;
     std::unordered_map<routing::ScopeId, std::vector<sync::PlacePtr>> places_;
     std::unordered_map<routing::ScopeId, HoldReport> reports_;
+    std::set<routing::ScopeId> deferring_;  ///< see defer_counters()
 };
 
 }  // namespace penumbra::proxy

@@ -1,6 +1,7 @@
 #include "schema/schema_keeper.h"
 
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include <fmt/format.h>
@@ -60,8 +61,7 @@ Task<Status> SchemaKeeper::start() {
         for (const auto& one : seen) seen_[static_cast<std::size_t>(one.side)][{one.keyspace, one.name}] = one.identity;
     }
     // Before applications are served: what changes from now on is told from what was so before.
-    const bool watched = co_await watch();
-    if (!watched) wake_.set(Unit{});
+    co_await watch();  // After a failure, the look below tries again.
     auto* const home = &Shard::here();
     owed.tell_when_owed([this, home] { home->post([this] { look(); }); });
     gate_.spawn(run(this));
@@ -73,7 +73,6 @@ Task<void> SchemaKeeper::stop() {
     context_.owed_schema->tell_when_owed({});
     gate_.close();
     stop_.request();
-    wake_.set(Unit{});
     co_await gate_.drained();
 }
 
@@ -84,24 +83,18 @@ Task<void> SchemaKeeper::forget(Side side) {
 }
 
 Task<void> SchemaKeeper::run(SchemaKeeper* self) {
+    const std::array<const Notifier*, 3> notifiers{&self->wake_, &self->context_.cluster(Side::source).changed(),
+                                                   &self->context_.cluster(Side::target).changed()};
     Nanos pause{0};
-    while (!self->stop_.requested()) {
-        const auto wake = self->wake_;
-        const auto timer = pause > Nanos(0) ? Shard::here().call_in(pause, [wake] { wake.set(Unit{}); }) : TimerId{0};
-        co_await wake;
-        if (pause > Nanos(0)) Shard::here().cancel(timer);
-        self->wake_ = {};
+    for (std::uint64_t seen = 0; !self->stop_.requested();) {
+        const auto by = pause > Nanos(0) ? Deadline::in(Shard::here().clock(), pause) : Deadline::never();
+        co_await Notifier::wait_for_any(notifiers, seen, by, &self->stop_);
+        seen = Notifier::version_of(notifiers);
         if (self->stop_.requested()) break;
         const bool owes = self->has_work(Side::source) || self->has_work(Side::target);
         if (!owes && !self->has_changed(Side::source) && !self->has_changed(Side::target)) {
-            // A cluster that was only silent returns without a new schema, so nothing would wake us.
-            const auto waits = [self](Side side) {
-                return !self->context_.cluster(side).is_connected() && !self->context_.owed_schema->list(side).empty();
-            };
-            pause = std::ranges::any_of(routing::kSides, waits) ? self->options_.gather : Nanos(0);
             const auto has_roles = [self](Side side) { return self->context_.owed_schema->has_role_change(side); };
-            if (pause == Nanos(0) && std::ranges::any_of(routing::kSides, has_roles))
-                pause = self->options_.longest_pause;
+            pause = std::ranges::any_of(routing::kSides, has_roles) ? self->options_.longest_pause : Nanos(0);
             continue;
         }
         // Applications make many tables in a row: they are looked at together, and do not wait for us in between.

@@ -11,6 +11,7 @@
 #include "cluster/session.h"
 #include "runtime/async.h"
 #include "runtime/gate.h"
+#include "runtime/notifier.h"
 #include "schema/context.h"
 #include "schema/role_replay.h"
 #include "schema/schema_there.h"
@@ -29,7 +30,7 @@ namespace penumbra::schema {
 ///   resynced for each scope that is shadowed, by an order that lasts longer than older entries of the journal.
 ///
 /// Lives on the shard that made it, which is one of both clusters'. It works in turn with clients' schema changes, and
-/// only when a schema was loaded, a change became owed, or a pause is over.
+/// only when a cluster has changed, a change became owed, or a pause is over.
 class SchemaKeeper {
   public:
     struct Options {
@@ -52,7 +53,7 @@ class SchemaKeeper {
     Task<Status> start();
     Task<void> stop();
     /// A cluster's schema was loaded.
-    void look() { wake_.set(Unit{}); }
+    void look() { wake_.notify(); }
     /// The cluster is gone or rebuilt: drops its pending changes and what was seen of its tables.
     Task<void> forget(routing::Side side);
 
@@ -90,7 +91,7 @@ class SchemaKeeper {
     Log log_{"schema"};
     Gate gate_;
     StopSignal stop_;
-    OneShot<Unit> wake_;
+    Notifier wake_;
     std::unique_ptr<cluster::Session> sessions_[2];
     Identities seen_[2];
     std::map<std::uint64_t, cql::SchemaPtr> refused_under_;  ///< by change: the schema that the cluster had then

@@ -36,14 +36,17 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
     do {
         // A failover does not wait for this part.
         if (!is_overtaken()) co_await drain.catch_up();
-        if (is_overtaken())
-            co_return fail(Errc::conflict,
-                           "a failover of the migration is in progress; repeat the command when it has finished");
+        if (is_overtaken()) {
+            done = fail(Errc::conflict,
+                        "a failover of the migration is in progress; repeat the command when it has finished");
+            break;
+        }
         book_.set_changing(scope);
         done = co_await carry_out(scope, move, force, &drain, report);
         book_.set_changing(std::nullopt);
     } while (drain.next_attempt());
     if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
+    co_await drain.end();
     if (done) done = co_await await_earlier_requests(scope, move);
     co_return done;
 }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "cql/types/token.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::control {
@@ -19,6 +20,8 @@ constexpr int kLastAttempt = 4;
 constexpr int kRoundsPerAttempt = 3;
 /// After a round of catch_up() that took no longer, little is left for the hold.
 constexpr Nanos kShortRound = Millis(25);
+/// After a round with no more late rows, the same holds for them.
+constexpr std::size_t kFewLateRows = 16;
 constexpr Nanos kFirstBudget = Millis(75);
 /// The resync of a list takes about this many, with the drain before it.
 constexpr int kBudgetRoundTrips = 12;
@@ -30,6 +33,12 @@ std::uint64_t awaited_entries(const journal::Owed& pending) {
     const auto resyncs = pending.tagged(sync::tag::kResync);
     const auto unconditional = pending.tagged(sync::tag::kRange) + pending.tagged(sync::tag::kDelta);
     return pending.entries - (resyncs - std::min(resyncs, unconditional));
+}
+
+sync::WatchedRowsPtr partitions_of(const std::set<sync::Rows>& late) {
+    auto partitions = std::make_shared<sync::WatchedRows>();
+    for (const auto& rows : late) partitions->add(rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key));
+    return partitions;
 }
 
 }  // namespace
@@ -51,16 +60,68 @@ bool SwitchDrain::has_pending_from(WallMicros time) const {
     return awaited_entries(pending) > 0 && pending.oldest_waiting_at != 0 && pending.oldest_waiting_at <= time;
 }
 
+Task<void> SwitchDrain::await_pending() {
+    const auto has_caught_up = [this, mark = Shard::here().clock().wall_micros()] { return !has_pending_from(mark); };
+    co_await surroundings_.owed.changed().wait_until(patience_, has_caught_up);
+}
+
+/// A counter update that the shadow did not confirm stays pending for seconds, and the next one may follow before it
+/// ends. None can follow while the shadow gets the updates by resyncs.
+Task<void> SwitchDrain::defer_counters() {
+    const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
+    const bool is_needed = pending.tagged(sync::tag::kDelta) > 0 && pending.tagged(sync::tag::kAtRisk) > 0;
+    if (!is_needed || force_ || defers_counters_ || INJECT("control.switch_awaits_quiet_counters")) co_return;
+    defers_counters_ = true;
+    // The last such update may have to wait for the resync of an earlier one of its row.
+    patience_.at += options_.drain_patience;
+    co_await surroundings_.data_plane.defer_counters(scope_, move_.creditor());
+}
+
+/// A client may have read a write that timed out and arrived later. Its rows get a resync, and another one after each
+/// further request to their partition. A write that nobody reads until the switch is removed by its follow-up.
+Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
+    if (INJECT("control.switch_ignores_late_writes")) co_return 0;
+    auto late = surroundings_.owed.late_rows(scope_);
+    const auto resynced = std::exchange(resynced_, {});
+    const auto before = std::exchange(watched_, late.empty() ? nullptr : partitions_of(late));
+    if (before || watched_) co_await surroundings_.data_plane.watch(scope_, watched_);
+    auto wanted = late;
+    std::erase_if(wanted, [&](const sync::Rows& rows) {
+        return resynced.contains(rows) && !INJECT("control.resync_all_late_rows_in_hold") &&
+               (!before->is_touched(rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key)) ||
+                INJECT("control.overlook_reads_of_late_rows"));
+    });
+    const auto count = wanted.size();
+    auto appending = surroundings_.owed.resync_follow_ups(*move_.creditor(), scope_, std::move(wanted));
+    AWAIT_OK(std::move(appending));
+    resynced_ = std::move(late);
+    co_return count;
+}
+
+Task<void> SwitchDrain::end() {
+    if (watched_) co_await surroundings_.data_plane.watch(scope_, nullptr);
+    if (defers_counters_) co_await surroundings_.data_plane.defer_counters(scope_, std::nullopt);
+}
+
 Task<void> SwitchDrain::catch_up() {
     if (!move_.must_drain()) co_return;
     const auto& clock = Shard::here().clock();
-    for (int round = 0; round < kRoundsPerAttempt && !patience_.passed(clock.now()); ++round) {
+    const auto may_go_on = [&](int round) { return round < kRoundsPerAttempt && !patience_.passed(clock.now()); };
+    for (int round = 0; may_go_on(round); ++round) {
         const auto round_began = clock.now();
-        // A write that outlasts the patience is left to finish().
-        if (move_.changes_primary()) std::ignore = co_await surroundings_.data_plane.settle(scope_, nullptr, patience_);
-        const auto has_caught_up = [this, mark = clock.wall_micros()] { return !has_pending_from(mark); };
-        co_await surroundings_.owed.changed().wait_until(patience_, has_caught_up);
+        if (move_.changes_primary()) {
+            co_await defer_counters();
+            // A write that outlasts the patience is left to finish().
+            std::ignore = co_await surroundings_.data_plane.settle(scope_, nullptr, patience_);
+        }
+        co_await await_pending();
         if (clock.now() - round_began <= kShortRound) break;
+    }
+    for (int round = 0; move_.changes_primary() && may_go_on(round); ++round) {
+        const auto appended = co_await resync_late_rows();
+        if (!appended || appended.value() == 0) break;  // finish() reports an error.
+        co_await await_pending();
+        if (appended.value() <= kFewLateRows) break;
     }
     // Its resync may only lack a moment without writes to its row, so it gets one short hold.
     is_stuck_ = !force_ && has_pending_from(began_);
@@ -102,10 +163,7 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
         if (!handed_over)
             co_return fail(handed_over.error().in("requests in flight did not finish in time; nothing changed"));
     }
-    if (INJECT("control.switch_ignores_late_writes")) co_return ok();
-    // A client may have read a write that timed out and arrived later. One that arrives from now on is never read, and
-    // its follow-up removes it.
-    const auto resynced = co_await surroundings_.owed.resync_follow_ups(next, scope_);
+    const auto resynced = co_await resync_late_rows();
     if (!resynced && !force_)
         co_return fail(resynced.error().in("the rows of timed-out writes cannot be resynced; nothing changed"));
     co_await restart_late_reads();
@@ -114,10 +172,10 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
 
 /// A read that is still in flight could see a late write after the resync of its rows.
 Task<void> SwitchDrain::restart_late_reads() {
-    std::vector<sync::PlacePtr> places;
-    for (const auto& rows : surroundings_.owed.late_rows(scope_)) places.push_back(sync::place_of({&rows, 1}, nullptr));
-    if (!places.empty() && !INJECT("control.read_late_write_after_switch"))
-        co_await surroundings_.data_plane.restart_reads(scope_, std::move(places));
+    const auto late = surroundings_.owed.late_rows(scope_);
+    if (late.empty() || INJECT("control.read_late_write_after_switch")) co_return;
+    auto partitions = partitions_of(late);
+    co_await surroundings_.data_plane.restart_reads(scope_, std::move(partitions));
 }
 
 Task<Status> SwitchDrain::await_replay(Deadline by) {

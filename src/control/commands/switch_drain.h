@@ -1,5 +1,7 @@
 #pragma once
 
+#include <set>
+
 #include "control/coordinator_options.h"
 #include "control/failover/dependencies.h"
 #include "control/model/workflow.h"
@@ -23,9 +25,15 @@ class SwitchDrain {
     Task<Status> finish(Deadline by);
     /// Returns false if finish() has not run out of time, or if that was the last attempt.
     bool next_attempt();
+    /// Call it after the last attempt.
+    Task<void> end();
 
   private:
     bool has_pending_from(WallMicros time) const;
+    Task<void> await_pending();
+    Task<void> defer_counters();
+    /// Returns the number of resyncs that it has appended.
+    Task<Result<std::size_t>> resync_late_rows();
     Nanos budget() const;
     Task<Status> hand_over(Deadline by);
     Task<void> restart_late_reads();
@@ -37,8 +45,11 @@ class SwitchDrain {
     const Move move_;
     const bool force_;
     const WallMicros began_;
-    const Deadline patience_;
+    Deadline patience_;
     int attempt_;
+    std::set<sync::Rows> resynced_;  ///< late rows; only a request that touches `watched_` can have read more of them
+    sync::WatchedRowsPtr watched_;
+    bool defers_counters_ = false;
     bool is_stuck_ = false;
     bool has_timed_out_ = false;
 };

@@ -57,7 +57,9 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         facts.awaits_table = missing.is_pending;
         facts.awaits_roles = with_.pending_ddl->has_role_change(routing::other(routing::primary_of(migration.phase)));
         facts.dispute = tables_.dispute_of(migration);
-        facts.lost_ttls = with_.owed.lost_ttls(migration.id);
+        // A restart forgets the count.
+        if (with_.evidence.observations->contains(sync::Observation::lost_ttls_of(migration.id)))
+            facts.lost_ttls = std::max<std::uint64_t>(with_.owed.lost_ttls(migration.id), 1);
         facts.overdue_expiry = overdue_expiry(migration, with_.evidence, facts.now);
         if (with_.readiness) facts.takeover = takeover_of(migration, takeovers_.last(migration.id));
     }

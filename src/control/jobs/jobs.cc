@@ -479,7 +479,8 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     // the rows that such a write may explain.
     const bool leaves_rows = report && (job->record.kind == JobKind::copy || report.value().moving > 0);
     if (leaves_rows && !INJECT("control.copy_half_a_write")) {
-        const auto pending = co_await self->owed_.resync_follow_ups(shadow, job->record.scope);
+        auto late = self->owed_.late_rows(job->record.scope);
+        const auto pending = co_await self->owed_.resync_follow_ups(shadow, job->record.scope, std::move(late));
         if (!pending) {
             auto why =
                 fmt::format("a resync after the {} failed: {}", to_string(job->record.kind), pending.error().what);

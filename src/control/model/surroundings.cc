@@ -59,7 +59,6 @@ void JournalOwed::forget(routing::ScopeId scope) {
     // In this order: an order that a replay puts off meanwhile either finds that nothing is owed any more, or goes with
     // the rest.
     journal_.forget_scope(scope.value());
-    ranges_.ends().forget_losses(scope);
     ranges_.forget(scope);
 }
 

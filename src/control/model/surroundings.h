@@ -136,7 +136,9 @@ class OwedWrites {
     /// See sync::FollowUps for these three.
     virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
     virtual std::set<sync::Rows> late_rows(routing::ScopeId) { return {}; }
-    virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId) { co_return ok(); }
+    virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId, std::set<sync::Rows>) {
+        co_return ok();
+    }
     /// See sync::WorkOptions::resync_later. Any shard.
     virtual Task<Status> resync_later(routing::Side, routing::ScopeId, sync::OwedResync) const {
         co_return fail(Errc::unsupported, "there is no journal");
@@ -167,7 +169,7 @@ class OwedWrites {
     }
     /// See sync::KeyOnlyEnds.
     virtual std::uint64_t lost_ttls(routing::ScopeId) const { return 0; }
-    virtual std::vector<routing::ScopeId> take_expired_losses(std::int64_t /*now_seconds*/) { return {}; }
+    virtual void forget_lost_ttls(routing::ScopeId) {}
     /// See sync::WorkOptions::late_list_write. Any thread.
     virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
                                                         const sync::OwedResync&) const {
@@ -192,8 +194,8 @@ class JournalOwed final : public OwedWrites {
         return follow_ups_.delays_switch_for(scope);
     }
     std::set<sync::Rows> late_rows(routing::ScopeId scope) override { return follow_ups_.late_rows(scope); }
-    Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope) override {
-        return follow_ups_.resync_now(shadow, scope);
+    Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope, std::set<sync::Rows> late) override {
+        return follow_ups_.resync_now(shadow, scope, std::move(late));
     }
     Task<Status> resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const override {
         return sync::append_at_risk(&journal_, sync::write_stream(side), scope.value(), std::move(row));
@@ -219,9 +221,7 @@ class JournalOwed final : public OwedWrites {
                                                                       : follow_ups_.rows().drift_of(side, scope, row);
     }
     std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
-    std::vector<routing::ScopeId> take_expired_losses(std::int64_t now_seconds) override {
-        return ranges_.ends().take_expired_losses(now_seconds);
-    }
+    void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;
     void forget(routing::Side side, routing::ScopeId scope) override;

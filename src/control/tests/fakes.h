@@ -86,7 +86,9 @@ class FakeDataPlane final : public proxy::DataPlane {
         if (has_slow_write && slow == proxy::SlowWrites::await) co_return fail(Errc::timeout, "a write is in flight");
         co_return ok();
     }
-    Task<void> restart_reads(routing::ScopeId, std::vector<sync::PlacePtr>) override { co_return; }
+    Task<void> restart_reads(routing::ScopeId, sync::WatchedRowsPtr) override { co_return; }
+    Task<void> watch(routing::ScopeId, sync::WatchedRowsPtr) override { co_return; }
+    Task<void> defer_counters(routing::ScopeId, std::optional<routing::Side>) override { co_return; }
     Task<Status> hold(routing::ScopeId scope, Deadline) override {
         ++holds;
         if (stuck) co_return fail(Errc::timeout, "2 requests are still under way");
@@ -162,9 +164,28 @@ class FakeOwed final : public OwedWrites {
     std::map<std::pair<routing::Side, routing::ScopeId>, journal::Owed> owed_;
 };
 
+/// A flag that wakes those who wait for it. Any thread.
+class Flag {
+  public:
+    Flag() = default;
+    explicit Flag(std::shared_ptr<const Notifier> changed) : changed_(std::move(changed)) {}
+    Flag& operator=(bool is_set) {
+        is_set_ = is_set;
+        changed_->notify();
+        return *this;
+    }
+    operator bool() const { return is_set_; }  // NOLINT(google-explicit-constructor)
+    const Notifier& changed() const { return *changed_; }
+
+  private:
+    std::atomic<bool> is_set_{false};
+    std::shared_ptr<const Notifier> changed_ = std::make_shared<Notifier>();
+};
+
 class FakeCluster final : public ClusterView {
   public:
-    explicit FakeCluster(std::string version) : version_(std::move(version)) {}
+    explicit FakeCluster(std::string version, std::shared_ptr<const Notifier> changed = std::make_shared<Notifier>())
+        : down(std::move(changed)), version_(std::move(version)) {}
     Task<Result<WallMicros>> clock(Deadline) override {
         if (slow > Nanos(0)) co_await sleep(slow);
         co_await yield();
@@ -218,7 +239,7 @@ class FakeCluster final : public ClusterView {
     cluster::OtherClients clients;
     Task<Result<cluster::OwnRights>> rights(Deadline) override { co_return may; }
 
-    bool down = false;
+    Flag down;
     std::int64_t started = 1;  ///< see NodeStarts
     std::vector<std::string> replacement;
     Micros ahead{0};
@@ -232,22 +253,6 @@ class FakeCluster final : public ClusterView {
 
   private:
     std::string version_;
-};
-
-/// A flag that wakes those who wait for it. Any thread.
-class Flag {
-  public:
-    Flag& operator=(bool is_set) {
-        is_set_ = is_set;
-        changed_.notify();
-        return *this;
-    }
-    operator bool() const { return is_set_; }  // NOLINT(google-explicit-constructor)
-    const Notifier& changed() const { return changed_; }
-
-  private:
-    std::atomic<bool> is_set_{false};
-    Notifier changed_;
 };
 
 /// What movers of the test do; shared with them, and they run on the background shard.
@@ -413,6 +418,7 @@ struct World {
                                   }};
         surroundings.others = others;
         surroundings.readiness = readiness;
+        surroundings.evidence.clusters_changed = clusters_changed;
         surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
             return promote(scope, primary, std::move(is_wanted));
         };
@@ -504,8 +510,9 @@ struct World {
     Readiness* readiness = nullptr;  ///< the same
     FakeDataPlane data_plane;
     FakeOwed owed;
-    FakeCluster source{"4.1.9"};
-    FakeCluster target{"5.0.5"};
+    std::shared_ptr<const Notifier> clusters_changed = std::make_shared<Notifier>();
+    FakeCluster source{"4.1.9", clusters_changed};
+    FakeCluster target{"5.0.5", clusters_changed};
     FakeWork work;
     Shard background{"background"};
     std::unique_ptr<StateStore> store;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/raw_reply.h"
 #include "proxy/tests/support/world.h"
 #include "storage/tests/temp_directory.h"
 #include "sync/tests/accepted.h"
@@ -90,6 +91,29 @@ TEST_F(BacklogTest, PendingAndRejectedWritesKeepTheirDefaultTtls) {
     ASSERT_EQ(items.size(), 2U);
     EXPECT_EQ(items[0].reason, "too large");
     for (const auto& item : items) EXPECT_EQ(sync::DefaultTtls::decode(item.payload).value().of("app", "rows"), 60);
+}
+
+TEST_F(BacklogTest, ARetriedWriteStaysOne) {
+    auto retried = write_at(50);
+    retried.entry.is_retried = true;
+    receive({retried, write_at(100)}, true);
+    const auto items = held();
+    ASSERT_EQ(items.size(), 2U);
+    for (const auto& item : items) {
+        EXPECT_EQ(item.kind, BacklogItem::Kind::pending);
+        EXPECT_EQ(item.entry.is_retried, item.entry.appended_at == 50);
+    }
+}
+
+TEST_F(BacklogTest, AnEarlierReleaseGetsTheDefaultTtlInTheStatement) {
+    const auto write_of = [](std::string_view text) {
+        BacklogItem item{BacklogItem::Kind::pending, {{}, kTarget, kScope.value(), 100}};
+        sync::encode_owed_statement(sync::testing::kAccepted, "", {}, {{"app", "rows", Bytes(4, 7)}},
+                                    cluster::text_request(cql::ProtocolVersion::v4, text), item.payload);
+        return item;
+    };
+    EXPECT_EQ(encode(backlog_.for_earlier_release({with_head(write_of("INSERT INTO app.rows (id) VALUES (1)"))})),
+              encode(BacklogItems{write_of("INSERT INTO app.rows (id) VALUES (1) USING TTL 60")}));
 }
 
 TEST_F(BacklogTest, AnEarlierReleaseGetsAcceptedWritesInItsFormat) {

@@ -123,42 +123,70 @@ Task<Status> Drains::hand_over(ScopeId scope, routing::Side next, SlowWrites slo
     co_return fail(Errc::timeout, fmt::format("{} requests of the migration did not finish in time", left));
 }
 
-void Drains::restart_reads(ScopeId scope, const std::vector<sync::PlacePtr>& places) {
+void Drains::restart_reads(ScopeId scope, const sync::WatchedRows& rows) {
     for_each(scope, [&](Exchange& exchange) {
         const auto& request = exchange.request();
-        const auto is_read_there = [&](const auto& place) { return request.may_touch(*place, shard_.scratch()); };
-        if (request.is_read() && std::ranges::any_of(places, is_read_there)) exchange.restart_read();
+        if (request.is_read() && request.touch(rows, shard_.scratch())) exchange.restart_read();
     });
 }
 
-Task<Status> Drains::end_leased_requests(std::vector<ScopeId> scopes, Nanos longest_write, Deadline by) {
+void Drains::watch(ScopeId scope, sync::WatchedRowsPtr rows) {
+    const auto before = std::exchange(shard_.gate(scope).watched, std::move(rows));
+    // A split request may outlive its response.
+    for_each(scope, [&](const Exchange& exchange) {
+        if (before && exchange.is_answered()) exchange.request().touch(*before, shard_.scratch());
+    });
+}
+
+/// The next leader waits for this proxy's journal because of the follow-up. It also covers a crash of this process,
+/// after which no verify follows an orderly handover.
+void Drains::pass(Exchange& exchange, const std::shared_ptr<PassedWrites>& passed) {
+    exchange.outlive_lease();
+    passed->writes.insert(&exchange);
+    passed->appends += append_follow_ups_ahead(shard_, exchange.request(), [passed](bool is_stored) {
+        passed->has_failed |= !is_stored;
+        --passed->appends;
+        passed->appended.notify();
+    });
+}
+
+Task<Status> Drains::end_leased_requests(std::vector<ScopeId> scopes, SlowWrites slow, Nanos longest_write,
+                                         Deadline by) {
     const auto& clock = Shard::here().clock();
-    const RequestFilter is_leased = [](const Exchange& exchange) { return exchange.request().flags.needs_lease; };
+    const auto passed = std::make_shared<PassedWrites>();
+    const RequestFilter is_leased = [passed](const Exchange& exchange) {
+        return exchange.request().flags.needs_lease && !passed->writes.contains(&exchange);
+    };
     const auto restart_read = [&](Exchange& exchange) {
         if (is_leased(exchange) && exchange.request().is_read()) exchange.restart_read();
     };
     for (const auto scope : scopes) for_each(scope, restart_read);
-    auto last_due = clock.now();
-    const auto time_out = [](Exchange& exchange) {
-        for (const auto side : routing::kSides) exchange.abandon(side);
+    std::optional<Deadline> next_look;  // empty if no write is left
+    const auto end = [&](Exchange& exchange) {
+        if (!is_leased(exchange)) return;
+        const auto& request = exchange.request();
+        const bool may_pass = slow == SlowWrites::await && request.flags.is_mirrored && request.touches_rows() &&
+                              !shard_.journal_is_full() && !INJECT("proxy.hand_over_times_writes_out");
+        const auto patience = may_pass ? std::min(shard_.write_patience().of(false), longest_write) : longest_write;
+        const Deadline due{request.arrived_at(shard_.options().request_timeout) + patience};
+        const bool is_slow = due.passed(clock.now()) && !INJECT("proxy.hand_over_awaits_slow_writes");
+        if (is_slow && may_pass) return pass(exchange, passed);
+        next_look = next_look.value_or(by).or_sooner(due.passed(clock.now()) ? by : due);
+        for (const auto side : routing::kSides) {
+            if (is_slow) exchange.abandon(side);
+        }
     };
     const auto have_ended = [&] {
-        bool has_any = false;
-        const auto end = [&](Exchange& exchange) {
-            if (!is_leased(exchange)) return;
-            const auto due = exchange.request().arrived_at(shard_.options().request_timeout) + longest_write;
-            last_due = std::max(last_due, due);
-            has_any = true;
-            if (clock.now() >= due && !INJECT("proxy.hand_over_awaits_slow_writes")) time_out(exchange);
-        };
+        next_look.reset();
         for (const auto scope : scopes) for_each(scope, end);
-        return !has_any;
+        return !next_look;
     };
-    // The second wait looks once more when every write is due.
-    if (!have_ended()) co_await shard_.progress().wait_until(by.or_sooner(Deadline{last_due}), have_ended);
-    co_await shard_.progress().wait_until(by, have_ended);
+    while (!have_ended() && !by.passed(clock.now())) co_await shard_.progress().wait_until(*next_look, have_ended);
     for (const auto scope : scopes) AWAIT_OK(drain_gate(&shard_.gate(scope), is_leased, by));
-    co_return ok();
+    const auto are_appended = [&passed] { return passed->appends == 0; };
+    const bool in_time = co_await passed->appended.wait_until(by, are_appended);
+    if (in_time && !passed->has_failed) co_return ok();
+    co_return fail(Errc::io, "the journal did not store the follow-ups of slow writes");
 }
 
 Task<Status> Drains::pause(std::vector<ScopeId> scopes, routing::Side lost, Nanos grace) {

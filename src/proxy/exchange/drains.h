@@ -1,6 +1,8 @@
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <set>
 #include <vector>
 
 #include "proxy/exchange/exchange_pool.h"
@@ -23,11 +25,22 @@ class Drains {
     Task<Status> hold(routing::ScopeId scope, const sync::PlacePtr& place, Deadline by);
 
     Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by);
-    void restart_reads(routing::ScopeId scope, const std::vector<sync::PlacePtr>& places);
-    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, Nanos longest_write, Deadline by);
+    void restart_reads(routing::ScopeId scope, const sync::WatchedRows& rows);
+    void watch(routing::ScopeId scope, sync::WatchedRowsPtr rows);
+    Task<Status> end_leased_requests(std::vector<routing::ScopeId> scopes, SlowWrites slow, Nanos longest_write,
+                                     Deadline by);
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace);
 
   private:
+    /// The writes that outlive the lease, and their follow-ups on the way to the disk.
+    struct PassedWrites {
+        std::set<const Exchange*> writes;
+        std::size_t appends = 0;
+        bool has_failed = false;
+        Notifier appended;
+    };
+
+    void pass(Exchange& exchange, const std::shared_ptr<PassedWrites>& passed);
     /// Visits the requests inside the scope's gate. A visit may end any of them.
     void for_each(routing::ScopeId scope, const std::function<void(Exchange&)>& visit) const;
     /// When the last write that is in flight counts as slow.

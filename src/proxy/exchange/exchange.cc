@@ -462,7 +462,8 @@ bool Exchange::hand_over_to(routing::Side next, SlowWrites slow) {
         if (slow == SlowWrites::time_out || !write_.shadow().is_strict()) abandon(routing::other(primary_.side()));
         return request_.serial != serial;
     }
-    if (request_.traits.mirroring == Mirroring::exact && primary_.side() != next && !request_.subrequest) {
+    if (request_.flags.is_mirrored && primary_.side() != next && !request_.subrequest) {
+        write_.shadow().send_ahead();
         if (shadow.is_ok() || INJECT("proxy.hand_over_unconfirmed_write")) return flags_.is_handed_over = true;
         if (shadow.is_in_flight()) return false;  // A replay would take no less time.
     }

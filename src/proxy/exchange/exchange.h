@@ -57,6 +57,8 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     /// For a write in flight while `next` becomes the primary. Returns true once the change need not wait for it: the
     /// write has ended, or `next` has applied it.
     bool hand_over_to(routing::Side next, SlowWrites slow);
+    /// See ClientRequest::Flags::outlives_lease.
+    void outlive_lease() { request_.flags.outlives_lease = true; }
     /// Takes a read out of its gates, and runs it again once they are open.
     void restart_read();
 
@@ -64,6 +66,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     static Exchange& of(ScopeGate::Waiter& waiter) { return static_cast<Exchange&>(waiter); }
     static const Exchange& of(const ScopeGate::Waiter& waiter) { return static_cast<const Exchange&>(waiter); }
     bool is_on_shadow() const { return write_.is_on_shadow(); }
+    bool is_answered() const { return response_.is_answered(); }
     bool is_split() const { return flags_.is_split; }
     bool may_read_from(routing::Side side) const {
         return request_.is_read() && (flags_.is_split || primary_.side() == side);

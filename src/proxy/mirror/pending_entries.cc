@@ -48,6 +48,22 @@ bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& 
            is_known_to_differ(request, *shard.context().write_samples);
 }
 
+std::size_t append_follow_ups_ahead(ShardServices& shard, const ClientRequest& request,
+                                    const std::function<void(bool)>& done) {
+    if (INJECT("proxy.outlive_lease_without_follow_up")) return 0;
+    auto& follow_ups = *shard.context().follow_ups;
+    const auto shadow = routing::other(routing::primary_of(request.phase));
+    const auto scopes = pending_scopes(request);
+    const WriteOutcome unsent;
+    JournalEntries builder(request, unsent, Shard::here().clock(), shard.scratch());
+    const auto entries = builder.resyncs();
+    for (const auto& entry : entries) {
+        for (const auto scope : scopes)
+            follow_ups.append(shadow, scope, follow_ups.terms(), builder.payload(entry), done);
+    }
+    return entries.size() * scopes.size();
+}
+
 bool PendingEntries::append_intents() {
     if (shard_.options().durability != Durability::intent || !request_.touches_rows()) return false;
     // Past the quota, ranges stand for writes. The resync of a range could run before this write is sent.
@@ -202,7 +218,11 @@ void PendingEntries::note_row_marker_expiries() const {
             if (resync) {
                 using enum sync::KeyOnlyEnds::Sure;
                 if (expiries.add(*resync, is_applied ? yes : no, now)) continue;
-                for (const auto scope : pending_scopes(request_)) expiries.lose(scope, resync->expires);
+                for (const auto scope : pending_scopes(request_)) {
+                    if (INJECT("proxy.lose_ttl_silently")) break;
+                    expiries.lose(scope);
+                    shard_.context().observations->add(sync::Observation::lost_ttls_of(scope), resync->expires);
+                }
             } else if (is_applied && !expiries.is_empty()) {
                 sync::OwedResync rows{part.keyspace, part.table};
                 append_partition_key(part, piece.values, rows.partition_key);

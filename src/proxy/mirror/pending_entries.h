@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <vector>
 
 #include "journal/journal.h"
@@ -10,6 +11,10 @@
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
+
+/// Appends follow-ups for a write that is still in flight. `done` runs later, once for each. Returns their number.
+std::size_t append_follow_ups_ahead(ShardServices& shard, const ClientRequest& request,
+                                    const std::function<void(bool)>& done);
 
 /// The journal entries of one write: it appends them, and acknowledges or releases them at the end. JournalEntries
 /// builds their payloads. Reused with its buffers.

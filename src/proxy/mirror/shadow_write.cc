@@ -147,7 +147,8 @@ void ShadowWrite::send() {
     if (state_.copies_row) [[unlikely]]
         return copy_row();
     const auto side = routing::other(primary_.side());
-    if (shard_.context().cluster(side).is_down() || !shard_.breaker(side).allows(Shard::here().now())) {
+    if (shard_.context().cluster(side).is_down() || is_deferred(side) ||
+        !shard_.breaker(side).allows(Shard::here().now())) {
         // The write becomes pending as soon as the primary has it.
         leg_.adopt({side, LegOutcome::refused});
         ++shard_.counters().shadow_not_sent;
@@ -161,6 +162,18 @@ void ShadowWrite::send() {
     } else {
         leg_.send(side);
     }
+}
+
+bool ShadowWrite::is_deferred(routing::Side shadow) const {
+    const auto defers = [&](routing::ScopeId scope) { return shard_.gate(scope).defers_counters_for == shadow; };
+    return request_.traits.mirroring == Mirroring::once && request_.is_counter() &&
+           std::ranges::any_of(request_.scopes, defers) && !is_strict();
+}
+
+void ShadowWrite::send_ahead() {
+    if (leg_.outcome() == LegOutcome::unused && adds_to_lists(request_, nullptr) && !request_.flags.is_backdated &&
+        is_authorized() && !deletes_copied_rows() && !INJECT("proxy.time_out_slow_appends"))
+        send();
 }
 
 void ShadowWrite::copy_row() {

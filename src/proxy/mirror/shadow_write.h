@@ -43,6 +43,9 @@ class ShadowWrite {
     /// Chooses what the shadow gets of a write that depends on state. `response` is null after a failure.
     void on_primary_end(const cql::FrameView* response);
     void send();
+    /// For a switch: sends a list write before the primary has responded. A counter update stays behind, because a
+    /// resync could take it back only by a deletion, after which the counter loses its updates.
+    void send_ahead();
     /// Whether an idempotent write goes to the shadow only after the primary has applied it.
     bool follows_primary() const { return state_.follows_primary; }
     /// Tells the breaker and the operator how the leg has ended.
@@ -92,6 +95,8 @@ class ShadowWrite {
     /// Whether the shadow may get the write now: as the client's own user, or with an acceptance.
     bool is_authorized() const;
     bool deletes_copied_rows() const;
+    /// See DataPlane::defer_counters().
+    bool is_deferred(routing::Side shadow) const;
     /// Whether both clusters end up with equal lists if they take the write.
     bool overwrites_lists_only() const;
     void register_list_write();

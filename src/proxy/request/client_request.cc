@@ -165,4 +165,19 @@ bool ClientRequest::may_touch(const sync::Place& place, Bytes& scratch) const {
     return false;
 }
 
+bool ClientRequest::touch(const sync::WatchedRows& rows, Bytes& scratch) const {
+    bool is_watched = false;
+    for (const auto& piece : pieces) {
+        if (piece.plan->parts.empty()) return rows.touch_all();
+        const auto& schema = piece.plan->router->schema();
+        for (const auto& part : piece.plan->parts) {
+            const auto* table = is_read() && schema ? schema->table(part.keyspace, part.table) : nullptr;
+            is_watched |= table != nullptr && table->is_view
+                              ? rows.touch(part.keyspace, table->base, std::nullopt)
+                              : rows.touch(part.keyspace, part.table, token_of(part, piece.values, scratch));
+        }
+    }
+    return is_watched;
+}
+
 }  // namespace penumbra::proxy

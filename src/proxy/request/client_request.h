@@ -16,6 +16,7 @@
 #include "proxy/request/subrequest.h"
 #include "proxy/shard/deadlines.h"
 #include "sync/locks/place.h"
+#include "sync/locks/watched_rows.h"
 
 namespace penumbra::proxy {
 
@@ -59,10 +60,11 @@ struct ClientRequest {
     };
     /// The decisions about this request. reset() replaces them.
     struct Flags {
-        bool is_mirrored = false;   ///< it is a write in a shadowed phase, and has been dispatched
-        bool needs_lease = false;   ///< only the leader of the fleet may serve it
-        bool meets_repair = false;  ///< it has passed an expired hold of its partition
-        bool is_backdated = false;  ///< see is_backdated(); set for a mirrored write
+        bool is_mirrored = false;     ///< it is a write in a shadowed phase, and has been dispatched
+        bool needs_lease = false;     ///< only the leader of the fleet may serve it
+        bool outlives_lease = false;  ///< its follow-up lets it end under the next leader
+        bool meets_repair = false;    ///< it has passed an expired hold of its partition
+        bool is_backdated = false;    ///< see is_backdated(); set for a mirrored write
     };
 
     explicit ClientRequest(Deadlines::Listener* listener = nullptr) : deadline(listener) {}
@@ -91,6 +93,8 @@ struct ClientRequest {
     bool may_write() const { return !is_read() || cql::is_serial(parameters.consistency); }
     /// Whether it may read or write one of these rows, as far as the request tells.
     bool may_touch(const sync::Place& place, Bytes& scratch) const;
+    /// Marks those of the rows, and returns whether there are any.
+    bool touch(const sync::WatchedRows& rows, Bytes& scratch) const;
     /// Valid until a write goes to the journal, which may set a later deadline.
     SteadyTime arrived_at(Nanos request_timeout) const { return deadline.at() - request_timeout; }
     bool has_cursor() const { return parameters.paging_state && !parameters.paging_state->bytes().empty(); }

@@ -27,7 +27,11 @@ bool GatePassage::enter(ScopeGate::Waiter& waiter) {
 }
 
 void GatePassage::leave() {
-    for (const auto& [gate, slot] : entered_) gate->leave(slot);
+    for (const auto& [gate, slot] : entered_) {
+        if (gate->watched) [[unlikely]]
+            request_.touch(*gate->watched, shard_.scratch());
+        gate->leave(slot);
+    }
     entered_.clear();
 }
 

@@ -200,7 +200,7 @@ Nanos ResponseWriter::age() const {
 }
 
 bool ResponseWriter::fail_without_lease() {
-    if (shard_.fleet()->standing->leads()) return false;
+    if (shard_.fleet()->standing->leads() || request_.flags.outlives_lease) return false;
     answer_failure(Error(Errc::timeout, "the fleet may have a new leader"), Applied::unknown);
     return true;
 }

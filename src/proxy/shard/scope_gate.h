@@ -11,10 +11,12 @@
 #include "base/result.h"
 #include "proxy/shard/write_patience.h"
 #include "proxy/stats/traffic.h"
+#include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/async.h"
 #include "runtime/notifier.h"
 #include "sync/locks/place.h"
+#include "sync/locks/watched_rows.h"
 
 namespace penumbra::proxy {
 
@@ -120,6 +122,9 @@ class ScopeGate {
 
     /// Set while the hold is for a change of the primary. release() clears it.
     std::optional<SlowWrites> handing_over;
+    /// See DataPlane::watch() and DataPlane::defer_counters().
+    sync::WatchedRowsPtr watched;
+    std::optional<routing::Side> defers_counters_for;
 
   private:
     struct Occupant {

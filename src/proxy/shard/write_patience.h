@@ -8,7 +8,7 @@
 
 namespace penumbra::proxy {
 
-/// What a change of the primary does with a slow write whose effect on the next primary is not known yet.
+/// What a change of the primary or of the leader does with a slow write whose effect is not known yet.
 enum class SlowWrites : std::uint8_t {
     await,
     time_out,  ///< Its client gets a timeout, and its rows are resynced.

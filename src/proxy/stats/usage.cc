@@ -148,6 +148,7 @@ void Usage::add_incident(Incident incident) {
     if (is_full() && !incidents_.contains(incident.key()) && (!sweep(incident.seen_at) || is_full())) {
         if (incident.kind == Incident::Kind::clock) return;
         count_exceeded(Capacity::incidents);
+        if (INJECT("proxy.forget_incident_silently")) return;
         return add_gap({UsageGap::Kind::statements, std::move(incident.table), incident.seen_at});
     }
     auto& entry = incidents_[incident.key()];
@@ -161,6 +162,7 @@ void Usage::add_login(std::uint64_t id, const std::string& user, const Logins& l
     const std::lock_guard lock(mutex_);
     if (is_full() && !logins_.contains({user, id}) && (!sweep(now) || is_full())) {
         count_exceeded(Capacity::users);
+        if (INJECT("proxy.forget_user_silently")) return;
         return add_gap({UsageGap::Kind::passwords, {}, now});
     }
     auto& entry = logins_[{user, id}];
@@ -190,6 +192,7 @@ void Usage::add_permission(const std::string& user, const UsedPermission& permis
     const bool is_new = table == tables_.end() || !table->second.permissions.contains(key);
     if (is_new && is_full() && (!sweep(now) || is_full())) {
         count_exceeded(Capacity::user_permissions);
+        if (INJECT("proxy.forget_permission_silently")) return;
         return add_gap({UsageGap::Kind::permissions, permission.table, now});
     }
     if (is_new) ++permission_count_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/inject.h"
+
 namespace penumbra::sync {
 
 bool KeyOnlyRows::KeyOrder::operator()(const RowKey& one, const RowKey& other) const {
@@ -56,7 +58,7 @@ std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& s
         size_ += is_new ? 1 : 0;
         if (guess && (!entry->second || guess->timestamp > 0)) entry->second = guess;
     }
-    if (!left_out.empty()) rows.set_unlisted(now);
+    if (!left_out.empty() && !INJECT("sync.forget_left_out_keys")) rows.set_unlisted(now);
     return left_out;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/capacities.h"
+#include "base/inject.h"
 
 namespace penumbra::sync {
 
@@ -18,7 +19,7 @@ std::int64_t resolution_of(Observation::Kind kind) {
     using enum Observation::Kind;
     if (kind == late_write) return Observations::kLateWriteResolution;
     const bool is_exact = kind == future_cells_on_source || kind == future_cells_on_target || kind == preloaded ||
-                          kind == copied_to_source;
+                          kind == copied_to_source || kind == purged_until || kind == lost_ttls;
     return is_exact ? 1 : Observations::kResolution;
 }
 
@@ -38,6 +39,7 @@ void Observations::add(Observation observation, std::int64_t now) {
         seen_.contains(observation))
         return put(std::move(observation), now);
     count_exceeded(Capacity::observations_per_kind);
+    if (INJECT("sync.forget_observation")) return;
     const bool is_ttl =
         observation.lacks_ttl_on(routing::Side::source) || observation.lacks_ttl_on(routing::Side::target);
     if (is_ttl) put(Observation::overflow_of(kind, observation.scope), now);
@@ -49,7 +51,7 @@ void Observations::put(Observation observation, std::int64_t now) {
     if (is_new && is_detailed(entry->first)) ++detailed_[entry->first.kind];
     if (!is_new && now - entry->second < resolution_of(entry->first.kind)) return;
     entry->second = now;
-    ++version_;
+    changed_.notify();
 }
 
 bool Observations::contains(const Observation& observation) const {
@@ -73,6 +75,12 @@ routing::Side Observations::copied_side(routing::ScopeId scope, std::int64_t sha
     return is_source ? routing::Side::source : routing::Side::target;
 }
 
+bool Observations::may_have_purged(const std::string& keyspace, const std::string& table, std::int64_t since) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = seen_.find({Observation::Kind::purged_until, keyspace, table});
+    return found != seen_.end() && found->second >= since;
+}
+
 Observations::Seen Observations::of_table(Observation::Kind kind, const std::string& keyspace,
                                           const std::string& table) const {
     const std::lock_guard lock(mutex_);
@@ -87,26 +95,22 @@ void Observations::erase(const Observation& observation) {
     const std::lock_guard lock(mutex_);
     if (seen_.erase(observation) == 0) return;
     if (is_detailed(observation)) --detailed_[observation.kind];
-    ++version_;
+    changed_.notify();
 }
 
 void Observations::erase_if(const std::function<bool(const Observation&)>& matches) {
     const std::lock_guard lock(mutex_);
-    version_ += std::erase_if(seen_, [&](const auto& one) {
+    const auto erased = std::erase_if(seen_, [&](const auto& one) {
         if (!matches(one.first)) return false;
         if (is_detailed(one.first)) --detailed_[one.first.kind];
         return true;
     });
+    if (erased > 0) changed_.notify();
 }
 
 Observations::Seen Observations::all() const {
     const std::lock_guard lock(mutex_);
     return seen_;
-}
-
-std::uint64_t Observations::version() const {
-    const std::lock_guard lock(mutex_);
-    return version_;
 }
 
 }  // namespace penumbra::sync

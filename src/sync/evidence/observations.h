@@ -10,6 +10,7 @@
 
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::sync {
 
@@ -42,6 +43,10 @@ struct Observation {
         /// The scope's shadow got its rows from files. The value in Observations::Seen is Migration::shadow_since.
         preloaded = 18,
         copied_to_source = 19,  ///< the scope's source got its rows from the target; the value is the same
+        /// The table had a shorter gc_grace_seconds. The value is the time up to which it may have lost tombstones.
+        purged_until = 20,
+        /// The scope's shadow got key-only rows without their TTL. The value is their last expiry, in seconds.
+        lost_ttls = 21,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;
@@ -70,6 +75,7 @@ struct Observation {
     }
     /// Says that the unknown TTLs of `scope` are among those of the default scope.
     static Observation overflow_of(Kind kind, routing::ScopeId scope) { return {kind, {}, {}, {}, scope}; }
+    static Observation lost_ttls_of(routing::ScopeId scope) { return {Kind::lost_ttls, {}, {}, {}, scope}; }
     auto operator<=>(const Observation&) const = default;
 };
 
@@ -93,13 +99,16 @@ class Observations {
     bool holds_since(Observation::Kind kind, routing::ScopeId scope, std::int64_t shadow_since) const;
     /// The cluster that got the scope's rows from the other one.
     routing::Side copied_side(routing::ScopeId scope, std::int64_t shadow_since) const;
+    /// Whether the table may have lost the tombstone of a deletion since that time: see Kind::purged_until.
+    bool may_have_purged(const std::string& keyspace, const std::string& table, std::int64_t since) const;
     /// Those of that kind and table, with any shape and scope.
     Seen of_table(Observation::Kind kind, const std::string& keyspace, const std::string& table) const;
     void erase(const Observation& observation);
     void erase_if(const std::function<bool(const Observation&)>& matches);
     Seen all() const;
     /// Grows with every change.
-    std::uint64_t version() const;
+    std::uint64_t version() const { return changed_.version(); }
+    const Notifier& changed() const { return changed_; }
 
   private:
     void put(Observation observation, std::int64_t now);
@@ -107,7 +116,7 @@ class Observations {
     mutable std::mutex mutex_;
     Seen seen_;
     std::map<Observation::Kind, std::size_t> detailed_;  ///< how many name a statement, or a table and a migration
-    std::uint64_t version_ = 0;
+    Notifier changed_;
 };
 
 }  // namespace penumbra::sync

@@ -14,6 +14,7 @@
 #include "base/result.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "runtime/notifier.h"
 #include "runtime/task.h"
 
 namespace penumbra::routing {
@@ -91,6 +92,7 @@ class WriteGuard {
 
     /// Call it before the data plane gets the router.
     void set_router(std::shared_ptr<const routing::Router> router);
+    const Notifier& router_changed() const { return router_changed_; }
 
     /// For one request that writes these rows. Ask again for each attempt.
     Result<WritePermit> permit(const WritePurpose& purpose, std::span<const WrittenRow> rows) const;
@@ -128,6 +130,7 @@ class WriteGuard {
     const Options options_;
     mutable std::mutex mutex_;
     std::shared_ptr<const routing::Router> router_;
+    Notifier router_changed_;
 };
 
 /// The guard has told a write to wait. Nothing was sent.

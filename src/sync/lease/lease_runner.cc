@@ -101,9 +101,15 @@ Task<void> LeaseRunner::stop() {
 }
 
 Task<void> LeaseRunner::watch_leader() {
+    const auto has_work = [this] { return !jobs_.empty() || !leases_.empty(); };
     while (!stop_.requested()) {
-        if (options_.clock() > answered_at_ + kLeaderSilence) revoke_all();
-        co_await sleep(kLeaderSilence / 2, &stop_);
+        co_await ordered_.wait_until(Deadline::never(), has_work, &stop_);
+        const auto left = answered_at_ + kLeaderSilence - options_.clock();
+        if (left > Nanos(0)) {
+            co_await sleep(left, &stop_);  // until the leader counts as silent
+        } else {
+            revoke_all();
+        }
     }
 }
 

@@ -130,6 +130,7 @@ Task<Lessor::Result> LeaseTable::run(std::uint64_t job, Lessor::Request request)
 
 Task<void> LeaseTable::watch_members() {
     while (!stop_.requested()) {
+        const auto seen = options_.members_changed->version();
         auto listing = options_.members();
         const auto listed = co_await std::move(listing);
         for (auto& [id, member] : members_) member.is_listed = std::ranges::count(listed, id) > 0;
@@ -139,9 +140,13 @@ Task<void> LeaseTable::watch_members() {
             if (is_new) gate_.spawn(serve(&entry->second));
         }
         ready_members_ = count_ready();
-        lost_locks_.remove_if([](const auto& lock) { return lock.first <= Shard::here().now(); });
-        co_await sleep(Seconds(1), &stop_);
+        co_await options_.members_changed->wait(seen, Deadline::never(), &stop_);
     }
+}
+
+Task<void> LeaseTable::keep_lock(RangeLock::Guard lock, Nanos time) {
+    const auto held = std::move(lock);
+    co_await sleep(time, &stop_);  // until no write of the lost member can arrive
 }
 
 Task<void> LeaseTable::serve(Member* member) {
@@ -163,6 +168,7 @@ Task<void> LeaseTable::serve(Member* member) {
                 while (!member->leases.empty()) lose(*member, *member->leases.begin()->second);
             }
         }
+        ready_members_ = count_ready();
         if (!member->has_news && !stop_.requested())
             co_await member->changed.wait(member->leases.empty() ? kIdlePoll : pause);
     }
@@ -268,7 +274,7 @@ void LeaseTable::lose(Member& member, Lease& lease) {
         const auto now = Shard::here().now();
         const auto last_arrival = now + kLongestValidity + options_.request_life;
         // The lock holds up the resyncs of this leader. The follow-up also reaches the gates and the next leader.
-        lost_locks_.emplace_back(last_arrival, std::move(lease.locks.front().second));
+        if (!gate_.is_closed()) gate_.spawn(keep_lock(std::move(lease.locks.front().second), last_arrival - now));
         OwedResync range{split.shape->table().keyspace, split.shape->table().name, {}};
         range.range = split.range;
         auto& follow_ups = *options_.follow_ups;

@@ -3,7 +3,6 @@
 #include <atomic>
 #include <deque>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -25,6 +24,8 @@ class LeaseTable {
     struct Options {
         /// The other processes that may take leases.
         std::function<Task<std::vector<MemberId>>()> members;
+        /// Notified when they may have changed. It must outlive the table.
+        const Notifier* members_changed = nullptr;
         /// Fails within seconds if the member does not answer.
         std::function<Task<Result<LeaseReport>>(MemberId, LeaseOrder)> call;
         /// How long this process is sure to stay the leader.
@@ -43,7 +44,7 @@ class LeaseTable {
     Task<void> stop();
     /// For one job, which must end before the table.
     std::shared_ptr<Lessor> new_lessor();
-    /// The members that take leases, as of the last second. Any thread.
+    /// The members that take leases, as of the last call to one. Any thread.
     std::size_t ready_members() const { return ready_members_; }
 
   private:
@@ -79,6 +80,7 @@ class LeaseTable {
     Task<Lessor::Result> run(std::uint64_t job, Lessor::Request request);
     Task<void> watch_members();
     Task<void> serve(Member* member);
+    Task<void> keep_lock(RangeLock::Guard lock, Nanos time);
     LeaseOrder next_order(Member& member);
     void set_pace(const Lease& lease, LeaseOrder::Lease& entry) const;
     void take(Member& member, std::uint64_t round, LeaseReport report);
@@ -93,7 +95,6 @@ class LeaseTable {
     std::set<std::uint64_t> jobs_;
     std::map<MemberId, Member> members_;
     std::map<const ReadBudget*, std::uint64_t> leases_of_budget_;
-    std::list<std::pair<SteadyTime, RangeLock::Guard>> lost_locks_;  ///< until that time
     std::atomic<std::size_t> ready_members_{0};
     Log log_{"sync"};
     StopSignal stop_;

@@ -25,6 +25,9 @@ class LiveTraffic {
     /// failure nothing is held. Places that do not meet are held at once.
     virtual Task<Status> hold(routing::ScopeId scope, PlacePtr place, Deadline by) = 0;
     virtual Task<void> release(routing::ScopeId scope, PlacePtr place) = 0;
+
+    /// Whether a switch keeps the scope's counter updates from the shadow, and waits for their resyncs.
+    virtual bool defers_counters(routing::ScopeId /*scope*/) const { return false; }
 };
 
 /// For runs without a proxy: nobody writes, so there is nothing to wait for.

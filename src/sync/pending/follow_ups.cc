@@ -92,26 +92,18 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
     if (const std::lock_guard lock(mutex_); lost_.contains(scope)) return window_;
     const auto now = Shard::here().clock().now();
     std::optional<Nanos> longest;
-    std::vector<Nanos> others;
     for (const auto side : routing::kSides) {
         const auto open = rows_.follow_ups(side, scope);
-        if (open.has_spilled) return window_;
+        if (open.has_spilled && !INJECT("sync.overlook_spilled_follow_ups")) return window_;
         for (const auto& item : open.known) {
             if (item.terms.awaits_replica) continue;
-            const auto left = std::max(item.due - now, Nanos(0));
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
             if (item.is_range() || item.terms.is_refused || awaits_batch(rows_, item) ||
-                INJECT("sync.switch_awaits_follow_ups")) {
-                longest = std::max(longest, std::optional(left));
-            } else {
-                others.push_back(left);
-            }
+                INJECT("sync.switch_awaits_follow_ups"))
+                longest = std::max(longest.value_or(Nanos(0)), item.due - now);
         }
     }
-    if (others.size() <= kMostInHold) return longest;
-    const auto last_awaited = others.end() - kMostInHold - 1;
-    std::ranges::nth_element(others, last_awaited);
-    return std::max(longest, std::optional(*last_awaited));
+    return longest;
 }
 
 std::set<Rows> FollowUps::late_rows(routing::ScopeId scope) {
@@ -125,13 +117,15 @@ std::set<Rows> FollowUps::late_rows(routing::ScopeId scope) {
     return rows;
 }
 
-Task<Status> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope) {
+Task<Status> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope, std::set<Rows> late) {
     for (const auto side : routing::kSides) {
-        if (journal_.spilled(follow_up_stream(side), scope.value()).tagged)
+        if (journal_.spilled(follow_up_stream(side), scope.value()).tagged &&
+            !INJECT("sync.overlook_spilled_follow_ups"))
             co_return fail(Errc::overloaded, "too many writes have timed out");
     }
     std::vector<Task<Result<journal::EntryId>>> appends;
-    for (const auto& rows : late_rows(scope))
+    appends.reserve(late.size());
+    for (const auto& rows : late)
         appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), rows));
     auto appended = co_await when_all(std::move(appends));
     for (auto& one : appended) {

@@ -22,8 +22,6 @@ class FollowUps {
     static constexpr Nanos kWindow = Seconds(30);
     /// How long a follow-up is repeated while a replica is down.
     static constexpr Nanos kPatience = Seconds(600);
-    /// The most follow-ups whose rows a switch resyncs while it holds the clients.
-    static constexpr std::size_t kMostInHold = 1000;
     /// The scope of a follow-up without rows, which stands for the timeouts of unshadowed writes. No migration has it.
     static constexpr routing::ScopeId kUnshadowed{0xFFFF'FFFF};
 
@@ -53,13 +51,13 @@ class FollowUps {
 
     /// The least time until no write of the scope can arrive any more. Nothing if none can.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
-    /// The least time until a resync within a hold can stand for the scope's follow-ups. Nothing if it can now.
+    /// The least time until a resync by a switch can stand for the scope's follow-ups. Nothing if it can now.
     std::optional<Nanos> delays_switch_for(routing::ScopeId scope);
     /// The rows and partitions that a late write may still change. Leaves out spilled follow-ups.
     std::set<Rows> late_rows(routing::ScopeId scope);
-    /// Makes those pending for `shadow` now. The follow-ups stay. Call it where a late write that has arrived by now
-    /// must not wait for them.
-    Task<Status> resync_now(routing::Side shadow, routing::ScopeId scope);
+    /// Makes some of those pending for `shadow` now. The follow-ups stay. Call it where a late write that has arrived
+    /// by now must not wait for them.
+    Task<Status> resync_now(routing::Side shadow, routing::ScopeId scope, std::set<Rows> late);
 
     /// A cluster did not confirm a write whose rows are not shadowed. That counts for every scope, because any
     /// migration may get these rows.

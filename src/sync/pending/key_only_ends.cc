@@ -29,28 +29,15 @@ bool KeyOnlyEnds::add(const OwedResync& row, Sure sure, std::int64_t now_seconds
     return true;
 }
 
-void KeyOnlyEnds::lose(routing::ScopeId scope, std::int64_t expires) {
+void KeyOnlyEnds::lose(routing::ScopeId scope) {
     const std::scoped_lock lock(mutex_);
-    auto& losses = losses_[scope];
-    ++losses.count;
-    losses.last_expiry = std::max(losses.last_expiry, expires);
+    ++losses_[scope];
 }
 
 std::uint64_t KeyOnlyEnds::lost(routing::ScopeId scope) const {
     const std::scoped_lock lock(mutex_);
     const auto found = losses_.find(scope);
-    return found == losses_.end() ? 0 : found->second.count;
-}
-
-std::vector<routing::ScopeId> KeyOnlyEnds::take_expired_losses(std::int64_t now_seconds) {
-    constexpr std::int64_t kClockTolerance = 5;
-    const std::scoped_lock lock(mutex_);
-    std::vector<routing::ScopeId> expired;
-    for (const auto& [scope, losses] : losses_) {
-        if (losses.last_expiry + kClockTolerance < now_seconds) expired.push_back(scope);
-    }
-    for (const auto scope : expired) losses_.erase(scope);
-    return expired;
+    return found == losses_.end() ? 0 : found->second;
 }
 
 void KeyOnlyEnds::forget_losses(routing::ScopeId scope) {

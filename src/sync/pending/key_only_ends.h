@@ -35,19 +35,13 @@ class KeyOnlyEnds {
     /// OwedResync::expires of a row; 0: not known.
     std::int64_t of(const std::string& keyspace, const std::string& table, const RowKey& key) const;
 
-    /// Records a TTL that add() had no room for. The shadow will keep that row after `expires`.
-    void lose(routing::ScopeId scope, std::int64_t expires);
+    /// Counts a TTL that add() had no room for. Observation::Kind::lost_ttls stores when the last one ends.
+    void lose(routing::ScopeId scope);
     /// The scope's lost TTLs. These writes are at risk, and no verify can find them before they expire.
     std::uint64_t lost(routing::ScopeId scope) const;
-    /// The scopes whose lost TTLs have all expired, so that a verify finds their rows. It forgets their losses.
-    std::vector<routing::ScopeId> take_expired_losses(std::int64_t now_seconds);
     void forget_losses(routing::ScopeId scope);
 
   private:
-    struct Losses {
-        std::uint64_t count = 0;
-        std::int64_t last_expiry = 0;
-    };
     using Place = std::tuple<std::string, std::string, Bytes, std::vector<Bytes>>;  ///< down to the clustering columns
     void drop_ended(std::int64_t now_seconds);
 
@@ -55,7 +49,7 @@ class KeyOnlyEnds {
     std::atomic<std::size_t> size_{0};
     mutable std::mutex mutex_;  // guards the rest
     std::map<Place, std::int64_t> ends_;
-    std::map<routing::ScopeId, Losses> losses_;
+    std::map<routing::ScopeId, std::uint64_t> losses_;
     std::int64_t dropped_at_ = 0;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/inject.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
 
@@ -19,11 +20,27 @@ std::shared_ptr<const ReplayScope> FactFinder::scope(routing::ScopeId id) {
     return known->second;
 }
 
+void FactFinder::see_schemas() {
+    const std::array present{context_.own.schema(), context_.other.schema()};
+    for (std::size_t i = 0; i < present.size(); ++i) {
+        if (!present[i] || present[i] == schemas_[i]) continue;
+        const auto before = std::exchange(schemas_[i], present[i]);
+        if (!before || INJECT("sync.forget_short_grace")) continue;
+        for (const auto* table : tables_in_scope(*present[i], {}, "")) {
+            const auto* earlier = before->table(table->keyspace, table->name);
+            if (earlier == nullptr || earlier->gc_grace_seconds >= table->gc_grace_seconds) continue;
+            const auto until = Shard::here().clock().wall_micros() - Micros(Seconds(earlier->gc_grace_seconds)).count();
+            context_.evidence.observations->add({Observation::Kind::purged_until, table->keyspace, table->name}, until);
+        }
+    }
+}
+
 ItemFacts FactFinder::facts_of(const QueuedItem& queued, ItemFacts::Mode mode, journal::EntryId promoted_below) {
     using enum ItemFacts::Scope;
     const auto& item = *queued.item;
     ItemFacts facts{.now = Shard::here().clock().now(), .mode = mode};
     if (mode == ItemFacts::Mode::suspended) return facts;
+    see_schemas();
     if (mode == ItemFacts::Mode::promotion) {
         facts.awaits_schema = awaits_schema(item);
         if (!item.effect) return facts;
@@ -49,11 +66,12 @@ bool FactFinder::is_counter(const Item& item) const {
     });
 }
 
-/// The shadow gets a counter update only after the primary has confirmed it, and that entry has an effect. An earlier
-/// process may have sent a repair.
+/// The shadow gets a counter update only after the primary has confirmed it, and that entry has an effect. A switch may
+/// keep the update from the shadow. An earlier process may have sent a repair.
 bool FactFinder::is_provisional(const Item& item) const {
     if (item.kind != Item::Kind::resync || item.is_range() || !is_counter(item)) return false;
-    return (!item.effect && !item.entry.is_retried && item.entry.appended_at > started_at_) ||
+    const bool is_deferred = item.effect == Effect::State::unsent && context_.traffic.defers_counters(item.scope());
+    return ((!item.effect || is_deferred) && !item.entry.is_retried && item.entry.appended_at > started_at_) ||
            INJECT("sync.repair_counter_at_once");
 }
 
@@ -73,11 +91,11 @@ void FactFinder::describe_statement(const Item& item, ItemFacts& facts) const {
     const auto age_on_arrival =
         facts.age + (item.kind == Item::Kind::batch ? Nanos(0) : context_.options.request_timeout);
     const bool is_for_both = item.kind == Item::Kind::unconfirmed || item.kind == Item::Kind::batch;
-    const std::array schemas{context_.own.schema(), context_.other.schema()};
     for (const auto& rows : item.rows) {
         facts.is_overtaken |= is_for_both ? context_.control.was_emptied_since(rows, written_at)
                                           : context_.control.was_emptied_on(context_.side, rows, written_at);
-        for (const auto& schema : schemas) {
+        facts.is_too_old |= context_.evidence.observations->may_have_purged(rows.keyspace, rows.table, written_at);
+        for (const auto& schema : schemas_) {
             const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
             facts.is_too_old |= table != nullptr && age_on_arrival >= Seconds(table->gc_grace_seconds);
         }
@@ -94,6 +112,14 @@ void FactFinder::describe_resync(const QueuedItem& queued, ItemFacts& facts) con
             if (const auto claimant = facts.claimant ? queue_.find(item.scope(), *facts.claimant) : nullptr)
                 facts.is_claimant_held_back = claimant->progress.held_back_at == facts.losses_version;
             if (facts.is_claimant_held_back) find_older_effect(item, {}, facts);
+            if (!facts.claimant && queued.progress.is_provisional && item.effect) {
+                // The resync of a deferred update must not add one that may still arrive.
+                const ItemIndex::Filter may_arrive = [](const Item& one) {
+                    return one.effect == Effect::State::in_doubt;
+                };
+                if (!INJECT("sync.repair_deferred_counter_at_once")) find_older_effect(item, may_arrive, facts);
+                facts.claimant = facts.older_effect;
+            }
             return;
         case ItemProgress::Stage::claimed:
             facts.is_counter = is_counter(item);

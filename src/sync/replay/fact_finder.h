@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <map>
 #include <memory>
 #include <vector>
@@ -17,6 +18,8 @@ class FactFinder {
     ItemFacts facts_of(const QueuedItem& queued, ItemFacts::Mode mode, journal::EntryId promoted_below);
     /// ItemProgress::is_provisional of a new item.
     bool is_provisional(const Item& item) const;
+    /// Records each gc_grace_seconds that was raised since the last call: see Observation::Kind::purged_until.
+    void see_schemas();
     /// Null if the scope is gone.
     std::shared_ptr<const ReplayScope> scope(routing::ScopeId id);
 
@@ -36,6 +39,7 @@ class FactFinder {
     /// A scope can list thousands of tenants, so it is copied once for each version of the control plane's state.
     std::map<routing::ScopeId, std::shared_ptr<const ReplayScope>> scopes_;
     std::uint64_t scopes_version_ = 0;
+    std::array<cql::SchemaPtr, 2> schemas_;  ///< of the cluster and of the other one, at see_schemas()
 };
 
 }  // namespace penumbra::sync

@@ -82,8 +82,10 @@ ReplayCounts Replayer::counts() const {
 Task<void> Replayer::follow_control() {
     auto notifiers = context_.control.notifiers();
     notifiers.push_back(&context_.evidence.losses->changed());
+    notifiers.push_back(context_.evidence.clusters_changed.get());
     while (!stop_.requested()) {
         const auto seen = Notifier::version_of(notifiers);
+        facts_.see_schemas();
         queue_.wake({Signal::Kind::state});
         for (const auto& [scope, work] : scopes_) {
             if (work.promotion && !work.promotion->is_wanted()) work.promotion->progress().notify();
@@ -414,9 +416,16 @@ Task<bool> Replayer::await_writes(Rows table, std::int64_t before, Deadline by) 
         const auto& behind = item.entry.tags == 0 ? spilled.untagged : spilled.tagged;
         return std::ranges::any_of(item.rows, is_in_table) || (behind && behind->appended_at < before);
     };
+    // Between two loads, a scope may have no item in memory.
+    const auto has_older_spilled = [&](const auto& scope) {
+        const auto spilled = context_.journal.spilled(context_.stream(), scope.first.value());
+        const auto is_older = [before](const auto& front) { return front && front->appended_at < before; };
+        return is_older(spilled.untagged) || is_older(spilled.tagged);
+    };
     const auto has_none = [&] {
         queue_.refresh();
-        return !queue_.find_if(std::nullopt, will_be_sent) && !context_.journal.can_load(context_.stream());
+        return !queue_.find_if(std::nullopt, will_be_sent) &&
+               !(context_.journal.can_load(context_.stream()) && std::ranges::any_of(scopes_, has_older_spilled));
     };
     const bool is_clear = co_await progressed_.wait_until(by, has_none, &stop_);
     co_return is_clear;

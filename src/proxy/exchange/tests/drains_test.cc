@@ -96,8 +96,19 @@ TEST_F(DrainsTest, TheJournalTakesOverFromASlowShadow) {
     EXPECT_EQ(world.owed(Side::target).size(), 1U);
 }
 
-TEST_F(DrainsTest, ASlowAppendTimesOutOnlyOnRequest) {
+TEST_F(DrainsTest, ASlowAppendGoesAheadToTheNextPrimary) {
     const auto write = stall(*world.source, kListWrite);
+    ASSERT_TRUE(hold());
+    ASSERT_TRUE(hand_over(SlowWrites::await));
+    switch_over();
+    world.loop.on([&] { world.source->obey(world.source->asked[0]); });
+    EXPECT_TRUE(Client::is_result(client->wait(write)));
+    world.settle();
+    EXPECT_EQ(world.target->applied.size(), 1U);
+}
+
+TEST_F(DrainsTest, ASlowConditionalWriteTimesOutOnlyOnRequest) {
+    const auto write = stall(*world.source, "UPDATE app.rows SET v = 'x' WHERE tenant = 'acme' AND id = 1 IF EXISTS");
     ASSERT_TRUE(hold());
     EXPECT_FALSE(hand_over(SlowWrites::await, soon()));
     ASSERT_TRUE(hand_over(SlowWrites::time_out));

@@ -43,6 +43,7 @@ class LeaseTest : public ::testing::Test {
         running.clock = [] { return Clock::system().now(); };
         LeaseTable::Options leasing;
         leasing.members = only_member;
+        leasing.members_changed = &members_changed;
         leasing.call = [this](auto, LeaseOrder order) { return call(std::move(order)); };
         leasing.lead_left = [this] { return lead_left; };
         leasing.request_life = Seconds(15);
@@ -120,6 +121,7 @@ class LeaseTest : public ::testing::Test {
         std::filesystem::path(::testing::TempDir()) / ("lease_test" + std::to_string(::getpid()));
     std::unique_ptr<journal::Journal> journal;
     std::optional<FollowUps> follow_ups;
+    Notifier members_changed;
     ScanOptions scan;
     std::optional<LeaseRunner> runner;
     std::optional<LeaseTable> table;

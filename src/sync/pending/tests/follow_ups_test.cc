@@ -26,6 +26,8 @@ class FollowUpsTest : public ::testing::Test {
         journal.reset();
         journal::Options options{directory};
         tag_entries(options);
+        options.window = 1;
+        options.uncounted_window = window;
         journal = journal::Journal::open(options, clock).value();
         follow_ups.emplace(*journal, Seconds(32), max_journal_bytes);
     }
@@ -62,6 +64,7 @@ class FollowUpsTest : public ::testing::Test {
     static constexpr auto kShadow = routing::Side::target;
     const routing::ScopeId scope{7}, other_scope{8};
     const Rows row{"app", "rows", Bytes{1}};
+    std::size_t window = SIZE_MAX;
     ManualClock clock;
     Shard shard{"test", clock};
     std::filesystem::path directory =
@@ -106,19 +109,26 @@ TEST_F(FollowUpsTest, OneThatOnlyAwaitsAReplicaDelaysNoSwitch) {
     EXPECT_EQ(uncertain_for(scope), std::nullopt);
 }
 
-TEST_F(FollowUpsTest, OnlyARefusedWriteOrTooManyDelayASwitch) {
+TEST_F(FollowUpsTest, OnlyARefusedWriteDelaysASwitch) {
     const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(scope); }); };
     ASSERT_TRUE(add());
     clock.advance(Seconds(10));
     on_shard([this] {
-        for (std::size_t i = 2; i < FollowUps::kMostInHold; ++i)
-            follow_ups->append(kShadow, scope, follow_ups->terms(), row);
+        for (std::size_t i = 0; i < 2000; ++i) follow_ups->append(kShadow, scope, follow_ups->terms(), row);
     });
     ASSERT_TRUE(add());
     EXPECT_EQ(delay(), std::nullopt);
-    ASSERT_TRUE(add());
-    EXPECT_EQ(delay(), Seconds(22)) << "until the oldest has ended";
     ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.is_refused = true; }));
+    EXPECT_EQ(delay(), Seconds(32));
+}
+
+TEST_F(FollowUpsTest, AScopeKeepsHalfOfTheWindowInMemory) {
+    window = 100;
+    reopen();
+    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(scope); }); };
+    for (int i = 0; i < 50; ++i) ASSERT_TRUE(add());
+    EXPECT_EQ(delay(), std::nullopt);
+    ASSERT_TRUE(add());
     EXPECT_EQ(delay(), Seconds(32));
 }
 

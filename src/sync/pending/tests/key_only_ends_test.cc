@@ -72,14 +72,13 @@ TEST_F(KeyOnlyEndsTest, RowsThatEndedMakeRoom) {
     EXPECT_EQ(end_of(1, 2), 200);
 }
 
-TEST_F(KeyOnlyEndsTest, LostTtlsCountUntilTheLastHasExpired) {
+TEST_F(KeyOnlyEndsTest, LostTtlsCountForTheirScope) {
     const routing::ScopeId scope(1);
-    ends_.lose(scope, 500);
-    ends_.lose(scope, 100);
-    EXPECT_TRUE(ends_.take_expired_losses(500).empty());
+    ends_.lose(scope);
+    ends_.lose(scope);
     EXPECT_EQ(ends_.lost(scope), 2U);
     EXPECT_EQ(ends_.lost(routing::ScopeId(2)), 0U);
-    EXPECT_EQ(ends_.take_expired_losses(510), std::vector{scope});
+    ends_.forget_losses(scope);
     EXPECT_EQ(ends_.lost(scope), 0U);
 }
 
