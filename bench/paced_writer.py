@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 HEADER = struct.Struct(">BBhBi")  # Protocol v4: version, flags, stream, opcode, length.
 ERROR, STARTUP, PREPARE, EXECUTE = 0x00, 0x01, 0x09, 0x0A
-LOCAL_QUORUM, HAS_VALUES = 6, 1
+ALL, LOCAL_QUORUM, HAS_VALUES = 5, 6, 1
 
 
 def _frame(stream: int, opcode: int, body: bytes) -> bytes:
@@ -23,12 +23,18 @@ class PacedWriter(threading.Thread):
     """The statement has `markers` of type int, which all get 0, 1, 2 and so on. Starts at once."""
 
     def __init__(
-        self, contact_point: str, text: str, rate: float = math.inf, count: float = math.inf, markers: int = 1
+        self,
+        contact_point: str,
+        text: str,
+        rate: float = math.inf,
+        count: float = math.inf,
+        markers: int = 1,
+        consistency: int = LOCAL_QUORUM,
     ) -> None:
         super().__init__(daemon=True)
         self.acknowledged = self.errors = 0
         self.seconds = 0.0
-        self._rate, self._count, self._markers = rate, count, markers
+        self._rate, self._count, self._markers, self._consistency = rate, count, markers, consistency
         self._streams = list(range(1024 if math.isfinite(rate) else max(128 // markers, 16)))
         host, port = contact_point.rsplit(":", 1)
         self._socket = socket.create_connection((host, int(port)))
@@ -49,7 +55,7 @@ class PacedWriter(threading.Thread):
             due = min(self._count, (time.monotonic() - began + 1e-9) * self._rate)
             frames = []
             while sent < due and self._streams:
-                values = struct.pack(">HBH", LOCAL_QUORUM, HAS_VALUES, self._markers)
+                values = struct.pack(">HBH", self._consistency, HAS_VALUES, self._markers)
                 values += struct.pack(">ii", 4, sent) * self._markers
                 frames.append(_frame(self._streams.pop(), EXECUTE, self._statement + values))
                 sent += 1

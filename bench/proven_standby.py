@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import math
 import random
 import tempfile
 import threading
@@ -17,23 +18,23 @@ from cassandra import DriverException, RequestExecutionException
 from cassandra.cluster import NoHostAvailable
 from cassandra.connection import ConnectionException
 from cassandra.protocol import ErrorMessage
-from paced_writer import PacedWriter
+from paced_writer import ALL, PacedWriter
 from pair_stand import VERSIONS, ask, cluster_name, connected, keep_log
 from support import CassandraCluster, Penumbra
 
 KEYSPACE = MIGRATION = "proof"
 MOST_REPLICAS = 3
-PARTITION_ROWS = 100
-WRITTEN_SHARE = 0.1  # Of the rows are in `items`, the only table that the application writes.
+PARTITION_ROWS = {"archive": 100, "items": 2, "notes": 100}
+WRITTEN_SHARE = 0.04  # Of the rows are in `items`, the only table that the application writes.
 NOTES_PARTITIONS = 10
 FAILURES = (DriverException, RequestExecutionException, NoHostAvailable, ConnectionException, ErrorMessage)
 
 
 def partitions_of(rows: int) -> dict[str, int]:
     """By table. They have at least so many rows."""
-    total = -(-rows // PARTITION_ROWS)
-    written = max(1, round(total * WRITTEN_SHARE))
-    return {"archive": max(1, total - written), "items": written, "notes": NOTES_PARTITIONS}
+    written = max(1, round(rows * WRITTEN_SHARE / PARTITION_ROWS["items"]))
+    others = math.ceil((rows - written * PARTITION_ROWS["items"]) / PARTITION_ROWS["archive"])
+    return {"archive": max(1, others), "items": written, "notes": NOTES_PARTITIONS}
 
 
 def fill(cluster: CassandraCluster, replicas: int, partitions: dict[str, int]) -> None:
@@ -46,9 +47,10 @@ def fill(cluster: CassandraCluster, replicas: int, partitions: dict[str, int]) -
             session.execute(f"CREATE TABLE {KEYSPACE}.{table} ({columns})", timeout=120)
     for table, count in partitions.items():
         insert = f"INSERT INTO {KEYSPACE}.{table} (tenant, id, c, v) VALUES ('acme', ?, {{0}}, {{0}});"
-        rows = "".join(insert.format(row) for row in range(PARTITION_ROWS))
+        rows = "".join(insert.format(row) for row in range(PARTITION_ROWS[table]))
         batch = f"BEGIN UNLOGGED BATCH USING TIMESTAMP 1700000000000000 {rows} APPLY BATCH"
-        writer = PacedWriter(cluster.contact_point, batch, count=count, markers=PARTITION_ROWS)
+        # A replica that had dropped a batch would put its table in doubt later.
+        writer = PacedWriter(cluster.contact_point, batch, count=count, markers=PARTITION_ROWS[table], consistency=ALL)
         writer.join()
         assert writer.acknowledged == count, f"{cluster.name} took {writer.acknowledged} of {count} batches of {table}"
 
@@ -63,7 +65,7 @@ class Standby:
 
     @property
     def rows(self) -> int:
-        return PARTITION_ROWS * sum(self.partitions.values())
+        return sum(PARTITION_ROWS[table] * count for table, count in self.partitions.items())
 
     def health(self) -> dict[str, object]:
         health: dict[str, object] = ask(self.proxy, f"migrations/{MIGRATION}")["health"]
@@ -103,7 +105,7 @@ class Standby:
             # The events make requests fail. The application then connects again.
             with contextlib.suppress(*FAILURES), connected(self.proxy.contact_point, timeout=5, **quiet) as session:
                 while not stop.wait(1 / rate):
-                    row = random.randrange(self.partitions["items"]), random.randrange(PARTITION_ROWS)
+                    row = random.randrange(self.partitions["items"]), random.randrange(PARTITION_ROWS["items"])
                     session.execute(update, (self.writes, *row))
                     self.writes += 1
 

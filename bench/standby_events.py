@@ -141,6 +141,7 @@ def measure(options: argparse.Namespace) -> Figures:
     with proven_standby(options) as standby, standby.loaded(options.rate):
         await_ready(standby)
         set_up = time.monotonic() - began
+        show("proven", {"rows": standby.rows, "set_up_seconds": round(set_up, 1)})
         for name in options.events:
             events[name] = measure_event(standby, name)
             show(name, events[name])
