@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/inject.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
 
@@ -17,6 +18,7 @@ namespace {
 constexpr std::size_t kSampledRows = 5000;
 constexpr std::size_t kRowsOfPartition = 50;
 constexpr std::size_t kSampledLookups = 32;
+constexpr Seconds kSearchTime{1};
 constexpr auto kNoStamp = std::numeric_limits<std::int64_t>::min();
 
 std::int64_t newest_stamp(const RowSample::Stamps& stamps) {
@@ -102,6 +104,46 @@ class StampReader {
         co_return last->token;
     }
 
+    /// Reads on through the table until `until`, and adds the rows that were written last.
+    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(cluster::Session* session, Deadline until,
+                                                             RowSample* sample) const {
+        std::multimap<std::int64_t, std::pair<LaterWrites::Cell, RowSample::Partition>> newest;
+        auto options = options_;
+        options.page_size = kSampledRows;
+        const std::vector<cql::Cell> none;
+        do {
+            AWAIT_VALUE(const auto rows, session->execute(select_, none, options));
+            options.paging_state = rows.paging_state().value_or(Bytes());
+            RowSample page;
+            CO_TRY(add(rows, page));
+            for (const auto& [key, partition] : page.partitions) {
+                const auto stamp_of = [](const auto& row) { return newest_stamp(row.second); };
+                const auto& row = *std::ranges::max_element(partition.rows, {}, stamp_of);
+                newest.emplace(stamp_of(row), std::pair(LaterWrites::Cell{key, row.first},
+                                                        RowSample::Partition{{row}, partition.token}));
+                if (newest.size() > kSampledLookups) newest.erase(newest.begin());
+            }
+        } while (!options.paging_state.empty() && !until.passed(Shard::here().now()));
+        std::vector<LaterWrites::Cell> added;
+        for (auto& [stamp, found] : newest) {
+            if (stamp == kNoStamp) continue;
+            auto& partition = sample->partitions[found.first.partition];
+            partition.rows.merge(found.second.rows);
+            partition.token = found.second.token;
+            partition.is_cut = true;
+            added.push_back(std::move(found.first));
+        }
+        co_return added;
+    }
+
+    Task<Status> read_row(cluster::Session* session, const LaterWrites::Cell* row, RowSample* sample) const {
+        std::vector<cql::Cell> values;
+        const auto text = select_ + where_of(*row, true, values);
+        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
+        CO_TRY(add(rows, *sample));
+        co_return ok();
+    }
+
     /// The first and the last rows of a partition. New rows of a time series are at one of its ends.
     Task<Status> read_ends(cluster::Session* session, RowSample::Key key, RowSample* sample) const {
         auto& partition = sample->partitions[key];
@@ -122,17 +164,24 @@ class StampReader {
     /// Empty if the cell is gone.
     Task<Result<Bytes>> read_value(cluster::Session* session, const LaterWrites::Cell* cell) const {
         const auto* column = selected_.at(cell->column - 1);
-        auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(), where_);
-        std::vector<cql::Cell> values(cell->partition.begin(), cell->partition.end());
-        for (std::size_t at = 0; at < cell->row.size() && column->kind == cql::ColumnKind::regular; ++at) {
-            text += fmt::format(" AND {} = ?", cql::quote_identifier(table_.clustering().at(at)->name));
-            values.emplace_back(cell->row[at]);
-        }
+        std::vector<cql::Cell> values;
+        const auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(),
+                                      where_of(*cell, column->kind == cql::ColumnKind::regular, values));
         AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
         co_return rows.empty() || !rows.cell(0, 0).has_value() ? Bytes() : copy_of(rows.cell(0, 0).bytes());
     }
 
   private:
+    std::string where_of(const LaterWrites::Cell& cell, bool names_row, std::vector<cql::Cell>& values) const {
+        auto text = where_;
+        values.assign(cell.partition.begin(), cell.partition.end());
+        for (std::size_t at = 0; at < cell.row.size() && names_row; ++at) {
+            text += fmt::format(" AND {} = ?", cql::quote_identifier(table_.clustering().at(at)->name));
+            values.emplace_back(cell.row[at]);
+        }
+        return text;
+    }
+
     /// Returns the partition of the last row, or null.
     Result<RowSample::Partition*> add(const cql::Rows& rows, RowSample& sample) const {
         const auto key_end = 1 + table_.partition_key().size();
@@ -192,9 +241,18 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
                                     routing::TenantColumns columns, Deadline by) {
     const StampReader reader(table, by);
     RowSample on_source, on_target;
-    AWAIT_OK(reader.read_first(target, &on_target));
+    AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &on_target));
     if (on_target.partitions.empty()) co_return false;
     AWAIT_VALUE(const auto horizon, reader.read_first(source, &on_source));
+
+    // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
+    const bool is_whole = target_horizon == std::numeric_limits<std::int64_t>::max() &&
+                          std::ranges::none_of(on_target.partitions, [](const auto& one) { return one.second.is_cut; });
+    std::vector<LaterWrites::Cell> newest;
+    if (!is_whole && !table.is_counter && !INJECT("control.look_at_first_rows_only")) {
+        const auto until = Deadline::in(Shard::here().clock(), kSearchTime);
+        AWAIT_VALUE(newest, reader.read_newest(target, until, &on_target));
+    }
 
     std::multimap<std::int64_t, RowSample::Key, std::greater<>> open;  // the last written first
     for (const auto& [key, partition] : on_target.partitions) {
@@ -207,10 +265,12 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
         reads.push_back(reader.read_ends(source, key, &on_source));
         reads.push_back(reader.read_ends(target, key, &on_target));
     }
-    const auto outcomes = co_await when_all(std::move(reads));
-    for (const auto& outcome : outcomes) {
-        CO_TRY(outcome);
+    AWAIT_OK(sync::all_succeed(std::move(reads)));
+    std::vector<Task<Status>> lookups;
+    for (const auto& row : newest) {
+        if (on_source.partitions.contains(row.partition)) lookups.push_back(reader.read_row(source, &row, &on_source));
     }
+    AWAIT_OK(sync::all_succeed(std::move(lookups)));
     const auto found = later_writes(table, columns.of(table), on_source, on_target);
     if (found.is_certain) co_return true;
     // One at a time, because a value may be large.
