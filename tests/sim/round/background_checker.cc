@@ -21,7 +21,6 @@ constexpr Seconds kRecent{35};
 constexpr std::size_t kMostColdRows = 80;
 /// The budget that the manual states for one table: 128 points, each with two keys and a row on four replicas.
 constexpr std::size_t kSampleRows = 128 * 6;
-constexpr Seconds kSamplePeriod{20};
 
 /// A sample limits each read. Scans use pages.
 bool is_of_sample(const Read& read) {
@@ -146,7 +145,7 @@ void BackgroundChecker::check_scans() {
     allowed_at_ = world_.scans_allowed_at;
     if (may_scan_) counted_since_ = elapsed();
     if (!may_scan_ && world_.features.has(Feature::cold_table)) world_.history.count("steps with scans judged");
-    const auto samples = static_cast<std::size_t>((elapsed() - counted_since_) / kSamplePeriod) + 1;
+    const auto samples = static_cast<std::size_t>((elapsed() - counted_since_) / sample_period(world_.features)) + 1;
     if (cold_rows_read_ <= kMostColdRows && cold_rows_sampled_ <= samples * kSampleRows) return;
     world_.history.report(
         {"needless_scan", fmt::format("Penumbra has read {} and sampled {} rows of shop.{}, which no event touched",

@@ -106,5 +106,32 @@ TEST(Proof, ADoubtDuringAVerifyOutlastsItAndCostsOnlyItsTable) {
     });
 }
 
+TEST(Checkpoints, ManyCopiesShareFourCommitsASecond) {
+    Scenario::play({"etcd_state"}, [](Scenario& scenario) {
+        constexpr int kCopies = 20;
+        auto& world = scenario.world();
+        for (const auto side : routing::kSides)
+            world.site(side).execute("CREATE TABLE shop.long (tenant_id text, id int, PRIMARY KEY (tenant_id, id))");
+        for (int row = 0; row < 400 * kCopies; ++row) {
+            world.site(routing::Side::source)
+                .execute(fmt::format("INSERT INTO shop.long (tenant_id, id) VALUES ('t{}', {})", row % kCopies, row));
+        }
+        std::this_thread::sleep_for(Seconds(3));
+        for (int copy = 0; copy < kCopies; ++copy) {
+            const auto name = fmt::format("t{}", copy);
+            succeed(world, {"migration", "create", name, "--table", "shop.long", "--tenant", name});
+            succeed(world, {"switch", name, "--to", "shadow_async"});
+            succeed(world, {"copy", name, "--rate", "4", "--detach"});
+        }
+        std::this_thread::sleep_for(Seconds(5));
+        const auto before = scenario.deployment().etcd().store().revision();
+        std::this_thread::sleep_for(Seconds(20));
+        const auto commits = scenario.deployment().etcd().store().revision() - before;
+        EXPECT_TRUE(scenario.migration("t0").has_job);
+        EXPECT_GE(commits, 2 * kCopies);
+        EXPECT_LE(commits, 4 * 20 + kCopies);
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

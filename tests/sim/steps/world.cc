@@ -64,6 +64,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
         set("--accept-new-rights", kAcceptedUser);
     }
     if (features.has(Feature::tuning)) {
+        set("--verify.sample-period", seconds(sample_period(features)));
         set("--shadow-reads", dice.pick({"0%", "50%"}));
         set("--source-compression", dice.pick({"none", "lz4"}));
         set("--background.shards", dice.pick({"1", "2"}));

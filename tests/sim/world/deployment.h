@@ -25,6 +25,11 @@ inline constexpr Seconds kFailoverAfter{5};
 /// A new fleet moves no tenant for 15 s.
 inline constexpr Seconds kFleetStart{16};
 
+inline Seconds sample_period(const Features& features) {
+    if (!features.has(Feature::tuning)) return Seconds(20);  // the default
+    return Seconds(features.has(Feature::concurrent_clients) ? 3 : 30);
+}
+
 /// Penumbra's own user on both clusters, with Feature::logins.
 inline const std::string kOwnUser = "penumbra";
 inline const std::string kFirstPassword = "first-password";
