@@ -20,13 +20,19 @@ Task<std::string> scylla_version_of(cluster::Session* session, Endpoint node, De
     co_return version ? std::move(version).value() : std::string();
 }
 
-/// Cassandra and ScyllaDB raise the gossip generation at each start.
-Task<std::optional<std::int64_t>> generation_of(cluster::Session* session, Endpoint node, Deadline by) {
+struct NodeStart {
+    std::int64_t generation = 0;  ///< Cassandra and ScyllaDB raise it at each start.
+    bool is_leaving = false;
+};
+
+Task<std::optional<NodeStart>> start_of(cluster::Session* session, Endpoint node, Deadline by) {
     const auto rows = co_await cluster::read_on_node(
-        session, node, "SELECT gossip_generation FROM system.local WHERE key='local'", by);
+        session, node, "SELECT gossip_generation, bootstrapped FROM system.local WHERE key='local'", by);
     if (!rows || rows.value().empty()) co_return std::nullopt;
     const auto generation = cql::decode_int(rows.value()[0]["gossip_generation"].bytes());
-    co_return generation ? generation.value() : 0;
+    // A decommission sets these after its streaming. The node goes on answering for the ring delay.
+    const auto state = text_of(rows.value()[0]["bootstrapped"].bytes());
+    co_return NodeStart{generation ? generation.value() : 0, state == "NEEDS_BOOTSTRAP" || state == "DECOMMISSIONED"};
 }
 
 }  // namespace
@@ -38,16 +44,19 @@ Task<control::NodeStarts> LiveClusterView::node_starts(Deadline by) {
     starts.topology = topology;
     const auto down = cluster_.pool().nodes_down();
     std::vector<std::string> asked;
-    std::vector<Task<std::optional<std::int64_t>>> reads;
+    std::vector<Task<std::optional<NodeStart>>> reads;
     for (const auto& node : topology->nodes) {
         if (node.datacenter != topology->local_datacenter && !session_->has_remote_writers()) continue;
         starts.nodes[to_string(node.host_id)].reset();
         if (std::ranges::count(down, node.endpoint, &cluster::Pool::DownNode::node) > 0) continue;
         asked.push_back(to_string(node.host_id));
-        reads.push_back(generation_of(session_.get(), node.endpoint, by));
+        reads.push_back(start_of(session_.get(), node.endpoint, by));
     }
     const auto answers = co_await when_all(std::move(reads));
-    for (std::size_t i = 0; i < asked.size(); ++i) starts.nodes[asked[i]] = answers[i];
+    for (std::size_t i = 0; i < asked.size(); ++i) {
+        if (answers[i]) starts.nodes[asked[i]] = answers[i]->generation;
+        if (answers[i] && answers[i]->is_leaving) starts.leaving.insert(asked[i]);
+    }
     co_return starts;
 }
 

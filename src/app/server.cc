@@ -350,6 +350,7 @@ Task<Status> Server::start_routing() {
                       *roles_,       *clocks_,
                       evidence_,     *failover_records_,
                       default_phase_};
+    services.write_keeper = write_keeper_.get();
     for (const auto& shard : background_) services.background.push_back(shard.get());
     if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_.version);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);

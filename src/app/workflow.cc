@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "app/write_keeper.h"
 #include "member/leased_session.h"
 #include "schema/schema_there.h"
 #include "sync/pending/effect.h"
@@ -72,6 +73,7 @@ void Workflow::apply_settings() {
     allowed_p99_ = settings_.allowed_p99();
     sample_period_ = settings_.sample_period();
     continuous_verify_ = settings_.continuous_verify();
+    settings_changed_.notify();
     budget_->set_limits(settings_.background_rows(), settings_.background_bytes().bytes);
     idle_budget_->set_limits(settings_.idle_rows(), 0);
     if (!coordinator_) return;
@@ -185,6 +187,9 @@ Task<Status> Workflow::start() {
         });
     };
     surroundings.answer_times = context_.answer_times;
+    surroundings.announce_tables = [this] {
+        return fleet_ ? fleet_->announce_pending() : with_.write_keeper->await_announcement();
+    };
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
     surroundings.alter_schema = [this](routing::Side side, std::string statement) {
@@ -334,10 +339,18 @@ void Workflow::create_sampler() {
     context.router = [this] { return with_.proxy.router(); };
     context.ask_journal = std::bind_front(control::ask_journal, std::cref(with_.owed));
     context.found = std::bind_front(&Workflow::note, this);
+    context.round_trip = [this] {
+        return std::max(context_.cluster(routing::Side::source).round_trip(),
+                        context_.cluster(routing::Side::target).round_trip());
+    };
     context.evidence = evidence_;
     context.scanner = work_->scanner;
-    sync::SamplerOptions options{[this] { return sample_period_.load(); }, [this] { return continuous_verify_.load(); },
-                                 sample_budget_, idle_budget_};
+    sync::SamplerOptions options{[this] { return sample_period_.load(); },
+                                 [this] { return continuous_verify_.load(); },
+                                 sample_budget_,
+                                 idle_budget_,
+                                 &settings_changed_,
+                                 &coordinator_->replay_scopes_changed()};
     work_->sampler = std::make_unique<sync::Sampler>(std::move(context), std::move(options));
 }
 
@@ -368,6 +381,7 @@ void Workflow::start_audit() {
         return sync::append_resync(context_.journal, control::stream_of(routing::other(sample.primary)),
                                    sample.scope.value(), sample.row);
     };
+    audit.compare_partition = std::bind_front(&sync::Sampler::compare, work_->sampler.get());
     audit.budget = budget_;
     const sync::WatchedClusters clusters{*sessions_[0].source, *sessions_[0].target, with_.proxy, work_->range_lock};
     work_->audit = std::make_unique<sync::WriteAudit>(clusters, std::move(audit));

@@ -26,6 +26,8 @@
 
 namespace penumbra::app {
 
+class WriteKeeper;
+
 /// The parts of the process that outlive every Workflow.
 struct Services {
     const Settings& settings;
@@ -39,6 +41,7 @@ struct Services {
     sync::Evidence evidence;
     journal::Journal& records;  ///< see sync::ReplayContext
     routing::Phase phase;       ///< of everything outside migrations
+    WriteKeeper* write_keeper = nullptr;
 
     /// The server has checked the settings.
     routing::TenantColumns tenant_columns() const {
@@ -152,6 +155,7 @@ class Workflow {
     const std::shared_ptr<sync::ReadBudget> sample_budget_ = std::make_shared<sync::ReadBudget>();
     std::atomic<Nanos> sample_period_{Nanos{0}};
     std::atomic<Nanos> continuous_verify_{Nanos{0}};
+    Notifier settings_changed_;
     std::atomic<std::uint64_t> continuous_differences_{0};
     Shard& control_ = Shard::here();
 };

@@ -58,6 +58,20 @@ Task<void> WriteKeeper::stop() {
     if (!stored) log_.warn("cannot store the last writes for the next start", {kv("error", stored.error())});
 }
 
+Task<Status> WriteKeeper::await_announcement() {
+    const auto written = writes_.tables().all().encode();
+    const auto is_announced = [&] {
+        const auto now = writes_.tables().all().encode();
+        return !announced_ ||
+               std::ranges::all_of(written, [&](auto id) { return announced_->contains(id) || !now.contains(id); });
+    };
+    tables_changed_.notify();
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(10));
+    const bool in_time = co_await file_changed_.wait_until(by, is_announced, &stop_);
+    if (!in_time) co_return fail(Errc::io, "cannot store the written tables");
+    co_return ok();
+}
+
 Task<void> WriteKeeper::follow_load() {
     for (bool has_failed = false; !stop_.requested();) {
         const auto grown = writes_.follow_load();
@@ -115,6 +129,7 @@ Task<void> WriteKeeper::announce() {
             const auto stored = co_await std::move(storing);
             if (stored) announced_ = wanted;
             if (!stored && removed) announced_.reset();
+            file_changed_.notify();
             if (std::uint64_t dropped = 0; !stored && failures_.pass(Shard::here().now(), dropped))
                 log_.warn("cannot store the written tables; retrying", {kv("error", stored.error())});
         }

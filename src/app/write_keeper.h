@@ -22,6 +22,8 @@ class WriteKeeper {
     sync::RecentWrites& writes() { return writes_; }
     /// The arguments must outlive stop().
     void start(proxy::ProxyContext& context, proxy::Proxy& proxy, Shard& background);
+    /// Returns when the file has the tables that have been written so far.
+    Task<Status> await_announcement();
     /// Call it when nothing writes any more.
     Task<void> stop();
 
@@ -44,6 +46,7 @@ class WriteKeeper {
     std::optional<Ids> announced_;
     Ids requested_;
     Notifier tables_changed_;
+    Notifier file_changed_;
     Log log_{"penumbra"};
     LogLimit failures_{Seconds(60)};
     Gate gate_;

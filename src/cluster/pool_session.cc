@@ -221,15 +221,17 @@ class PoolSession final : public Session {
         const auto tables = cluster_.schema();
         LocalReplicas found;
         if (!replicas || !tables) return found;
-        const auto add = [&](const Node& node) {
-            if (node.datacenter == topology->local_datacenter) found.nodes.push_back(node.endpoint);
-        };
-        for (const auto node : replicas->of(token)) add(topology->nodes[node]);
+        for (const auto index : replicas->of(token)) {
+            const auto& node = topology->nodes[index];
+            (node.datacenter == topology->local_datacenter ? found.nodes : found.remote).push_back(node.endpoint);
+        }
         found.quorum = found.nodes.size() / 2 + 1;
         if (!tables->uses_tablets(keyspace)) return found;
         // The ring gives only the number of a tablet's replicas.
         found.nodes.clear();
-        std::ranges::for_each(topology->nodes, add);
+        for (const auto& node : topology->nodes) {
+            if (node.datacenter == topology->local_datacenter) found.nodes.push_back(node.endpoint);
+        }
         return found;
     }
     bool has_remote_writers() const override {

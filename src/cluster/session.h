@@ -83,6 +83,7 @@ class Session {
     struct LocalReplicas {
         std::vector<Endpoint> nodes;  ///< with tablets: every node of the data centre
         std::size_t quorum = 0;
+        std::vector<Endpoint> remote = {};  ///< the replicas in other data centres, by the ring
     };
     /// The nodes of the local data centre that may have this partition. Empty if they are not known.
     virtual LocalReplicas local_replicas(std::string_view /*keyspace*/, cql::Token /*token*/) const { return {}; }

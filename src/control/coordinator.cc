@@ -20,7 +20,8 @@ Coordinator::Coordinator(CoordinatorOptions options, Surroundings surroundings)
       book_(surroundings_.store),
       jobs_(
           book_, tables_, surroundings_.background, surroundings_.make_mover, options_.tenant_column,
-          [this] { state_watch_.see_copied(); }, surroundings_.owed, surroundings_.others) {}
+          [this] { state_watch_.see_copied(); }, surroundings_.announce_tables, surroundings_.owed,
+          surroundings_.others) {}
 
 Coordinator::~Coordinator() = default;
 

@@ -59,7 +59,7 @@ Task<void> StateWatch::see_returned_nodes() {
         if (losses.is_checked(side)) continue;
         const auto begun = losses.begin_check(side);
         co_await restarts_.check(side, Seconds(1));
-        if (restarts_.is_checked(side)) losses.end_check(side, begun);
+        if (const auto* unanswered = restarts_.unanswered(side)) losses.end_check(side, begun, *unanswered);
     }
 }
 

@@ -61,6 +61,10 @@ Result<std::string> run_name(int lock, const std::filesystem::path& path) {
 
 }  // namespace
 
+std::string without_device(const std::string& run) {
+    return run.substr(run.find('-') + 1);
+}
+
 Result<std::unique_ptr<StateDirectory>> StateDirectory::open(const std::filesystem::path& directory) {
     TRY(make_directory(directory.has_filename() ? directory : directory.parent_path()));
     const auto path = directory / "lock";

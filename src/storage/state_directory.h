@@ -24,6 +24,9 @@ class StateDirectory {
     /// Names this process's tenure of the directory, and the one before. A copy of the directory has other names.
     const std::string& run() const { return run_; }
     const std::string& previous_run() const { return previous_run_; }
+    /// True if the state has had another owner since previous_run(), which thus does not know the last writes.
+    bool is_outdated() const { return is_outdated_; }
+    void mark_outdated() { is_outdated_ = true; }
 
   private:
     StateDirectory(std::filesystem::path path, int lock) : path_(std::move(path)), lock_(lock), room_(path_) {}
@@ -32,6 +35,10 @@ class StateDirectory {
     int lock_;  // the open file; the kernel lets go of it when we die, however that happens
     DiskRoom room_;
     std::string run_, previous_run_;
+    bool is_outdated_ = false;
 };
+
+/// A run's name begins with the number of its device, which a reboot may change.
+std::string without_device(const std::string& run);
 
 }  // namespace penumbra::storage

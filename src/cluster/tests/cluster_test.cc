@@ -349,6 +349,7 @@ TEST_F(ClusterTest, KnowsWhichOtherDataCentresHaveAPartition) {
     EXPECT_TRUE(session->has_remote_writers());
     EXPECT_EQ(session->remote_datacenters("app", cql::Token(15)), std::set<std::string>{"far"});
     EXPECT_TRUE(session->remote_datacenters("app", cql::Token(5)).empty());
+    EXPECT_EQ(session->local_replicas("app", cql::Token(15)).remote.size(), 1U);
 }
 
 TEST_F(ClusterTest, TheLocalDataCentreCanBeSaid) {

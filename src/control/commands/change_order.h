@@ -7,6 +7,7 @@
 
 #include "control/checks/left_behind.h"
 #include "control/model/workflow.h"
+#include "sync/sample/sample_size.h"
 
 namespace penumbra::control {
 
@@ -17,7 +18,8 @@ struct ChangeOrder {
     bool dry_run = false;
     bool force = false;
     std::string reason;
-    std::string by = {};  ///< who orders it, for the audit log; empty: not known
+    std::string by = {};                                ///< who orders it, for the audit log; empty: not known
+    sync::SampleSize sample = sync::SampleSize::dense;  ///< before a change of the primary
 };
 
 struct ChangeReport {

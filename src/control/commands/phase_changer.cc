@@ -171,7 +171,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         if (auto& primary = surroundings_.cluster(routing::primary_of(move.from));
             order.force && move.changes_primary() && primary.is_up())
             co_await primary.check(options_.probe_timeout / 4);
-        const auto size = order.dry_run ? sync::SampleSize::thin : sync::SampleSize::dense;
+        const auto size = order.dry_run ? sync::SampleSize::thin : order.sample;
         auto gathering = order.force ? facts_.gather(migration, move) : facts_.gather_and_sample(migration, move, size);
         const auto facts = co_await std::move(gathering);
         report.gates = check_all(move, facts);

@@ -60,6 +60,8 @@ struct Surroundings {
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
+    /// Returns when a successor would know the tables that have been written so far. See sync::AnnouncedTables.
+    std::function<Task<Status>()> announce_tables = {};
 };
 
 }  // namespace penumbra::control

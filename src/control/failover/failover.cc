@@ -140,20 +140,21 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to, const
     return item(outlook.verdict, std::move(outlook.detail));
 }
 
-Task<void> Failover::sample(const FailoverOrder* order) {
-    constexpr Nanos kPatience = Seconds(1);
+Task<Status> Failover::sample(const FailoverOrder* order) {
+    // It takes about ten reads in a row to confirm a loss, and each may have to be prepared.
+    const auto patience =
+        Seconds(1) + 20 * std::max(with_.source.status().round_trip, with_.target.status().round_trip);
     auto& primary = with_.cluster(routing::other(order->to));
     if (primary.is_up() && !order->dry_run) co_await primary.check(kProbePatience);
     auto chosen = select(order->names);
-    if (!chosen) co_return;
+    if (!chosen) co_return ok();
     auto& scopes = chosen.value();
     std::erase_if(scopes, [&](ScopeId id) {
         return !primary.is_up() || routing::primary_of(book_.find(id)->phase) == order->to;
     });
     const auto size = order->dry_run ? sync::SampleSize::thin : sync::SampleSize::regular;
-    const auto sampled = co_await losses_.check(std::move(scopes), size, kPatience);
-    if (!sampled && !order->dry_run)
-        log_.info("a failover does not wait for the rest of its sample", {kv("error", sampled.error())});
+    auto sampled = co_await losses_.check(std::move(scopes), size, patience);
+    co_return sampled;
 }
 
 Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
@@ -165,7 +166,7 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
         co_return fail(Errc::unavailable, fmt::format("the {} is {}, so it cannot become the primary; nothing changed",
                                                       routing::to_string(order.to), to_string(state)));
     co_await restarts_.check(order.to, kRestartPatience);
-    co_await sample(&order);
+    const auto sampled = co_await sample(&order);
     const auto gained = co_await refresh_(order.to, order.dry_run);
     CO_TRY(const auto chosen, select(order.names));
     FailoverReport report;
@@ -173,7 +174,11 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     std::map<ScopeId, std::uint64_t> listed_before;
     for (const auto id : chosen) {
         report.items.push_back(assess(*book_.find(id), order.to, gained));
-        if (report.items.back().can_move()) moving.push_back(id);
+        auto& item = report.items.back();
+        if (item.can_move()) moving.push_back(id);
+        // The primary's own trouble is the usual cause, so the proof stands.
+        if (item.can_move() && !sampled)
+            item.detail += "; the sample of its rows is incomplete: " + sampled.error().what;
         listed_before[id] = health_.of(*book_.find(id)).at_risk_listed;
     }
     if (order.dry_run || moving.empty()) co_return report;

@@ -92,8 +92,8 @@ class Failover {
     /// `gained` are the new rights that the survivor gives at present.
     FailoverReport::Item assess(const Migration& migration, routing::Side to,
                                 const std::vector<NewRight>& gained) const;
-    /// Looks for lost rows on the survivor, if the primary answers.
-    Task<void> sample(const FailoverOrder* order);
+    /// Looks for lost rows on the survivor, if the primary answers. An error means that the sample is incomplete.
+    Task<Status> sample(const FailoverOrder* order);
     bool is_lost(routing::Side side) const;
     bool may_move_automatically(const Migration& migration, routing::Side to) const;
     /// Logs the migrations that the automatic failover leaves with a lost primary.

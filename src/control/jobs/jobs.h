@@ -52,7 +52,8 @@ class Jobs {
   public:
     /// `on_copied` is called when a copy has ended, before the job is seen to be done.
     Jobs(Book& book, const TableWatch& tables, Shard& background, MakeMover make_mover,
-         routing::TenantColumns tenant_column, std::function<void()> on_copied, OwedWrites& owed, const Others* others);
+         routing::TenantColumns tenant_column, std::function<void()> on_copied,
+         std::function<Task<Status>()> announce_tables, OwedWrites& owed, const Others* others);
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
@@ -112,6 +113,8 @@ class Jobs {
     Status check_no_dispute(const JobRecord& job) const;
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
+    /// A repaired row is proven only once a successor would doubt its table after a power loss of the shadow.
+    Task<Status> announce_repairs(RunningPtr job) const;
     /// Stores the counts, and the checkpoint unless the job is complete.
     Task<void> flush(RunningPtr job, bool is_complete);
     Task<void> finish(RunningPtr job, Result<sync::Report> report);
@@ -127,6 +130,7 @@ class Jobs {
     MakeMover make_mover_;
     routing::TenantColumns tenant_column_;
     std::function<void()> on_copied_;
+    std::function<Task<Status>()> announce_tables_;
     std::function<void(routing::ScopeId)> on_differences_;
     OwedWrites& owed_;
     const Others* const others_;  ///< null without a fleet

@@ -60,6 +60,8 @@ struct ServiceRecord {
     std::array<bool, 2> has_default_rows = {};
     /// By Side: when each node last started, by its host id.
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
+    /// By Side: the host ids of the last check, without those that have handed their rows over.
+    std::array<std::set<std::string>, 2> hosts = {};
     /// By Side and keyspace.
     std::array<std::map<std::string, ReplicaCounts>, 2> replicas = {};
     /// In a fleet: the leader's pending schema changes, oldest first and without their ids.

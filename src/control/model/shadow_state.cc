@@ -180,6 +180,7 @@ class Transition {
         Doubt loss{is_primary ? Cause::primary_lost : Cause::shadow_lost,
                    fmt::format("the {} restarted and may have lost its last writes", routing::to_string(restart.side)),
                    restart.rows};
+        if (!restart.why.empty()) loss.why = restart.why;
         doubt(loss);
         if (restart.rows.is_all()) return;
         loss.rows = restart.witnesses;

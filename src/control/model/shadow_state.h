@@ -122,6 +122,7 @@ struct ClusterRestarted {
     routing::Side side = routing::Side::source;
     sync::Extent rows = sync::Extent::all();  ///< of those writes
     sync::Extent witnesses = {};              ///< of earlier writes. If one is lost, any row may be.
+    std::string why = {};                     ///< if it was no restart
 };
 
 /// An empty cluster has taken the place of this one.

@@ -87,6 +87,7 @@ struct NodeStarts {
     /// By host id: a number that changes with each start of the node. Nothing for a node that did not answer.
     std::map<std::string, std::optional<std::int64_t>> nodes = {};
     cluster::TopologyPtr topology = {};  ///< has these nodes
+    std::set<std::string> leaving = {};  ///< A decommission has handed their rows over.
 };
 
 /// One cluster, on the control shard.

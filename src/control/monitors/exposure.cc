@@ -12,6 +12,11 @@ namespace {
 
 using cluster::NodeIndex;
 
+/// See Exposure.
+struct ExposedTokens {
+    sync::TokenSet exposed, unanswered;
+};
+
 /// Judges sets of replicas, and collects the hosts of the exposed ones.
 class ReplicaJudge {
   public:
@@ -24,26 +29,27 @@ class ReplicaJudge {
         }
     }
 
-    sync::TokenSet of_ring(const cluster::ReplicaMap& replicas) {
-        const auto ring = topology_.ring();
-        sync::TokenSet exposed;
+    ExposedTokens of_ring(const cluster::ReplicaMap& replicas) {
+        ExposedTokens tokens;
         auto start = cql::kMinToken;
-        for (const auto end : ring) {
-            if (is_exposed(replicas.of(end), replicas.of(end))) exposed.add({start, end});
+        for (const auto end : topology_.ring()) {
+            judge(replicas.of(end), replicas.of(end), {start, end}, tokens);
             start = end;
         }
-        if (is_exposed(replicas.of(cql::kMaxToken), replicas.of(cql::kMaxToken))) exposed.add({start, cql::kMaxToken});
-        return exposed;
+        judge(replicas.of(cql::kMaxToken), replicas.of(cql::kMaxToken), {start, cql::kMaxToken}, tokens);
+        return tokens;
     }
 
     /// Any nodes may be replicas together. `example` gives their number, and is empty if that is unknown too.
-    sync::TokenSet of_any_nodes(std::span<const NodeIndex> example) {
-        return is_exposed(everyone_, example) ? sync::TokenSet(sync::TokenRange()) : sync::TokenSet();
+    ExposedTokens of_any_nodes(std::span<const NodeIndex> example) {
+        ExposedTokens tokens;
+        judge(everyone_, example, {}, tokens);
+        return tokens;
     }
 
   private:
-    bool is_exposed(std::span<const NodeIndex> nodes, std::span<const NodeIndex> replicas) {
-        bool is_so = false;
+    void judge(std::span<const NodeIndex> nodes, std::span<const NodeIndex> replicas, const sync::TokenRange& range,
+               ExposedTokens& tokens) {
         for (const auto node : nodes) {
             if (troubles_[node] <= NodeTrouble::returned) continue;
             const auto& datacenter = topology_.nodes[node].datacenter;
@@ -55,12 +61,11 @@ class ReplicaJudge {
             const auto factor = std::ranges::count_if(replicas, is_near);
             const auto quorum = factor / 2 + 1;
             if ((factor == 0 && !replicas.empty()) || count(NodeTrouble::returned) < quorum) continue;
-            is_so = true;
+            tokens.exposed.add(range);
             into_.hosts.insert(to_string(topology_.nodes[node].host_id));
-            into_.lacks_local_quorum |=
-                datacenter == topology_.local_datacenter && count(NodeTrouble::silent) >= quorum;
+            if (datacenter == topology_.local_datacenter && count(NodeTrouble::silent) >= quorum)
+                tokens.unanswered.add(range);
         }
-        return is_so;
     }
 
     const cluster::Topology& topology_;
@@ -90,10 +95,10 @@ Exposure exposure_of(const cluster::Topology& topology, const cql::Schema* schem
                      const std::set<std::string>& keyspaces, const std::map<std::string, NodeTrouble>& troubles) {
     Exposure exposure;
     ReplicaJudge judge(topology, troubles, exposure);
-    std::map<const cluster::ReplicaMap*, sync::TokenSet> by_replication;
+    std::map<const cluster::ReplicaMap*, ExposedTokens> by_replication;
     for (const auto& keyspace : keyspaces) {
         const auto replicas = topology.token_map ? topology.token_map->keyspace(keyspace) : nullptr;
-        sync::TokenSet tokens;
+        ExposedTokens tokens;
         if (!replicas) {
             tokens = judge.of_any_nodes({});
         } else if (schema != nullptr && schema->uses_tablets(keyspace)) {
@@ -104,7 +109,8 @@ Exposure exposure_of(const cluster::Topology& topology, const cql::Schema* schem
             if (is_new) known->second = judge.of_ring(*replicas);
             tokens = known->second;
         }
-        if (!tokens.empty()) exposure.ranges.emplace(keyspace, std::move(tokens));
+        if (!tokens.exposed.empty()) exposure.ranges.emplace(keyspace, std::move(tokens.exposed));
+        if (!tokens.unanswered.empty()) exposure.unanswered.emplace(keyspace, std::move(tokens.unanswered));
     }
     return exposure;
 }

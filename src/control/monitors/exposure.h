@@ -13,8 +13,8 @@ namespace penumbra::control {
 
 /// Why a node may lack the latest writes.
 enum class NodeTrouble : std::uint8_t {
-    returned,   ///< It was silent or restarted a moment ago.
-    restarted,  ///< This is news, and so is a node that has joined.
+    returned,   ///< It was silent, restarted or joined a moment ago.
+    restarted,  ///< This is news, and so is a node that has replaced another.
     silent,
 };
 
@@ -22,7 +22,8 @@ enum class NodeTrouble : std::uint8_t {
 struct Exposure {
     std::map<std::string, sync::TokenSet> ranges = {};  ///< by keyspace
     std::set<std::string> hosts = {};                   ///< their silent and restarted replicas
-    bool lacks_local_quorum = false;                    ///< Silent nodes alone expose a range of the local data centre.
+    /// The ranges that silent nodes of the local data centre expose by themselves.
+    std::map<std::string, sync::TokenSet> unanswered = {};
 
     void add(const Exposure& other);
     /// The part of `rows` that lies in the ranges. All rows stay all.

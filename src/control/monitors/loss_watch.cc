@@ -21,6 +21,8 @@ std::string_view name_of(sync::Finding::Finder finder) {
             return "the continuous verify";
         case sync::Finding::Finder::write_audit:
             return "the comparison of a write";
+        case sync::Finding::Finder::shadow_read:
+            return "a shadow read";
     }
     return {};
 }
@@ -98,9 +100,13 @@ void LossWatch::note(const sync::Finding& finding) {
     const sync::Extent rows(sync::Extent::Tables{{finding.table, finding.tokens}});
     const bool is_whole_table = finding.tokens == sync::TokenSet(sync::TokenRange());
     const bool is_explained = finding.shadow_only_lacks && has_new_ring(shadow) && !has_new_ring(finding.primary);
+    // A node may have joined the primary without its rows.
+    const bool is_primary_to_blame = finding.finder == sync::Finding::Finder::sample && is_whole_table &&
+                                     !finding.shadow_only_lacks && has_new_ring(finding.primary) &&
+                                     !has_new_ring(shadow) && !INJECT("control.trust_joined_primary");
     const auto why = finding.quorums_differ
                          ? fmt::format("{} found differences in {}{}", name_of(finding.finder), table,
-                                       is_explained ? " after nodes joined or left" : "")
+                                       is_explained || is_primary_to_blame ? " after nodes joined or left" : "")
                          : fmt::format("replicas of the {} lack rows of {}", routing::to_string(shadow), table);
     // A primary that has restarted may have lost the rows itself, which leaves the shadow whole.
     if (!finding.shadow_only_lacks && !restarts_.is_checked(finding.primary)) {
@@ -115,6 +121,10 @@ void LossWatch::note(const sync::Finding& finding) {
             continue;
         const auto proven_at = migration->sync.proven_at;
         noted.push_back(migration->name);
+        if (is_primary_to_blame) {
+            book_.note(id, event::ClusterRestarted{finding.primary, {}, rows, why});
+            continue;
+        }
         if (finding.quorums_differ && is_explained) book_.note(id, event::WritesLost{why, false, rows});
         if (finding.quorums_differ && !is_explained) book_.note(id, event::DifferencesSeen{why, rows});
         // New nodes may also lack rows that a quorum has.

@@ -1,7 +1,9 @@
 #include "control/monitors/restart_watch.h"
 
 #include <algorithm>
+#include <functional>
 
+#include "base/inject.h"
 #include "sync/evidence/written_rows.h"
 
 namespace penumbra::control {
@@ -18,10 +20,16 @@ bool is_local_node(const cluster::Topology& topology, const std::string& host) {
 
 }  // namespace
 
-bool RestartWatch::is_checked(routing::Side side) const {
+const std::map<std::string, sync::TokenSet>* RestartWatch::unanswered(routing::Side side) const {
     constexpr Nanos kFastestRestart = Seconds(6);
     const auto& watched = sides_[static_cast<std::size_t>(side)];
-    return watched.is_checked && watched.cluster->is_up() && Shard::here().now() < watched.checked_at + kFastestRestart;
+    const bool is_fresh = watched.has_answered && Shard::here().now() < watched.checked_at + kFastestRestart;
+    return is_fresh && watched.cluster->is_up() ? &watched.unanswered : nullptr;
+}
+
+bool RestartWatch::is_checked(routing::Side side) const {
+    const auto* ranges = unanswered(side);
+    return ranges != nullptr && ranges->empty();
 }
 
 Task<void> RestartWatch::check(routing::Side side, Nanos timeout) {
@@ -31,21 +39,28 @@ Task<void> RestartWatch::check(routing::Side side, Nanos timeout) {
     if (watched.cluster->is_up()) answer = co_await watched.cluster->node_starts(Deadline{asked_at + timeout});
     // Answers may overtake each other.
     if (asked_at < watched.checked_at) co_return;
+    const bool was_watched = unanswered(side) != nullptr;
     watched.checked_at = asked_at;
     if (std::ranges::any_of(answer.nodes, [](const auto& node) { return node.second.has_value(); })) {
-        judge(side, answer, asked_at);
+        judge(side, answer, asked_at, was_watched);
     } else {
-        watched.is_checked = false;
+        watched.has_answered = false;
         retain(side, false);
     }
 }
 
-RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const NodeStarts& answer) {
+RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const NodeStarts& answer, bool was_watched) {
     auto& watched = of(side);
+    auto& hosts = book_.service.hosts[static_cast<std::size_t>(side)];
     auto& known = book_.service.node_starts[static_cast<std::size_t>(side)];
     const auto is_listed = [&answer](const std::string& host) { return answer.nodes.contains(host); };
     // A cluster that replaces this one is no restart. A host that is missing for a while keeps its number.
-    if (std::ranges::none_of(watched.hosts, is_listed)) watched.hosts.clear();
+    if (std::ranges::none_of(hosts, is_listed)) hosts.clear();
+    const bool has_lost_host = !std::ranges::all_of(hosts, is_listed) && !INJECT("control.forget_replaced_nodes");
+    // A host that has gone unseen may have died with its writes, and its ranges are not known any more.
+    const bool suspects_all = has_lost_host && !was_watched;
+    std::erase_if(watched.leaving, [&](const std::string& host) { return !is_listed(host) || answer.nodes.at(host); });
+    watched.leaving.insert(answer.leaving.begin(), answer.leaving.end());
     if (known.size() > 2 * answer.nodes.size())
         std::erase_if(known, [&](const auto& node) { return !is_listed(node.first); });
 
@@ -53,11 +68,14 @@ RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const Nod
     Troubles troubles;
     for (const auto& [host, start] : answer.nodes) {
         const auto last = known.find(host);
-        const bool has_joined = !watched.hosts.empty() && !watched.hosts.contains(host);
-        if (has_joined || (start && last != known.end() && *start > last->second)) {
+        const bool is_member = !watched.leaving.contains(host);
+        const bool has_joined = is_member && !hosts.empty() && !hosts.contains(host);
+        if (suspects_all || (has_joined && has_lost_host) || (start && last != known.end() && *start > last->second)) {
             troubles[host] = NodeTrouble::restarted;
-        } else if (!start && (last != known.end() || is_local_node(*answer.topology, host))) {
+        } else if (!start && is_member && (last != known.end() || is_local_node(*answer.topology, host))) {
             troubles[host] = NodeTrouble::silent;
+        } else if (has_joined) {
+            troubles[host] = NodeTrouble::returned;
         }
         if (start) known[host] = std::max(known[host], *start);
         if (troubles.contains(host)) watched.troubled_at[host] = now;
@@ -66,18 +84,19 @@ RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const Nod
     std::erase_if(watched.troubled_at,
                   [now](const auto& node) { return now - node.second > Seconds(sync::RecentWrites::kWindow); });
     for (const auto& [host, at] : watched.troubled_at) troubles.try_emplace(host, NodeTrouble::returned);
-    watched.hosts.clear();
-    for (const auto& [host, start] : answer.nodes) watched.hosts.insert(host);
+    hosts.clear();
+    for (const auto& [host, start] : answer.nodes) {
+        if (!watched.leaving.contains(host)) hosts.insert(host);
+    }
     return troubles;
 }
 
-void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at) {
+void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at, bool was_watched) {
     auto& watched = of(side);
     auto& awaited = watched.awaited;
-    const bool is_same_cluster =
-        std::ranges::any_of(watched.hosts, [&answer](const std::string& host) { return answer.nodes.contains(host); });
-    if (!is_same_cluster) awaited = {};
-    const auto troubles = find_troubles(side, answer);
+    const auto is_listed = [&answer](const std::string& host) { return answer.nodes.contains(host); };
+    if (std::ranges::none_of(book_.service.hosts[static_cast<std::size_t>(side)], is_listed)) awaited = {};
+    const auto troubles = find_troubles(side, answer, was_watched);
     const auto has_trouble = [&troubles](const std::string& host, NodeTrouble trouble) {
         return troubles.contains(host) && troubles.at(host) == trouble;
     };
@@ -87,7 +106,7 @@ void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTim
     awaited.add(exposure);
     // A node that leaves while it is silent takes its writes with it.
     const bool has_lost_writes = std::ranges::any_of(awaited.hosts, [&](const std::string& host) {
-        return has_trouble(host, NodeTrouble::restarted) || !answer.nodes.contains(host);
+        return has_trouble(host, NodeTrouble::restarted) || !is_listed(host);
     });
     if (!exposure.hosts.empty()) {
         retain(side, has_lost_writes);
@@ -97,10 +116,11 @@ void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTim
     } else if (recent_ != nullptr) {
         recent_->mark_running(side, asked_at);
     }
-    if (has_lost_writes) doubt(side, awaited);
+    if (has_lost_writes) doubt(side, awaited, answer.nodes.size());
     std::erase_if(awaited.hosts, [&](const std::string& host) { return !has_trouble(host, NodeTrouble::silent); });
     if (awaited.hosts.empty()) awaited = {};
-    watched.is_checked = !exposure.lacks_local_quorum;
+    watched.has_answered = true;
+    watched.unanswered = exposure.unanswered;
 }
 
 void RestartWatch::retain(routing::Side side, bool is_urgent) {
@@ -110,7 +130,7 @@ void RestartWatch::retain(routing::Side side, bool is_urgent) {
     recent_->retain(side);
 }
 
-void RestartWatch::doubt(routing::Side side, const Exposure& exposure) {
+void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size_t nodes) {
     const sync::UnsyncedWrites nothing;
     const auto& unsynced = recent_ != nullptr ? recent_->retained(side) : nothing;
     const auto whole_tables = unsynced.is_complete ? sync::TableKeys()
@@ -118,9 +138,17 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure) {
                                                    : sync::TableKeys{sync::kAnyTable};
     std::vector<sync::RecordedWrite> last, earlier;
     for (const auto& write : unsynced.writes) (unsynced.is_witness(write) ? earlier : last).push_back(write);
+    // Older files lack the newest witnesses. A partition may be wide, so each node gets only a few.
+    constexpr std::size_t kWitnessesOfNode = 16;
+    std::ranges::stable_sort(earlier, std::greater(), &sync::RecordedWrite::at);
+    std::map<std::uint32_t, std::size_t> taken;
+    std::vector<sync::RecordedWrite> newest;
+    for (const auto& write : earlier) {
+        if (++taken[write.scope] <= kWitnessesOfNode * nodes) newest.push_back(write);
+    }
     const auto names = tables();
     const sync::WrittenRows written(names, last, whole_tables);
-    const sync::WrittenRows witnesses(names, earlier);
+    const sync::WrittenRows witnesses(names, newest);
 
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
@@ -163,11 +191,11 @@ Task<void> RestartWatch::poll() {
         std::ranges::any_of(book_.all(), [](const auto& one) { return routing::is_shadowed(one.second.phase); });
     for (const auto side : routing::kSides) {
         auto& watched = of(side);
-        watched.is_checked &= watched.cluster->is_up();
+        watched.has_answered &= watched.cluster->is_up();
         if (!is_needed) {
             // No shadow has a proof to lose.
             if (recent_ != nullptr) recent_->mark_synced(side, Shard::here().now());
-        } else if (!watched.is_checked || Shard::here().now() >= watched.checked_at + kCheckInterval) {
+        } else if (!is_checked(side) || Shard::here().now() >= watched.checked_at + kCheckInterval) {
             co_await check(side, Seconds(1));
         }
     }

@@ -28,25 +28,29 @@ class RestartWatch {
     /// False from the moment that a quorum of some range is down until those nodes have been asked, and if the last
     /// check is so old that a node could have restarted since.
     bool is_checked(routing::Side side) const;
+    /// By keyspace: the ranges that keep is_checked() false. Null if all do.
+    const std::map<std::string, sync::TokenSet>* unanswered(routing::Side side) const;
 
   private:
     using Troubles = std::map<std::string, NodeTrouble>;
     struct Watched {
         ClusterView* cluster;
-        bool is_checked = false;
+        bool has_answered = false;  ///< the last check
+        std::map<std::string, sync::TokenSet> unanswered = {};
         SteadyTime checked_at{};
         SteadyTime retained_at{};
-        std::set<std::string> hosts = {};                    ///< of the last answer
+        std::set<std::string> leaving = {};                  ///< see NodeStarts
         std::map<std::string, SteadyTime> troubled_at = {};  ///< by host id, within the window
         Exposure awaited = {};                               ///< Its hosts have not said yet whether they restarted.
     };
 
     Watched& of(routing::Side side) { return sides_[static_cast<std::size_t>(side)]; }
-    Troubles find_troubles(routing::Side side, const NodeStarts& answer);
+    /// `was_watched` is false after a gap in the checks.
+    Troubles find_troubles(routing::Side side, const NodeStarts& answer, bool was_watched);
     /// `asked_at` is the time at which the nodes that answered were running.
-    void judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at);
+    void judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at, bool was_watched);
     void retain(routing::Side side, bool is_urgent);
-    void doubt(routing::Side side, const Exposure& exposure);
+    void doubt(routing::Side side, const Exposure& exposure, std::size_t nodes);
     std::set<TableName> tables() const;
     /// Those with a table of a shadowed migration.
     std::set<std::string> keyspaces() const;

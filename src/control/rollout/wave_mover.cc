@@ -128,8 +128,12 @@ void WaveMover::wait_or_fail(WaveMember& member, const Error& error) {
 }
 
 Task<bool> WaveMover::change(WaveMember* member, ChangeOrder order) {
+    // A loss that is scattered over the ring affects all tenants, so the switches of a minute share a dense sample.
+    const bool shares_sample = sampled_at_ && Shard::here().now() < *sampled_at_ + Seconds(60);
+    if (shares_sample) order.sample = sync::SampleSize::of_wave;
     auto report = co_await coordinator_.change(std::move(order));
     if (!report.refusal) {
+        if (!shares_sample && report.to == routing::Phase::target_primary) sampled_at_ = Shard::here().now();
         member->reached = report.to;
         member->tried.clear();
         member->waits_since.reset();

@@ -56,6 +56,7 @@ class WaveMover {
     std::optional<SteadyTime> counted_at_;  ///< empty while the timeout stands still
     bool awaits_window_ = false;
     SteadyTime lenient_until_;
+    std::optional<SteadyTime> sampled_at_;  ///< when the last switch with a dense sample ended
 };
 
 }  // namespace penumbra::control

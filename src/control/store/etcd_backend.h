@@ -36,6 +36,7 @@ class EtcdBackend final : public Backend {
     void when_lost(const std::function<void(const Error&)>& tell) override;
 
     const std::string& other_journal() const { return owner_.other_journal(); }
+    const std::string& last_run() const { return owner_.last_run(); }
     /// Sets or removes a key outside rows/.
     Status write_key(std::string_view below, const std::optional<std::string>& value);
 

@@ -89,12 +89,14 @@ Status EtcdOwner::inspect(const storage::StateDirectory* directory) {
 
     was_cut_off_ = known_.head.revision != 0 && !etcd::flag(head, "ended");
     if (etcd::text(head, "directory_id") != directory_id) other_journal_ = etcd::text(head, "directory");
+    last_run_ = etcd::text(head, "run");
     const bool has_journal = role_ == OwnerRole::single || role_ == OwnerRole::leader;
     head_ = {{"writer", id_},
              {"change", 0},
              {"ended", false},
              {"directory", has_journal ? fmt::format("{}:{}", host, path) : ""},
-             {"directory_id", has_journal ? directory_id : ""}};
+             {"directory_id", has_journal ? directory_id : ""},
+             {"run", has_journal && directory ? storage::without_device(directory->run()) : ""}};
     return ok();
 }
 

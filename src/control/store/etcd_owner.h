@@ -39,6 +39,8 @@ class EtcdOwner {
     bool was_cut_off() const { return was_cut_off_; }
     /// "HOST:/PATH" of the previous owner's journal if that is another directory, otherwise empty.
     const std::string& other_journal() const { return other_journal_; }
+    /// The previous owner's storage::StateDirectory::run(), without its device. Empty if it has stored none.
+    const std::string& last_run() const { return last_run_; }
     /// Until this call or its first commit, a role that evicts ignores the writes of other processes.
     void rely_on_rows() { relies_on_rows_ = true; }
 
@@ -56,7 +58,7 @@ class EtcdOwner {
     std::int64_t changes_ = 0;
     bool was_cut_off_ = false;
     bool relies_on_rows_ = false;
-    std::string other_journal_;
+    std::string other_journal_, last_run_;
     std::optional<Error> lost_;
 };
 

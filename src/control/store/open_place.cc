@@ -55,9 +55,12 @@ Result<bool> check_journal(const StatePlace& place, const RoutingState& state, c
 /// `last` has the partitions of the unfinished writes, or else their scopes or their tables, or nothing.
 Status record_crash(const OpenPlace& opened, const TableRecords& tables, const sync::LastWrites& last,
                     bool lacks_journal) {
-    const auto open_tables = last.unfinished ? sync::TableKeys()
-                             : last.tables   ? last.tables->open
-                                             : sync::TableKeys{sync::kAnyTable};
+    auto open_tables = last.unfinished ? sync::TableKeys()
+                       : last.tables   ? last.tables->open
+                                       : sync::TableKeys{sync::kAnyTable};
+    // The first tables get their records without a doubt, so a write to one of them stands for all.
+    if (tables.empty() && (last.unfinished ? !last.unfinished->empty() : !open_tables.empty()))
+        open_tables = {sync::kAnyTable};
     const sync::WrittenRows unfinished(known_tables(tables, {}),
                                        last.unfinished.value_or(std::vector<sync::RecordedWrite>()), open_tables);
     Batch batch;
@@ -109,14 +112,19 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     bool lacks_journal = false;
     if (not_taken) {
         TRY(lacks_journal, check_journal(place, state, not_taken->other_journal()));
+        const auto& last_run = not_taken->last_run();
+        if (lacks_journal || (!last_run.empty() && last_run != storage::without_device(directory.previous_run()))) {
+            // The directory is as its own last process has left it, so the later one had another journal.
+            lacks_journal |= sync::LastWrites::of_previous(directory).tables.has_value();
+            directory.mark_outdated();
+        }
         TRY(not_taken->take());
     }
     OpenPlace opened;
     opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
     opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
     if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
-        const auto last = lacks_journal ? sync::LastWrites() : sync::LastWrites::of_previous(directory);
-        TRY(record_crash(opened, state.tables, last, lacks_journal));
+        TRY(record_crash(opened, state.tables, sync::LastWrites::of_previous(directory), lacks_journal));
     }
     return opened;
 }

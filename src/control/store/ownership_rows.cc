@@ -66,6 +66,8 @@ ServiceRecord service_from(const json::value& in) {
         for (const auto& node : in.at("node_starts").at(side).as_object())
             record.node_starts[side].emplace(std::string(node.key()), node.value().as_int64());
     }
+    if (const auto* hosts = in.as_object().if_contains("hosts"))
+        record.hosts = json::value_to<decltype(record.hosts)>(*hosts);
     if (const auto* replicas = in.as_object().if_contains("replicas"))
         record.replicas = json::value_to<decltype(record.replicas)>(*replicas);
     if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
@@ -98,6 +100,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"former_tenants", json::array(record.former_tenants.begin(), record.former_tenants.end())},
         {"restored", record.was_restored},
         {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
+        {"hosts", json::value_from(record.hosts)},
         {"replicas", json::value_from(record.replicas)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
         {"node_starts", std::move(starts)}};

@@ -148,6 +148,7 @@ Task<ReadResult> ShadowReads::judge(ReadPtr read) {
 
 Task<ReadResult> ShadowReads::look_again(ReadPtr read, Bytes here, Bytes there) {
     for (int look = 0; look < kLooks; ++look) {
+        co_await sleep(options_.before_second_look, &stop_);
         const bool arrived = co_await all_arrived(read);
         if (!arrived) co_return ReadResult::undecided;
         auto shadow = co_await ask(read, routing::other(read->primary), Replicas::majority);
@@ -161,14 +162,14 @@ Task<ReadResult> ShadowReads::look_again(ReadPtr read, Bytes here, Bytes there) 
         here = std::move(primary.frame.value());
         there = std::move(shadow.frame.value());
         if (!stood_still) continue;
-        auto mending = mend(read, std::move(here), std::move(there));
-        const auto result = co_await std::move(mending);
+        auto judging = judge_rows(read, std::move(here), std::move(there));
+        const auto result = co_await std::move(judging);
         co_return result;
     }
     co_return ReadResult::undecided;
 }
 
-Task<ReadResult> ShadowReads::mend(ReadPtr read, Bytes here, Bytes there) {
+Task<ReadResult> ShadowReads::judge_rows(ReadPtr read, Bytes here, Bytes there) {
     if (!reports_.are_copied(read->scopes)) co_return ReadResult::undecided;  // cancelled or completed meanwhile
     std::vector<Bytes> partitions;
     if (!read->partition.empty()) {
@@ -180,30 +181,37 @@ Task<ReadResult> ShadowReads::mend(ReadPtr read, Bytes here, Bytes there) {
             partitions_that_differ(cql::view_frame(here, cql::Direction::response).value(),
                                    cql::view_frame(there, cql::Direction::response).value(), *table, kMostPartitions);
     }
-    tell(different_log_,
-         partitions.empty()
-             ? "a shadow read found rows that differ between the clusters; run `penumbra verify` to find them"
-             : "a shadow read found rows that differ between the clusters; they will be resynced",
-         *read);
-    const bool resynced = co_await resync(read, std::move(partitions));
-    if (!resynced) co_return ReadResult::different;
-    auto shadow = co_await ask(read, routing::other(read->primary), Replicas::majority);
-    auto primary = co_await ask(read, read->primary, Replicas::majority);
-    if (!cluster::is_result(shadow.frame) || !cluster::is_result(primary.frame)) co_return ReadResult::different;
-    // Both may have changed since the resync. What still says the same as before it was not in the rows.
-    const bool unlike =
-        proxy::compare(primary.frame.value(), shadow.frame.value(), read->order) == Likeness::different &&
-        proxy::compare(here, primary.frame.value(), read->order) == Likeness::equal &&
-        proxy::compare(there, shadow.frame.value(), read->order) == Likeness::equal;
-    if (!unlike) co_return ReadResult::different;
-    tell(unlike_log_, "the clusters return different results for a statement although its rows were resynced", *read);
+    if (partitions.empty()) {
+        tell(different_log_,
+             "a shadow read found rows that differ between the clusters; run `penumbra verify` to find them", *read);
+        co_return ReadResult::different;
+    }
+    auto& samples = *shard_.context().write_samples;
+    const auto& part = read->plan->parts.front();
+    const auto verdict = std::make_shared<sync::ReadVerdict>();
+    for (const auto scope : read->scopes) {
+        for (const auto& partition : partitions) {
+            samples.add({.scope = scope,
+                         .primary = read->primary,
+                         .row = {part.keyspace, part.table, partition},
+                         .taken_at = Shard::here().now(),
+                         .of_read = verdict});
+        }
+    }
+    co_await samples.await_compared(Deadline::in(Shard::here().clock(), options_.patience), &stop_);
+    if (verdict->resynced > 0) {
+        tell(different_log_, "a shadow read found rows that differ between the clusters; they will be resynced", *read);
+        co_await all_arrived(read);
+        co_return ReadResult::different;
+    }
+    if (verdict->equal < read->scopes.size() * partitions.size()) co_return ReadResult::undecided;
+    tell(unlike_log_, "the clusters return different results for a statement although its rows are equal", *read);
     co_return ReadResult::unlike;
 }
 
 Task<bool> ShadowReads::all_arrived(ReadPtr read) {
     const auto& clock = Shard::here().clock();
     const auto by = Deadline::in(clock, options_.patience);
-    co_await sleep(options_.before_second_look, &stop_);
     auto& context = shard_.context();
     for (const auto scope : read->scopes) {
         const auto settled = co_await context.live->settle(scope, nullptr, by);
@@ -219,30 +227,6 @@ Task<bool> ShadowReads::all_arrived(ReadPtr read) {
         });
     };
     const bool in_time = co_await context.journal->changed().wait_until(by, has_arrived, &stop_);
-    co_return in_time && !stop_.requested();
-}
-
-Task<bool> ShadowReads::resync(ReadPtr read, std::vector<Bytes> partitions) {
-    auto* journal = shard_.context().journal;
-    // What is lost for want of room has to go first; the next read finds these rows again.
-    if (partitions.empty() || shard_.journal_is_full()) co_return false;
-    const auto& part = read->plan->parts.front();
-    const auto other = static_cast<std::uint8_t>(routing::other(read->primary));
-    journal::EntryId last;
-    for (const auto scope : read->scopes) {
-        for (const auto& partition : partitions) {
-            const sync::OwedResync order{part.keyspace, part.table, partition};
-            const auto entry = co_await sync::append_resync(journal, other, scope.value(), order);
-            if (!entry) co_return false;
-            last = entry.value();
-        }
-    }
-    const auto is_resynced = [&] {
-        return std::ranges::all_of(read->scopes,
-                                   [&](auto scope) { return journal->first_waiting(other, scope.value()) > last; });
-    };
-    const auto by = Deadline::in(Shard::here().clock(), options_.patience);
-    const bool in_time = co_await journal->changed().wait_until(by, is_resynced, &stop_);
     co_return in_time && !stop_.requested();
 }
 

@@ -46,7 +46,7 @@ struct DrawnRead {
 ///
 ///     drawn → asked there → equal
 ///                         ↘ pending writes arrive → both asked again → equal: late
-///                                                                    ↘ rows are resynced → both asked again
+///                                                                    ↘ the sampler compares the rows
 ///
 /// The client has its answer before any of this begins. What there is no room for is not compared: neither a slow
 /// cluster nor a slow comparison makes anybody wait.
@@ -81,12 +81,10 @@ class ShadowReads {
     Task<ReadResult> judge(ReadPtr read);
     /// Two answers differed: whether they still do when what was pending has arrived.
     Task<ReadResult> look_again(ReadPtr read, Bytes here, Bytes there);
-    /// They do: resyncs the rows and looks once more.
-    Task<ReadResult> mend(ReadPtr read, Bytes here, Bytes there);
+    /// They do: the sampler tells whether their rows differ, and has those resynced.
+    Task<ReadResult> judge_rows(ReadPtr read, Bytes here, Bytes there);
     /// What was sent or owed to the other cluster before the call is there.
     Task<bool> all_arrived(ReadPtr read);
-    /// Returns when the rows were made equal. False: they were not.
-    Task<bool> resync(ReadPtr read, std::vector<Bytes> partitions);
     Task<Answered> ask(ReadPtr read, routing::Side side, Replicas replicas);
     Task<Result<Bytes>> send(cluster::CallRequest* request, ReadPtr read, routing::Side side,
                              std::optional<Endpoint> node);

@@ -23,7 +23,7 @@ enum class ReadResult : std::uint8_t {
     equal,
     late,        ///< equal once what was pending had reached the other cluster
     different,   ///< its rows differed and nothing was pending: they are resynced
-    unlike,      ///< the answers still differ although the rows were resynced
+    unlike,      ///< the answers differ although the rows are equal
     refused,     ///< the other cluster refuses the statement for what it says
     unanswered,  ///< a cluster did not answer
     undecided,   ///< the rows kept changing, or what was pending did not get there in time

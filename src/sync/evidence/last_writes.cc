@@ -14,11 +14,6 @@ namespace {
 constexpr std::uint8_t kLastWritesVersion = 1;
 constexpr auto* kLastWritesName = "last-writes";
 
-/// A run's name begins with the number of its device, which a reboot may change.
-std::string without_device(const std::string& run) {
-    return run.substr(run.find('-') + 1);
-}
-
 Result<UnsyncedWrites> decode_unsynced(Reader& in) {
     UnsyncedWrites unsynced;
     TRY(const auto is_complete, in.u8());
@@ -41,7 +36,7 @@ Result<LastWrites> read_last_writes(const storage::StateDirectory& directory) {
     TRY(const auto version, in.u8());
     TRY(const auto length, in.u16());
     TRY(const auto run, in.take(length));
-    if (version != kLastWritesVersion || text_of(run) != without_device(directory.previous_run()))
+    if (version != kLastWritesVersion || text_of(run) != storage::without_device(directory.previous_run()))
         return fail(Errc::conflict, "another process has had the directory since");
     std::set<routing::ScopeId> ids;
     TRY(const auto count, in.u32());
@@ -79,6 +74,7 @@ void read_left_memory(const storage::WriteMemory& memory, LastWrites& last) {
 }  // namespace
 
 LastWrites LastWrites::of_previous(const storage::StateDirectory& directory) {
+    if (directory.is_outdated()) return {};
     // Without the file the caller doubts more, so the reason does not matter.
     auto stored = read_last_writes(directory);
     auto last = stored ? std::move(stored).value() : LastWrites();
@@ -88,7 +84,7 @@ LastWrites LastWrites::of_previous(const storage::StateDirectory& directory) {
 }
 
 LastWritesFile::LastWritesFile(const storage::StateDirectory& directory)
-    : path_(directory.path() / kLastWritesName), run_(without_device(directory.run())) {}
+    : path_(directory.path() / kLastWritesName), run_(storage::without_device(directory.run())) {}
 
 Status LastWritesFile::store(const std::set<routing::ScopeId>& tables,
                              const std::array<UnsyncedWrites, 2>& unsynced) const {

@@ -13,13 +13,28 @@ constexpr std::int32_t kHeldBack = -2;
 
 }  // namespace
 
-bool LossGuard::is_checked(routing::Side side) const {
-    return !node_changes_ || checked_[static_cast<std::size_t>(side)] == node_changes_(side) ||
-           INJECT("sync.trust_returned_primary");
+bool LossGuard::has_same_nodes(routing::Side side) const {
+    return !node_changes_ || checks_[static_cast<std::size_t>(side)].begun == node_changes_(side);
 }
 
-void LossGuard::end_check(routing::Side side, std::uint64_t begun) {
-    checked_[static_cast<std::size_t>(side)] = begun;
+bool LossGuard::is_checked(routing::Side side) const {
+    const std::lock_guard lock(mutex_);
+    return has_same_nodes(side) && checks_[static_cast<std::size_t>(side)].unanswered.empty();
+}
+
+bool LossGuard::is_checked(routing::Side side, const std::string& keyspace, const TokenRange& range) const {
+    if (INJECT("sync.trust_returned_primary")) return true;
+    const std::lock_guard lock(mutex_);
+    const auto& unanswered = checks_[static_cast<std::size_t>(side)].unanswered;
+    const auto found = unanswered.find(keyspace);
+    return has_same_nodes(side) && (found == unanswered.end() || (found->second & TokenSet(range)).empty());
+}
+
+void LossGuard::end_check(routing::Side side, std::uint64_t begun, const std::map<std::string, TokenSet>& unanswered) {
+    const std::lock_guard lock(mutex_);
+    auto& check = checks_[static_cast<std::size_t>(side)];
+    if (check.begun == begun && check.unanswered == unanswered) return;
+    check = {begun, unanswered};
     changed_.notify();
 }
 

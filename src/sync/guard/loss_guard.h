@@ -1,11 +1,11 @@
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <mutex>
+#include <string>
 #include <utility>
 
 #include "base/result.h"
@@ -28,9 +28,12 @@ class LossGuard {
 
     /// False from a change of the cluster's nodes until the control plane has asked them whether they restarted.
     bool is_checked(routing::Side side) const;
+    /// The same for some rows. A silent node may already serve as a replica, so a range needs answers from a quorum.
+    bool is_checked(routing::Side side, const std::string& keyspace, const TokenRange& range) const;
     /// Call it before the nodes are asked. Pass the result to end_check() once the limits follow their answers.
     std::uint64_t begin_check(routing::Side side) const { return node_changes_ ? node_changes_(side) : 0; }
-    void end_check(routing::Side side, std::uint64_t begun);
+    /// `unanswered` has the ranges without such a quorum, by keyspace.
+    void end_check(routing::Side side, std::uint64_t begun, const std::map<std::string, TokenSet>& unanswered);
 
     /// Treatment::overwrite, unless the primary may have lost writes of this partition.
     Treatment limit_of(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const;
@@ -48,10 +51,16 @@ class LossGuard {
     const Notifier& changed() const { return changed_; }
 
   private:
+    bool has_same_nodes(routing::Side side) const;
+
     const NodeChanges node_changes_;
-    std::array<std::atomic<std::uint64_t>, 2> checked_{UINT64_MAX, UINT64_MAX};  ///< by Side
     Notifier changed_;
-    mutable std::mutex mutex_;  ///< guards `limits_`
+    mutable std::mutex mutex_;  ///< guards the rest
+    struct Check {
+        std::uint64_t begun = UINT64_MAX;
+        std::map<std::string, TokenSet> unanswered = {};
+    };
+    std::array<Check, 2> checks_{};  ///< by Side
     std::map<routing::ScopeId, Limits> limits_;
 };
 

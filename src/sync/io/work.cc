@@ -38,10 +38,11 @@ Task<Status> Work::know_schemas() {
     co_return ok();
 }
 
-Task<Status> Work::await_check() {
+Task<Status> Work::await_check(ShapePtr shape, TokenRange range) {
     WaitNote::Wait wait(options.note);
     const auto& losses = *options.evidence.losses;
-    for (auto seen = losses.changed().version(); !losses.is_checked(pair.primary); seen = losses.changed().version()) {
+    for (auto seen = losses.changed().version(); !losses.is_checked(pair.primary, shape->table().keyspace, range);
+         seen = losses.changed().version()) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
         if (!is_job() || options.under_hold) co_return fail(held_back(pair.primary));
         wait.say(fmt::format("the {} has not told yet whether it restarted", routing::to_string(pair.primary)));

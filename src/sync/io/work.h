@@ -59,7 +59,7 @@ class Work {
     Task<Status> know_schemas();
     /// Call it between a read of the primary and a write of what was read. A job waits for LossGuard::is_checked(),
     /// unless it has a hold. Other work fails with held_back().
-    Task<Status> await_check();
+    Task<Status> await_check(ShapePtr shape, TokenRange range);
     /// See LossGuard for these two.
     Treatment limit_of(const TableShape& shape, const RowKey& key) const;
     bool holds_back(const OwedResync& row) const;

@@ -95,7 +95,7 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
     copied.last = std::move(page.last);
     copied.has_rows = !page.rows.empty();
     if (!copied.has_rows) co_return copied;
-    AWAIT_OK(work->await_check());
+    AWAIT_OK(work->await_check(shape, run->split.range));
     // Only a verify can lift the protection, and it cannot start beside the copy.
     const auto is_protected = [&](const RowItem& row) { return work->limit_of(*shape, row.key) == Treatment::protect; };
     if (std::ranges::any_of(page.rows, is_protected))

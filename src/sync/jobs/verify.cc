@@ -89,7 +89,7 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
     const auto& shape = run->split.shape;
     const Extent::TableName table(shape->table().keyspace, shape->table().name);
     std::map<Treatment, std::vector<RowKey>> groups;
-    AWAIT_OK(run->work.await_check());
+    AWAIT_OK(run->work.await_check(shape, run->split.range));
     for (auto& key : keys) {
         const auto planned = options_.treatment_of ? options_.treatment_of(table, key.token) : options_.work.treatment;
         groups[std::min(planned, run->work.limit_of(*shape, key))].push_back(std::move(key));

@@ -34,13 +34,9 @@ void WriteSamples::mark_differing(std::uint64_t shape) {
     newest_differing_ = &differing_.back();
 }
 
-Task<void> WriteSamples::await_compared(Deadline by) {
-    const auto added = added_.load();
-    for (;;) {
-        const auto seen = changed_.version();
-        if (finished_ >= added || by.passed(Shard::here().clock().now())) co_return;
-        co_await changed_.wait(seen, by, nullptr);
-    }
+Task<void> WriteSamples::await_compared(Deadline by, StopSignal* stop) {
+    const auto is_compared = [this, added = added_.load()] { return finished_ >= added; };
+    co_await changed_.wait_until(by, is_compared, stop);
 }
 
 void WriteSamples::set_open(bool is_open) {
@@ -72,7 +68,7 @@ Task<std::optional<WriteSample>> WriteSamples::take(StopSignal* stop) {
 }
 
 void WriteSamples::finish(Compared compared) {
-    ++(compared == Compared::yes ? compared_ : dropped_);
+    if (compared != Compared::read) ++(compared == Compared::yes ? compared_ : dropped_);
     ++finished_;
     changed_.notify();
 }

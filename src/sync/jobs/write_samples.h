@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -16,7 +17,13 @@
 
 namespace penumbra::sync {
 
-/// One statement that both clusters have acknowledged.
+/// What the partitions of one shadow read were found to be. Any thread.
+struct ReadVerdict {
+    std::atomic<std::size_t> equal{0};
+    std::atomic<std::size_t> resynced{0};  ///< They differ, and the journal has their resyncs.
+};
+
+/// One statement that both clusters have acknowledged, or a partition for which they have given different answers.
 struct WriteSample {
     routing::ScopeId scope;
     routing::Side primary = routing::Side::source;
@@ -30,6 +37,7 @@ struct WriteSample {
     /// A client's clock is wrong, so a tombstone that only one cluster has may hide the write. A difference is then no
     /// fault of the statement, unless both clusters have the write.
     bool may_be_hidden = false;
+    std::shared_ptr<ReadVerdict> of_read = nullptr;
 };
 
 /// Passes samples from the request path to the WriteAudit, and the shapes that it found to differ back. Any thread.
@@ -47,13 +55,13 @@ class WriteSamples {
     bool any_differs() const { return newest_differing_.load(std::memory_order_relaxed) != nullptr; }
     void mark_differing(std::uint64_t shape);
     /// Returns when the samples that were added before the call have been compared, or at the deadline.
-    Task<void> await_compared(Deadline by);
+    Task<void> await_compared(Deadline by, StopSignal* stop = nullptr);
 
     /// Closing drops the waiting samples.
     void set_open(bool is_open);
     /// Waits for a sample. Returns nothing after `stop`. Call finish() for each.
     Task<std::optional<WriteSample>> take(StopSignal* stop);
-    enum class Compared : std::uint8_t { no, yes };
+    enum class Compared : std::uint8_t { no, yes, read };
     void finish(Compared compared);
 
     std::uint64_t compared() const { return compared_; }

@@ -106,7 +106,7 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
         if (rows_.fix == Fix::repair) {
             // Clients must not wait under a hold for a write that the guard withholds.
             AWAIT_OK(outside_.work.to.await_guard(shape, &suspects->front().key));
-            AWAIT_OK(outside_.work.await_check());
+            AWAIT_OK(outside_.work.await_check(shape, token_span(*suspects)));
         }
         const auto place =
             place_of(resyncs_of(*shape, *suspects), INJECT("sync.hold_whole_partition") ? nullptr : &shape->table());

@@ -39,6 +39,16 @@ std::vector<OwedResync> resyncs_of(const TableShape& shape, const std::vector<Su
     return rows;
 }
 
+TokenRange token_span(const std::vector<Suspect>& suspects) {
+    auto tokens = TokenRange::of(cql::murmur3_token(suspects.front().key.partition));
+    for (const auto& suspect : suspects) {
+        const auto one = TokenRange::of(cql::murmur3_token(suspect.key.partition));
+        tokens.start = std::min(tokens.start, one.start);
+        tokens.end = std::max(tokens.end, one.end);
+    }
+    return tokens;
+}
+
 // ---- reading
 
 std::optional<cql::Consistency> RowComparer::level_of(const TableShape& shape) const {
@@ -117,13 +127,7 @@ Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(Sh
 
 RangeLock::Guard RowComparer::lock_rows(const TableShape& shape, const Suspects& suspects) const {
     if (fix != Fix::repair || suspects->empty()) return {};
-    auto tokens = TokenRange::of(cql::murmur3_token(suspects->front().key.partition));
-    for (const auto& suspect : *suspects) {
-        const auto one = TokenRange::of(cql::murmur3_token(suspect.key.partition));
-        tokens.start = std::min(tokens.start, one.start);
-        tokens.end = std::max(tokens.end, one.end);
-    }
-    return work.lock_range(shape, tokens);
+    return work.lock_range(shape, token_span(*suspects));
 }
 
 // ---- comparing
@@ -236,7 +240,7 @@ Treatment RowComparer::treatment_of(const TableShape& shape, const Suspect& susp
 
 Task<Status> RowComparer::keep_repairable(ShapePtr shape, Suspects suspects) {
     if (fix != Fix::repair || suspects->empty()) co_return ok();
-    AWAIT_OK(work.await_check());
+    AWAIT_OK(work.await_check(shape, token_span(*suspects)));
     const auto is_held = [&](const Suspect& one) { return work.holds_back(resync_of(*shape, one.key)); };
     if (!work.is_job() && std::ranges::any_of(*suspects, is_held) && !INJECT("sync.resync_from_suspect_primary"))
         co_return fail(held_back(work.pair.primary));

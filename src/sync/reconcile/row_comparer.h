@@ -34,6 +34,8 @@ const RowImage& image_or_nothing(const std::optional<RowImage>& image);
 /// The row as the journal names it.
 OwedResync resync_of(const TableShape& shape, const RowKey& key);
 std::vector<OwedResync> resyncs_of(const TableShape& shape, const std::vector<Suspect>& suspects);
+/// The narrowest range that has them all. There is at least one.
+TokenRange token_span(const std::vector<Suspect>& suspects);
 
 /// Reads suspects from both clusters, compares them and reports their differences. It writes nothing.
 class RowComparer {

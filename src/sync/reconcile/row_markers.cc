@@ -270,7 +270,8 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
     const RowWriter writer(is_on_primary() ? work_.pair.from : work_.pair.to, *purpose, work_.options, work_.stop,
                            work_.report);
     move_keys(*keys, ends->waiting, [&](std::size_t, const RowKey& key) {
-        const bool is_trusted = work_.options.evidence.losses->is_checked(work_.pair.primary) &&
+        const bool is_trusted = work_.options.evidence.losses->is_checked(work_.pair.primary, shape->table().keyspace,
+                                                                          TokenRange::of(key.token)) &&
                                 work_.limit_of(*shape, key) == Treatment::overwrite;
         const auto allowed = is_trusted ? writer.may_write(*shape, key) : Status(fail(held_back(work_.pair.primary)));
         if (!allowed) ends->obstacle = allowed.error().what;

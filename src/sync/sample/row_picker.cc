@@ -1,6 +1,8 @@
 #include "sync/sample/row_picker.h"
 
 #include <algorithm>
+#include <cmath>
+#include <numbers>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,13 +13,15 @@ namespace penumbra::sync {
 
 namespace {
 
-/// The ring, cut at evenly spaced tokens from a random one.
-std::vector<TokenRange> spread(std::size_t points, std::minstd_rand& random) {
+/// In points. An empty table is read too.
+constexpr std::size_t kListingCost = 1;
+
+/// The ring, cut at evenly spaced tokens. The first is at `offset` times their distance.
+std::vector<TokenRange> spread(std::size_t points, double offset) {
     const auto strata = cut(TokenRange(), points);
-    const auto offset = std::uniform_real_distribution(0.0, 1.0)(random) / static_cast<double>(points);
     std::vector<TokenRange> ranges(1);
     for (const auto& stratum : strata) {
-        const auto point = prefix_of(stratum, offset).end;
+        const auto point = prefix_of(stratum, offset / static_cast<double>(points)).end;
         if (point == cql::kMaxToken) break;
         ranges.back().end = point;
         ranges.push_back({point, cql::kMaxToken});
@@ -92,18 +96,22 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     auto& min_partitions = memory->min_partitions[at];
     // The primary's keys show what the shadow lacks. A few of the shadow's show a primary that has lost its table.
     constexpr std::size_t kShadowStride = 8;
-    if (tenant_ == nullptr && side != routing::primary_of(routes_.others().phase)) {
+    const bool is_thinned = tenant_ == nullptr && side != routing::primary_of(routes_.others().phase);
+    memory->listed[at] = is_thinned ? 0 : SIZE_MAX;
+    if (is_thinned) {
         const auto stride = std::clamp<std::size_t>(ranges.size() / 3, 1, kShadowStride);
         const auto all = std::exchange(ranges, {});
         for (std::size_t i = 0; i < all.size(); i += stride) ranges.push_back(all[i]);
     }
     const auto points = ranges.size();
+    if (pass_.lost_token) ranges.push_back({TokenRange::of(*pass_.lost_token).start, cql::kMaxToken});
     // One read lists a small table. It fails if any range is unavailable, and the others are then read singly.
     if (min_partitions <= points) {
         const TokenRange ring;
         const auto keys = co_await list(side, ring, points + 1);
         if (keys) min_partitions = keys.value().size();
         if (keys && min_partitions <= points) {
+            if (!is_thinned) memory->listed[at] = std::max(min_partitions, kListingCost);
             for (const auto& key : keys.value()) {
                 if (may_take(key)) (*into)[key][at] = true;
             }
@@ -132,7 +140,13 @@ Task<Result<std::vector<PickedRow>>> RowPicker::pick(TableMemory* memory) {
     auto partitions = named_partitions();
     if (!partitions) {
         partitions.emplace();
-        const auto ranges = spread(pass_.points, pass_.random);
+        // Steps of the golden ratio put the points of each sample into the widest gaps of those before.
+        auto offset = std::uniform_real_distribution(0.0, 1.0)(pass_.random);
+        if (pass_.reads.is_paced) {
+            offset = std::fmod(memory->offset.value_or(offset) + std::numbers::phi, 1.0);
+            memory->offset = offset;
+        }
+        const auto ranges = spread(pass_.points, offset);
         std::vector<Task<Status>> listings;
         listings.reserve(routing::kSides.size());
         for (const auto side : routing::kSides) listings.push_back(list_ring(side, ranges, memory, &*partitions));

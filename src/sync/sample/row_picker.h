@@ -2,7 +2,9 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
+#include <optional>
 #include <random>
 #include <string>
 #include <vector>
@@ -27,12 +29,18 @@ struct SamplePass {
     std::size_t keys_per_point = 1;           ///< of a table that other tenants share
     Nanos patience{0};                        ///< for a hint that is on its way, or for a row that is about to expire
     std::vector<const std::string*> tenants;  ///< that `scopes` name, in random order
+    /// The least token at which a table was seen to lack rows. A lost range is lost in all tables, so each looks there.
+    std::optional<cql::Token> lost_token;
+    bool has_loss = false;  ///< this sample has set `lost_token`
     std::minstd_rand random{std::random_device()()};
 };
 
 /// What one sample of a table leaves for the next.
 struct TableMemory {
     std::array<std::size_t, 2> min_partitions{};  ///< by Side
+    /// By Side: the partitions of a table that one read has listed.
+    std::array<std::size_t, 2> listed{SIZE_MAX, SIZE_MAX};
+    std::optional<double> offset;  ///< of the points, as a share of their distance
     /// Listed on the target alone. On the source they may be too rare among other tenants' partitions to be drawn.
     std::vector<PartitionKey> rare;
     SeekHistory seeks;

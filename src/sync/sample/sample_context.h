@@ -16,7 +16,7 @@ namespace penumbra::sync {
 
 /// Confirmed differences in one table.
 struct Finding {
-    enum class Finder : std::uint8_t { sample, continuous_verify, write_audit };
+    enum class Finder : std::uint8_t { sample, continuous_verify, write_audit, shadow_read };
 
     Finder finder = Finder::sample;
     std::vector<routing::ScopeId> scopes = {};
@@ -41,6 +41,8 @@ struct SampleContext {
     std::function<routing::RouterPtr()> router = {};
     AskJournal ask_journal = {};
     std::function<void(Finding)> found = {};
+    /// To the farther cluster.
+    std::function<Nanos()> round_trip = {};
     Evidence evidence = {};
     std::shared_ptr<Scanner> scanner = std::make_shared<Scanner>();
 };

@@ -23,7 +23,7 @@ void SampleReader::continue_history(SeekHistory* history) {
 }
 
 Status SampleReader::health() const {
-    if (overloads_.size() < kMaxOverloads) return ok();
+    if (overloads_.size() < std::max(kMaxOverloads, answered_ / 10)) return ok();
     return fail(overloads_.front());
 }
 
@@ -38,7 +38,6 @@ Task<Result<cql::Rows>> SampleReader::send(const Coordinator* at, std::string te
     }
     if (at->node && reads_.silent_nodes.contains(*at->node)) co_return fail(Errc::unavailable, "the node is silent");
     Requester cluster(clusters_.of(at->side), at->side, reads_.options, reads_.stop, report_);
-    cluster.read_in(at->datacenter);
     const std::uint64_t reserved = reads_.is_paced ? 1 : 0;
     if (reads_.is_paced) co_await cluster.reserve(reserved);
     auto& forbids_one = reads_.forbids_one[static_cast<std::size_t>(at->side)];
@@ -56,11 +55,12 @@ Task<Result<cql::Rows>> SampleReader::send(const Coordinator* at, std::string te
         if (at->level == Level::quorum || forbids_one)
             rows = co_await cluster.read(text, values, first_page, 0, cql::Consistency::local_quorum);
         if (rows) {
+            ++answered_;
             if (seeks != nullptr) ++seeks->answered;
         } else if (seeks != nullptr && replicas_fail(rows.error())) {
             ++seeks->refused;
             seeks->refusal = rows.error();
-        } else if (at->datacenter.empty() && (is_late(rows.error()) || replicas_fail(rows.error()))) {
+        } else if (is_late(rows.error()) || replicas_fail(rows.error())) {
             overloads_.push_back(rows.error());
         }
     }
@@ -89,8 +89,7 @@ Task<std::vector<Result<cql::Rows>>> SampleReader::read_replicas(routing::Side s
     for (std::size_t i = 0; i < count; ++i)
         reads.push_back(read_at({side, local.nodes[(first + i) % local.nodes.size()]}, text, values));
     if (session.has_remote_writers()) {
-        for (const auto& name : session.remote_datacenters(keyspace, token))
-            reads.push_back(read_at({side, std::nullopt, name}, text, values));
+        for (const auto& node : local.remote) reads.push_back(read_at({side, node}, text, values));
     }
     auto answers = co_await when_all(std::move(reads));
     const auto is_answer = [](const Result<cql::Rows>& rows) { return rows.has_value(); };

@@ -59,18 +59,17 @@ class SampleReader {
     }
     /// Must precede seek(). The history must outlast the reads.
     void continue_history(SeekHistory* history);
-    /// Through each local replica of the partition, which prefers its own rows, and through each other data centre
-    /// that may have proxies. The order is the same while the ring is.
+    /// Through each replica of the partition, which prefers its own rows. Other data centres count if they may have
+    /// proxies. The order is the same while the ring is.
     Task<std::vector<Result<cql::Rows>>> read_replicas(routing::Side side, std::string keyspace, cql::Token token,
                                                        std::string text, std::vector<cql::Cell> values);
-    /// Fails once so many reads were too much for the replicas that no more are sent.
+    /// Fails once a tenth of the reads, and at least eight, were too much for the replicas. No more are sent then.
     Status health() const;
 
   private:
     struct Coordinator {
         routing::Side side = routing::Side::source;
         std::optional<Endpoint> node = std::nullopt;
-        std::string datacenter = {};
         Level level = Level::one;
         std::optional<Seek> seek = std::nullopt;
     };
@@ -82,6 +81,7 @@ class SampleReader {
     SampleReads& reads_;
     SeekHistory* history_ = nullptr;
     Report report_;
+    std::size_t answered_ = 0;
     std::vector<Error> overloads_;
 };
 

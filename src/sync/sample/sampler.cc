@@ -16,16 +16,21 @@ namespace {
 struct PointBudget {
     std::size_t of_table;
     std::size_t of_all;
+    std::size_t at_most = of_all;  ///< of all, so that each table gets kRangePoints
 };
+
+/// So many find each lost range of 1 % of the ring.
+constexpr std::size_t kRangePoints = 128;
 
 constexpr PointBudget budget_of(SampleSize size) {
     switch (size) {
         case SampleSize::thin:
             return {2, 128};
         case SampleSize::regular:
-            return {128, 2048};
+        case SampleSize::of_wave:
+            return {kRangePoints, 2048};
         case SampleSize::dense:
-            return {1024, 4096};
+            return {1024, 4096, 16'384};
     }
     return {};
 }
@@ -62,11 +67,14 @@ void Sampler::warn(std::string_view what, const Error& error) {
 }
 
 Sampler::PassPtr Sampler::new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const {
-    auto pass = std::make_shared<SamplePass>(is_paced ? 32 : 256, is_paced);
+    // Each read that waits for a distant cluster adds at most 10,000 reads a second.
+    const auto on_the_way = static_cast<std::size_t>(std::min<Nanos>(context_.round_trip(), Millis(100)) / Micros(100));
+    auto pass = std::make_shared<SamplePass>(is_paced ? 32 : 256 + on_the_way, is_paced);
     pass->scopes = std::move(scopes);
     pass->router = context_.router();
     pass->began_at = Shard::here().clock().wall_micros();
-    pass->precedes_switch = size == SampleSize::dense;
+    pass->precedes_switch = size >= SampleSize::of_wave;
+    pass->lost_token = lost_token_;
     pass->keys_per_point = pass->precedes_switch ? 16 : 1;
     // Servers deliver hints every ten seconds.
     pass->patience = Millis(is_paced ? 12'000 : pass->precedes_switch ? 2000 : 250);
@@ -99,6 +107,22 @@ Sampler::Tables Sampler::tables_of(SamplePass& pass) {
     return tables;
 }
 
+std::size_t Sampler::points_for(const Tables& tables, SampleSize size) const {
+    const auto budget = budget_of(size);
+    const auto cost_of = [&](std::size_t points) {
+        std::size_t cost = 0;
+        for (const auto& name : tables) {
+            const auto known = memories_.find(name);
+            cost += known == memories_.end() ? points : std::min(points, std::ranges::max(known->second->listed));
+        }
+        return cost;
+    };
+    auto points = budget.of_table;
+    while (points > kMinPoints && cost_of(points) > (points > kRangePoints ? budget.of_all : budget.at_most))
+        points = points > kRangePoints ? points / 2 : points * 7 / 8;
+    return points;
+}
+
 Task<Status> Sampler::sample_next_tables(SamplePass* pass, Tables* left) {
     const ReplayScope everything;
     Status all = ok();
@@ -126,7 +150,7 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
         return schema->table(one.first.first, one.first.second) == nullptr;
     });
     if (size == SampleSize::thin) tables.resize(std::min(tables.size(), budget.of_all / kMinPoints));
-    pass->points = std::clamp(budget.of_all / tables.size(), kMinPoints, budget.of_table);
+    pass->points = points_for(tables, size);
     std::vector<Task<Status>> workers;
     workers.reserve(kTablesAtOnce);
     for (std::size_t i = 0; i < std::min(kTablesAtOnce, tables.size()); ++i)
@@ -163,31 +187,47 @@ Task<Status> Sampler::check(std::vector<routing::ScopeId> scopes, SampleSize siz
     co_return sampled;
 }
 
+Task<Result<bool>> Sampler::compare(routing::ScopeId scope, OwedResync partition) {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    auto differs = co_await compare_partition(&context_, scope, std::move(partition), &stop_);
+    co_return differs;
+}
+
 Task<void> Sampler::keep_sampling() {
     std::optional<SteadyTime> began;
     while (!stop_.requested()) {
+        const auto seen = options_.periods_changed->version();
         const auto period = options_.sample_period();
         if (period > Nanos(0) && (!began || Shard::here().now() >= *began + period)) {
             began = Shard::here().now();
             const auto pass = new_pass(context_.scopes(), SampleSize::regular, true);
             const auto sampled = co_await run_pass(pass, SampleSize::regular);
             if (!sampled) warn("a sample of the shadow is incomplete; the next one tries again", sampled.error());
+            lost_token_ = pass->has_loss ? pass->lost_token : std::nullopt;
         }
-        co_await sleep(options_.tick, &stop_);
+        const auto due = period > Nanos(0) ? Deadline{*began + period} : Deadline::never();
+        co_await options_.periods_changed->wait(seen, due, &stop_);
     }
 }
 
 Task<void> Sampler::keep_verifying() {
     std::map<Extent::TableName, SteadyTime> verified_at;
+    const std::array notifiers{options_.periods_changed, options_.scopes_changed};
+    const auto is_on = [this] { return options_.verify_period() > Nanos(0); };
     while (!stop_.requested()) {
-        Tables tables;
-        if (options_.verify_period() > Nanos(0))
-            tables = tables_of(*new_pass(context_.scopes(), SampleSize::regular, true));
+        co_await options_.periods_changed->wait_until(Deadline::never(), is_on, &stop_);
+        const auto seen = Notifier::version_of(notifiers);
+        auto due = Shard::here().now() + options_.verify_period();
+        const auto tables = tables_of(*new_pass(context_.scopes(), SampleSize::regular, true));
         for (const auto& name : tables) {
             const auto period = options_.verify_period();
             const auto now = Shard::here().now();
             if (stop_.requested() || period == Nanos(0)) break;
-            if (verified_at.contains(name) && now < verified_at[name] + period) continue;
+            if (verified_at.contains(name) && now < verified_at[name] + period) {
+                due = std::min(due, verified_at[name] + period);
+                continue;
+            }
             StopSignal stop;
             verifying_ = &stop;
             const auto compared = co_await compare_table(&context_, name, options_.verify_budget, &stop);
@@ -197,14 +237,17 @@ Task<void> Sampler::keep_verifying() {
                 warn("the continuous verify could not compare a table; it retries in its next round",
                      compared.error().in(name.first + "." + name.second));
         }
-        co_await sleep(options_.tick, &stop_);
+        // A turn reads every scope, so the changes of a wave share one.
+        co_await sleep(Seconds(1), &stop_);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline{due}, &stop_);
     }
 }
 
 Task<void> Sampler::follow_setting() {
     while (!stop_.requested()) {
+        const auto seen = options_.periods_changed->version();
         if (verifying_ != nullptr && options_.verify_period() == Nanos(0)) verifying_->request();
-        co_await sleep(options_.tick, &stop_);
+        co_await options_.periods_changed->wait(seen, Deadline::never(), &stop_);
     }
 }
 

@@ -21,7 +21,8 @@ struct SamplerOptions {
     /// Any thread may read the counts. The first limits the regular samples.
     std::shared_ptr<ReadBudget> sample_budget = std::make_shared<ReadBudget>();
     std::shared_ptr<ReadBudget> verify_budget = std::make_shared<ReadBudget>();
-    Nanos tick = Seconds(1);
+    const Notifier* periods_changed = nullptr;
+    const Notifier* scopes_changed = nullptr;
 };
 
 /// Keeps comparing the proven rows of all scopes: a small sample all the time, a larger one on request, and every row
@@ -39,6 +40,8 @@ class Sampler {
     /// Samples these scopes now, without waiting for a budget. SampleContext::found is called before it returns. An
     /// error means that the sample is incomplete.
     Task<Status> check(std::vector<routing::ScopeId> scopes, SampleSize size, Deadline by);
+    /// Compares one partition, also if it is in doubt. Returns whether it differs, which is a Finding too.
+    Task<Result<bool>> compare(routing::ScopeId scope, OwedResync partition);
 
   private:
     using PassPtr = std::shared_ptr<SamplePass>;
@@ -46,6 +49,8 @@ class Sampler {
 
     /// The tables that have proven rows of the pass's scopes, in random order.
     static Tables tables_of(SamplePass& pass);
+    /// For each table. Small tables leave their share to the others.
+    std::size_t points_for(const Tables& tables, SampleSize size) const;
     PassPtr new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const;
     Task<Status> run_pass(PassPtr pass, SampleSize size);
     Task<Status> sample_next_tables(SamplePass* pass, Tables* left);
@@ -59,7 +64,8 @@ class Sampler {
     const SampleContext context_;
     const SamplerOptions options_;
     std::map<Extent::TableName, std::shared_ptr<TableMemory>> memories_;
-    std::set<StopSignal*> running_;  ///< of the passes
+    std::optional<cql::Token> lost_token_;  ///< of the last regular sample: see SamplePass
+    std::set<StopSignal*> running_;         ///< of the passes
     StopSignal* verifying_ = nullptr;
     Log log_{"sync"};
     LogLimit failures_{Seconds(60)};

@@ -37,6 +37,10 @@ Task<Status> TableSample::run(TableMemory* memory) {
         auto more = co_await examine(std::move(neighbours));
         if (examined) examined = std::move(more);
     }
+    if (!losses_.empty() && !std::exchange(pass_.has_loss, true)) {
+        const auto token_of = [](const Loss& loss) { return loss.row.outline.key.token; };
+        pass_.lost_token = token_of(std::ranges::min(losses_, {}, token_of));
+    }
     for (const auto primary : routing::kSides) {
         for (const bool of_hinted_rows : {false, true}) report(primary, of_hinted_rows);
     }

@@ -96,6 +96,12 @@ Task<void> WriteAudit::run() {
     for (;;) {
         auto sample = co_await options_.samples->take(&stop_);
         if (!sample) co_return;
+        if (sample->of_read) {
+            const auto judged = co_await judge_read(&*sample);
+            if (!judged) log_.debug("the rows of a shadow read were not compared", {kv("error", judged.error())});
+            options_.samples->finish(WriteSamples::Compared::read);
+            continue;
+        }
         const auto found = co_await compare(&*sample);
         if (!found) {
             log_.debug("a sampled write was not compared", {kv("error", found.error())});
@@ -130,6 +136,18 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     auto last = co_await keep_blamed(&comparer, shape, sample, rows);
     if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow has lost its proof");
     co_return last;
+}
+
+Task<Status> WriteAudit::judge_read(const WriteSample* sample) {
+    if (Shard::here().now() - sample->taken_at > kOldestSample) co_return fail(Errc::cancelled, "the read is outdated");
+    AWAIT_VALUE(const bool differs, options_.compare_partition(sample->scope, sample->row));
+    if (differs) {
+        auto appending = options_.resync(*sample);
+        const auto appended = co_await std::move(appending);
+        CO_TRY(appended);
+    }
+    ++(differs ? sample->of_read->resynced : sample->of_read->equal);
+    co_return ok();
 }
 
 Task<void> WriteAudit::report(const WriteSample* sample, std::string example) {

@@ -21,12 +21,14 @@ struct WriteAuditOptions {
     std::function<void(const WriteSample&, const std::string& example)> differs;
     /// Appends a resync of the sample's row to the journal.
     std::function<Task<Result<journal::EntryId>>(const WriteSample&)> resync;
+    /// See Sampler::compare().
+    std::function<Task<Result<bool>>(routing::ScopeId, OwedResync)> compare_partition;
     std::shared_ptr<ReadBudget> budget = std::make_shared<ReadBudget>();
 };
 
 /// Finds statements that both clusters accept and execute differently. It compares the rows of sampled writes, one at a
 /// time, and only reads. A difference counts if it lasts, is in a column that the statement writes, and is not newer
-/// than the write. Lives on the background shard.
+/// than the write. It also passes on the partitions of shadow reads. Lives on the background shard.
 class WriteAudit {
   public:
     WriteAudit(WatchedClusters clusters, WriteAuditOptions options)
@@ -40,6 +42,7 @@ class WriteAudit {
     Task<void> run();
     /// The example of a difference; empty if the rows are equal.
     Task<Result<std::string>> compare(WriteSample* sample);
+    Task<Status> judge_read(const WriteSample* sample);
     Task<void> report(const WriteSample* sample, std::string example);
 
     const WatchedClusters clusters_;

@@ -35,8 +35,10 @@ class TwoTables {
         std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         scenario.begin("acme", Phase::shadow_sync);
         std::this_thread::sleep_for(Seconds(90));  // The copy is no recent write any more.
-        verified_at_ = verify("finished_at");
+        see_verify();
     }
+
+    void see_verify() { verified_at_ = verify("finished_at"); }
 
     bool write(int id) {
         const auto text = fmt::format("UPDATE shop.notes SET n = 1 WHERE tenant_id = 'acme' AND id = {}", id);
@@ -191,6 +193,45 @@ TEST(RecentWrites, ALostWitnessPutsEveryRowInDoubt) {
         std::this_thread::sleep_for(Seconds(5));
         target.start();
         EXPECT_GE(tables.await_repair(), 2 * TwoTables::kRowsOfTable);
+    });
+}
+
+TEST(RecentWrites, ARepairIsAnnouncedBeforeItProves) {
+    for (const auto& features : {Words{}, Words{"fleet"}}) {
+        Scenario::play(features, [&features](Scenario& scenario) {
+            TwoTables tables(scenario);
+            auto& world = scenario.world();
+            auto& proxy = features.empty() ? scenario.deployment().proxies().front() : scenario.leader();
+            tables.disturb();
+            world.site(Side::target).execute("UPDATE shop.notes SET n = 5 WHERE tenant_id = 'acme' AND id = 1");
+            std::this_thread::sleep_for(Seconds(15));
+            succeed(world, {"verify", "acme", "--repair", "--discard-newer"});
+            tables.see_verify();
+            proxy.host.power_loss();
+            tables.lose_power_of_target();
+            world.site(Side::target).start();
+            scenario.deployment().start_all();
+            if (!features.empty()) scenario.leader();
+            tables.await_repair();
+        });
+    }
+}
+
+TEST(RecentWrites, AQuorumThatIsReplacedWhileTheProxyIsAwayTakesThem) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        TwoTables tables(scenario);
+        auto& target = scenario.world().site(Side::target);
+        tables.disturb();
+        target.cluster().set_hint_delay(std::nullopt);
+        target.cluster().miss_writes(0, Seconds(1));
+        EXPECT_TRUE(tables.write(1));
+        EXPECT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+        for (const std::size_t node : {1, 2}) target.kill(node);
+        for (const std::size_t node : {1, 2}) target.cluster().remove(node);
+        for (const std::size_t node : {3, 4}) target.cluster().join(node, Streaming::yes);
+        target.start();
+        scenario.deployment().start_all();
+        EXPECT_LT(tables.await_repair(), TwoTables::kFewRows);
     });
 }
 

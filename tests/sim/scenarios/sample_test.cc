@@ -51,10 +51,10 @@ class Stock {
                 std::min(fewest, target().cluster().request(node, kSelect, cql::Consistency::one).value().rows.size());
         return fewest;
     }
-    void set_replicas(int count) {
-        target().execute(fmt::format(
+    void set_replicas(int count, Side side = Side::target) {
+        world_.site(side).execute(fmt::format(
             "ALTER KEYSPACE shop WITH replication = {{'class': 'NetworkTopologyStrategy', 'datacenter1': {}}}", count));
-        target().cluster().cleanup();
+        world_.site(side).cluster().cleanup();
         std::this_thread::sleep_for(Seconds(3));
     }
     void join_empty_node() {
@@ -277,6 +277,88 @@ TEST(Sample, TheContinuousVerifyFindsAChangedValue) {
         stock.target().execute("UPDATE shop.stock SET n = 2 WHERE tenant_id = 'acme' AND bucket = 3 AND id = 1");
         stock.await_doubt();
         EXPECT_GT(scenario.metric("penumbra_continuous_verify_differences_total"), 0);
+    });
+}
+
+TEST(Sample, ANodeThatJoinsWithItsRowsCostsNoVerify) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        Stock stock(scenario, 200);
+        stock.set_replicas(1);
+        stock.prove();
+        const auto last = JobView::last_id(scenario.deployment());
+        stock.target().cluster().join(3, Streaming::yes);
+        stock.target().start();
+        std::this_thread::sleep_for(kMinute);
+        EXPECT_EQ(JobView::last_id(scenario.deployment()), last);
+    });
+}
+
+TEST(Sample, APrimaryWhoseNewNodeLacksRowsIsSuspect) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        Stock stock(scenario, 200);
+        stock.set_replicas(1, Side::source);
+        stock.prove();
+        auto& source = scenario.world().site(Side::source);
+        source.cluster().join(3, Streaming::no);
+        source.start();
+        Scenario::await("the suspicion", kMinute, [&] { return scenario.migration("acme").is_primary_suspect; });
+        std::this_thread::sleep_for(kMinute);
+        EXPECT_EQ(stock.rows_on(Side::target), 400U);
+    });
+}
+
+TEST(Sample, ARangeThatManyTablesLoseEndsTheProofOfEach) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr int kTables = 60;
+        auto& world = scenario.world();
+        const auto on_each = [&](Side side, const std::string& before, const std::string& after) {
+            for (int table = 0; table < kTables; ++table)
+                world.site(side).execute(fmt::format("{} shop.t{} {}", before, table, after));
+        };
+        for (const auto side : routing::kSides)
+            on_each(side, "CREATE TABLE", "(tenant_id text, id int, n int, PRIMARY KEY ((tenant_id, id)))");
+        for (int id = 0; id < 200; ++id)
+            on_each(Side::source, "INSERT INTO", fmt::format("(tenant_id, id, n) VALUES ('acme', {}, 1)", id));
+        Stock stock(scenario, 1);
+        stock.prove();
+        const auto lost = stock.target().cluster().read(
+            "SELECT id FROM shop.t0 WHERE token(tenant_id, id) > 0 AND token(tenant_id, id) <= 276701161105643274");
+        ASSERT_FALSE(lost.value().rows.empty());
+        for (const auto& key : lost.value().rows) {
+            on_each(Side::target, "DELETE FROM",
+                    fmt::format("WHERE tenant_id = 'acme' AND id = {}", cql::decode_int(*key[0]).value()));
+        }
+        Scenario::await("the doubt of all tables", kMinute,
+                        [&] { return stock.shown().find(fmt::format("{} tables", kTables)) != std::string::npos; });
+    });
+}
+
+TEST(Sample, AFailoverSaysThatItsSampleIsIncomplete) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        stock.target().cluster().delay_reads_with("DISTINCT", Seconds(2));
+        EXPECT_THAT(scenario.world().command({"failover", "acme", "--to", "target", "--dry-run"}).output,
+                    HasSubstr("incomplete"));
+    });
+}
+
+TEST(Sample, AShadowReadHasItsRowsComparedAndResynced) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        auto& deployment = scenario.deployment();
+        EXPECT_TRUE(deployment.stop(deployment.proxies().front()));
+        deployment.launch(deployment.proxies().front(), {"--shadow-reads", "100%"});
+        deployment.start_all();
+        std::this_thread::sleep_for(Seconds(3));
+        const std::string where = " WHERE tenant_id = 'acme' AND bucket = 3 AND id = 1";
+        stock.target().execute("UPDATE shop.stock SET n = 2" + where);
+        EXPECT_TRUE(Client(deployment.contact_points()).execute({"SELECT n FROM shop.stock" + where}));
+        Scenario::await("the verdict", kMinute,
+                        [&] { return scenario.metric("penumbra_shadow_reads_total{result=\"different\"}") == 1; });
+        EXPECT_EQ(stock.target().cluster().read("SELECT n FROM shop.stock" + where).value().print(), "(1)");
+        Scenario::await("the proof", kMinute, [&] { return stock.sync() == "in_step"; });
     });
 }
 

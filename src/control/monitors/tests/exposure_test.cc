@@ -39,13 +39,13 @@ TEST_F(ExposureTest, AQuickRollingRestartExposesTheSharedRanges) {
     const auto found = exposure("three", {{3, NodeTrouble::returned}, {4, NodeTrouble::restarted}});
     EXPECT_EQ(found.ranges.at("three"), sync::TokenSet({cql::Token(100), cql::Token(300)}));
     EXPECT_EQ(found.hosts, std::set{to_string(topology_.nodes[4].host_id)});
-    EXPECT_FALSE(found.lacks_local_quorum);
+    EXPECT_TRUE(found.unanswered.empty());
 }
 
 TEST_F(ExposureTest, ASingleReplicaExposesItsRangeAlsoAroundTheEndOfTheRing) {
     const auto found = exposure("one", {{0, NodeTrouble::silent}});
     EXPECT_EQ(found.ranges.at("one"), ~sync::TokenSet({cql::Token(0), cql::Token(500)}));
-    EXPECT_TRUE(found.lacks_local_quorum);
+    EXPECT_EQ(found.unanswered, found.ranges);
 }
 
 TEST_F(ExposureTest, AnyNodeExposesAKeyspaceWithUnknownReplicas) {

@@ -10,6 +10,7 @@
 #include "control/tests/fakes.h"
 #include "etcd/gateway.h"
 #include "etcd/tests/etcd_server.h"
+#include "sync/evidence/last_writes.h"
 
 /// What is true of a state in etcd alone; state_store_test.cc has what both places promise.
 namespace penumbra::control {
@@ -276,6 +277,36 @@ TEST(EtcdState, AJournalThatIsElsewhereIsMissed) {
     auto forced = first;
     forced.journal_is_lost = true;
     EXPECT_NE(StateStore::open(forced).value().migrations().value().at(0).verify.outdated, "");
+}
+
+TEST(EtcdState, ADirectoryWhoseCopyHasServedSinceKnowsNothing) {
+    const TempDirectory here, there;
+    const auto first = place_in(EtcdServer::shared(), here, "outdated");
+    const auto second = place_in(EtcdServer::shared(), there, "outdated");
+    const auto serve = [](const StatePlace& place) {
+        auto store = StateStore::open(place).value();
+        const bool knows_tables = sync::LastWrites::of_previous(store.directory()).tables.has_value();
+        EXPECT_TRUE(sync::LastWritesFile(store.directory()).store(sync::AnnouncedTables().encode()));
+        return std::pair(knows_tables, store.migrations().value().at(0).verify.outdated);
+    };
+    {
+        auto store = StateStore::open(first).value();
+        auto acme = store.create(named("acme")).value();
+        acme.phase = Phase::shadow_sync;
+        ASSERT_TRUE(store.advance(acme));
+        JobRecord job;
+        job.kind = JobKind::verify;
+        job.scope = acme.id;
+        acme.verify.state = VerifyState::clean;
+        ASSERT_TRUE(store.begin_job(job, acme));
+    }
+    serve(first);
+    EXPECT_EQ(serve(first), std::pair(true, std::string()));
+    std::filesystem::copy(first.directory, second.directory, std::filesystem::copy_options::recursive);
+    EXPECT_EQ(serve(second), std::pair(false, std::string()));
+    const auto [knows_tables, why] = serve(first);
+    EXPECT_FALSE(knows_tables);
+    EXPECT_THAT(why, HasSubstr("the journal of another proxy"));
 }
 
 TEST(EtcdState, PlacesAreRead) {

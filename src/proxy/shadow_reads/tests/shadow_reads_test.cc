@@ -59,21 +59,22 @@ class ShadowReadsTest : public ::testing::Test {
     void wait_for(ReadResult result, std::uint64_t times = 1) {
         world.loop.until([&] { return of(result) >= times; });
     }
-    /// What a replayer does: carries out the orders that are there.
-    void replay() {
-        world.loop.until([&] { return !world.journal->owed(1, 10).empty(); });
-        for (const auto& entry : world.journal->owed(1, 10)) {
-            const auto owed = sync::decode_owed(world.journal->read(entry.id).value()).value();
-            orders.push_back(std::get<sync::OwedResync>(owed));
-            world.journal->settle(entry.id);
-        }
+    /// Stands in for the sampler, which gets the partition of a read that still differs at the second look.
+    sync::WriteSample read_until_sampled() {
+        samples->set_open(true);
+        EXPECT_TRUE(Client::is_result(world.client()->run(kRead)));
+        std::optional<StopSignal> stop;
+        auto sample = world.loop.run<std::optional<sync::WriteSample>>([&] { return samples->take(&stop.emplace()); });
+        world.loop.on([&] { stop.reset(); });
+        return sample.value();
     }
 
     std::string here = "one", there = "one";  ///< what each cluster says
     std::shared_ptr<ReadReports> reports;
-    std::vector<sync::OwedResync> orders;
+    std::shared_ptr<sync::WriteSamples> samples;
     World world{400ms, 60ms, {}, {}, [this](World&, ProxyContext& context) {
                     reports = context.reads;
+                    samples = context.write_samples;
                     context.options.reads.before_second_look = 1ms;
                     context.options.reads.patience = 5s;
                     context.options.reads.at_once = 4;
@@ -108,18 +109,23 @@ TEST_F(ShadowReadsTest, PreparedStatementsArePreparedThere) {
     EXPECT_EQ(executed.back().values, std::vector<Bytes>{acme});
 }
 
-TEST_F(ShadowReadsTest, ADifferenceThatStaysIsResynced) {
+TEST_F(ShadowReadsTest, ADifferenceThatStaysGoesToTheSampler) {
     there = "two";
-    EXPECT_TRUE(Client::is_result(world.client()->run(kRead)));
-    world.loop.until([&] { return !world.journal->owed(1, 10).empty(); });
+    const auto sample = read_until_sampled();
     EXPECT_EQ(reports->of(kAcme)->all(), 0U) << "it is not decided yet";
-    there = "one";
-    replay();
+    EXPECT_EQ(sample.row.table, "rows");
+    EXPECT_EQ(sample.row.partition_key, cql::encode_text("acme"));
+    ++sample.of_read->resynced;
+    samples->finish(sync::WriteSamples::Compared::read);
     wait_for(ReadResult::different);
-    ASSERT_EQ(orders.size(), 1U);
-    EXPECT_EQ(orders[0].table, "rows");
-    EXPECT_EQ(orders[0].partition_key, cql::encode_text("acme"));
-    EXPECT_EQ(reads(*world.source), 3U) << "the client's, the second look, the one after the resync";
+    EXPECT_EQ(reads(*world.source), 2U) << "the client's, and the second look";
+}
+
+TEST_F(ShadowReadsTest, RowsThatTheSamplerCannotCompareAreUndecided) {
+    there = "two";
+    read_until_sampled();
+    samples->finish(sync::WriteSamples::Compared::read);
+    wait_for(ReadResult::undecided);
 }
 
 TEST_F(ShadowReadsTest, WhatWasOnlyPendingIsNoDifference) {
@@ -141,8 +147,8 @@ TEST_F(ShadowReadsTest, WhatWasOnlyPendingIsNoDifference) {
 
 TEST_F(ShadowReadsTest, AnswersThatDifferOverEqualRowsAreTold) {
     there = "two";
-    EXPECT_TRUE(Client::is_result(world.client()->run(kRead)));
-    replay();
+    ++read_until_sampled().of_read->equal;
+    samples->finish(sync::WriteSamples::Compared::read);
     wait_for(ReadResult::unlike);
     EXPECT_EQ(reports->of(kAcme)->all(), 1U);
 }
@@ -201,11 +207,10 @@ TEST_F(ShadowReadsTest, NoShareAsksNobody) {
 
 TEST_F(ShadowReadsTest, AStopWaitsForNone) {
     there = "two";
-    EXPECT_TRUE(Client::is_result(world.client()->run(kRead)));
-    world.loop.until([&] { return !world.journal->owed(1, 10).empty(); });
+    read_until_sampled();
     const auto before = std::chrono::steady_clock::now();
     world.stop();
-    EXPECT_LT(std::chrono::steady_clock::now() - before, 3s) << "the order is not waited for";
+    EXPECT_LT(std::chrono::steady_clock::now() - before, 3s) << "the sampler is not waited for";
 }
 
 }  // namespace
