@@ -48,6 +48,14 @@ Step batch_step(const Item& item, const ItemFacts& facts) {
     return {Action::complete_batch};
 }
 
+// No retry can apply these writes.
+constexpr std::string_view kTooOld =
+    "the write is older than gc_grace_seconds, so a replay could restore deleted data; run its statement from "
+    "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`";
+constexpr std::string_view kOvertaken =
+    "the write is older than a TRUNCATE or DROP, so a replay could undo that; run its statement from "
+    "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`";
+
 /// Nothing if the statement has been sent, or if a resync replaces it. No resync can bring a write to a primary.
 std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress, const ItemFacts& facts) {
     if (progress.delivery == Delivery::refused && (item.rows.empty() || facts.is_primary))
@@ -57,12 +65,8 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
     // A statement from before a restart may have been applied already, unless it was rejected.
     const bool is_missing =
         facts.is_primary && item.kind != Item::Kind::list_write && (!facts.is_recovered || item.entry.is_retried);
-    if (facts.is_too_old && is_missing)
-        return reject_because("the write is older than gc_grace_seconds, so a replay could restore deleted data");
-    if (facts.is_overtaken && is_missing && item.kind == Item::Kind::mutation)
-        return reject_because(
-            "the write is older than a TRUNCATE or DROP, so a replay could undo that; run the statement from "
-            "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`");
+    if (facts.is_too_old && is_missing) return reject_because(kTooOld);
+    if (facts.is_overtaken && is_missing && item.kind == Item::Kind::mutation) return reject_because(kOvertaken);
     if (facts.is_too_old || facts.is_overtaken) return std::nullopt;
     // Until the primary is known to have the write, a resync of its rows would delete it from the shadow.
     if (item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::unsent)
