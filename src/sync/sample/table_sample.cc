@@ -9,7 +9,8 @@ namespace penumbra::sync {
 
 namespace {
 
-constexpr std::size_t kWholesaleRows = 3;
+/// A loss stands for its table if it has this many rows. A sample of a tiny table has too few rows to tell.
+constexpr std::size_t kWholesaleRows = 3, kTinyTableRows = 8;
 /// More would add nothing to the verdict.
 constexpr std::size_t kMaxSuspicions = 24;
 
@@ -50,6 +51,7 @@ Task<Status> TableSample::run(TableMemory* memory) {
 Task<Status> TableSample::examine(std::vector<PickedRow> rows) {
     std::vector<Task<Suspicion>> looks;
     looks.reserve(rows.size());
+    examined_ += rows.size();
     for (auto& row : rows) looks.push_back(look(std::move(row)));
     auto seen = co_await when_all(std::move(looks));
     std::ranges::shuffle(seen, pass_.random);
@@ -168,7 +170,9 @@ void TableSample::report(routing::Side primary, bool of_hinted_rows) const {
     }
     if (scopes.empty()) return;
     finding.may_be_hinted = of_hinted_rows;
-    if (finding.rows >= kWholesaleRows && !INJECT("sync.doubt_only_sampled_rows")) {
+    // A sample sees one row of each partition, and a later write may have given a new replica just that one.
+    const bool is_tiny = !finding.quorums_differ && examined_ <= kTinyTableRows;
+    if ((finding.rows >= kWholesaleRows || is_tiny) && !INJECT("sync.doubt_only_sampled_rows")) {
         finding.tokens.add(TokenRange());
         // The loss is one tenant's only if another one was seen to be spared.
         const bool is_of_one_scope = scopes.size() == 1 && intact_.size() > intact_.count(*scopes.begin());

@@ -56,6 +56,7 @@ class TableSample {
     const ShapePtr shape_;
     SampleReader reader_{context_.clusters, pass_.reads};
     RowPicker picker_{context_.clusters, pass_, reader_, shape_};
+    std::size_t examined_ = 0;
     std::set<routing::ScopeId> intact_;  ///< have a row that nothing lacks
     std::vector<Loss> losses_;
 };
