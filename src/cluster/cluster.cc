@@ -74,6 +74,7 @@ Task<Status> Cluster::start(Deadline by) {
         };
         co_await call_on(*one.shard, std::move(make));
     }
+    detector_.on_slow([this](const Endpoint& node) { gate_.spawn(greet(this, node)); });
     if (options_.probe_interval > Nanos(0)) detector_.start(pool());
     gate_.spawn(watch(this));
     gate_.spawn(watch_masks(this));
@@ -365,6 +366,18 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Node to, Topolog
                                dialled_address(to), opened.error().what));
 }
 
+Task<void> Cluster::greet(Cluster* self, Endpoint node) {
+    ConnectionOptions options;
+    options.version = self->newest_version();
+    options.tls = self->options_.pool.tls;
+    const auto by = Deadline::in(self->control_.clock(), Seconds(2));
+    auto greeted = co_await Connection::greet(node, std::move(options), by);
+    if (!greeted) co_return;  // the probes decide whether a node is down
+    self->options_.pool.link->greeted(self->control_.clock().now(), greeted.value()->handshake_time());
+    greeted.value()->close(Error(Errc::closed, "the round trip is measured"));
+    Shard::here().dispose(std::move(greeted).value());
+}
+
 Task<Result<std::unique_ptr<Connection>>> Cluster::connect_to_any() {
     const auto found = co_await contacts();
     std::vector<Node> asked;
@@ -476,7 +489,7 @@ Task<Status> Cluster::connect_and_load() {
     if (!connected) co_return fail(connected.error().in(fmt::format("cannot use the {} cluster", name())));
     connection_ = std::move(connected).value();
     connection_->set_owner(this);
-    options_.pool.link->measured(control_.clock().now(), connection_->handshake_time());
+    options_.pool.link->greeted(control_.clock().now(), connection_->handshake_time());
 
     auto loaded = co_await check_login();
     if (loaded) {

@@ -154,6 +154,8 @@ class Cluster final : Connection::Owner {
     Task<Result<std::unique_ptr<Connection>>> open_control(Node to, TopologyPtr member_of = nullptr);
     Task<Result<std::unique_ptr<Connection>>> connect_to_one_of(std::vector<Node> nodes, TopologyPtr member_of);
     Task<Result<std::unique_ptr<Connection>>> connect_to_any();
+    /// See Link.
+    static Task<void> greet(Cluster* self, Endpoint node);
     Task<Status> connect_and_load();
     Task<Status> check_login();
     Task<Status> load_all();

@@ -79,6 +79,10 @@ void FailureDetector::tick() {
         }
         probe->send();
     }
+    const auto latest = std::ranges::max_element(probes_, {}, [](const auto& one) { return one->answered_at; });
+    if (on_slow_ && latest != probes_.end() && (*latest)->is_up &&
+        pool_->options().link->take_greeting_turn(Shard::here().clock().now()))
+        on_slow_((*latest)->endpoint);
 }
 
 void FailureDetector::update(Probe& probe, bool is_up) {

@@ -22,6 +22,8 @@ class FailureDetector {
         : interval_(interval), on_node_(std::move(on_node)), changed_(changed) {}
 
     void on_down(std::function<void()> listener) { on_down_ = std::move(listener); }
+    /// Called with a node that answers, when the Link needs a greeting.
+    void on_slow(std::function<void(const Endpoint&)> listener) { on_slow_ = std::move(listener); }
     void start(Pool& pool);
     void stop();
     /// Probes all nodes now. Unless one answers within `patience`, the cluster is down until one does.
@@ -43,6 +45,7 @@ class FailureDetector {
     const OnNode on_node_;
     const Notifier& changed_;
     std::function<void()> on_down_;
+    std::function<void(const Endpoint&)> on_slow_;
     Pool* pool_ = nullptr;
     TimerId timer_ = 0;
     std::vector<std::shared_ptr<Probe>> probes_;

@@ -5,7 +5,21 @@
 
 namespace penumbra::cluster {
 
+void Link::greeted(SteadyTime now, Nanos took) {
+    measured(now, took);
+    unqueued_ = round_trip();
+}
+
+bool Link::take_greeting_turn(SteadyTime now) {
+    if (!is_slow_ || now - checked_at_ < Seconds(1)) return false;
+    checked_at_ = now;
+    return true;
+}
+
 void Link::measured(SteadyTime now, Nanos took) {
+    unqueued_ = std::min(unqueued_, took);
+    is_slow_ = took > unqueued_ * 5 / 4 + Millis(2);
+    if (!is_slow_) checked_at_ = now;
     const std::int64_t interval = now.time_since_epoch() / kInterval;
     auto& slot = recent_[static_cast<std::size_t>(interval) % recent_.size()];
     slot = {interval, slot.interval == interval ? std::min(slot.took, took) : took};

@@ -9,8 +9,12 @@
 
 namespace penumbra::cluster {
 
-/// The round trip to one cluster: the quickest answer to an OPTIONS in the last few seconds. A node answers OPTIONS
-/// without a queue, so its load has little part in this figure. The control shard writes; any thread reads.
+/// The round trip to one cluster: the quickest answer in the last few seconds. The control shard writes; any thread
+/// reads.
+///
+/// A probe waits in the node's queue, so slow probes may mean load or a longer route. A *greeting*, the start of a new
+/// connection, tells them apart: from 4.0 on Cassandra answers it on its network thread. The kernel's round trip would
+/// not do, because it ends at the first forwarder.
 class Link {
   public:
     /// From this round trip on, the cluster is in another region.
@@ -23,6 +27,9 @@ class Link {
     bool is_far() const { return round_trip() >= kFar; }
 
     void measured(SteadyTime now, Nanos took);
+    void greeted(SteadyTime now, Nanos took);
+    /// True once a second while the probes are slower than the last greetings.
+    bool take_greeting_turn(SteadyTime now);
 
     /// How often a pool has lost its last connection to a node, or has reached such a node again. Any thread counts.
     std::uint64_t node_changes() const { return node_changes_; }
@@ -36,6 +43,9 @@ class Link {
     };
 
     std::array<Quickest, 6> recent_;
+    Nanos unqueued_{0};        ///< the round trip at the last greeting, or less
+    bool is_slow_ = false;     ///< the last probe
+    SteadyTime checked_at_{};  ///< the last quick answer or greeting
     std::atomic<Nanos> round_trip_{Nanos(0)};
     std::atomic<std::uint64_t> node_changes_{0};
 };

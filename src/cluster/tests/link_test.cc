@@ -25,6 +25,32 @@ TEST(Link, ALongerRouteShowsWithinThreeSeconds) {
     EXPECT_TRUE(link.is_far());
 }
 
+/// Probes twice a second for a minute. Returns the number of greetings.
+int probe_for_a_minute(Link& link, Nanos probe, Nanos greeting) {
+    int greetings = 0;
+    for (auto at = kStart + 500ms; at <= kStart + 60s; at += 500ms) {
+        link.measured(at, probe);
+        if (!link.take_greeting_turn(at)) continue;
+        link.greeted(at, greeting);
+        ++greetings;
+    }
+    return greetings;
+}
+
+TEST(Link, AStandingQueueIsNoDistance) {
+    Link link;
+    link.greeted(kStart, 1ms);
+    EXPECT_EQ(probe_for_a_minute(link, 400ms, 1ms), 60);
+    EXPECT_EQ(link.round_trip(), 1ms);
+}
+
+TEST(Link, GreetingsEndWhenTheyAgreeWithTheProbes) {
+    Link link;
+    link.greeted(kStart, 1ms);
+    EXPECT_LE(probe_for_a_minute(link, 80ms, 80ms), 4);
+    EXPECT_EQ(link.round_trip(), 80ms);
+}
+
 TEST(WireRatio, FollowsTheRecentFrames) {
     WireRatio ratio;
     EXPECT_EQ(ratio.on_wire(1000), 1000U);
