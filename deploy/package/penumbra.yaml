@@ -307,8 +307,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #collection-ttl: []
 
-# Find the exact TTL of collection elements on ScyllaDB from 5.4, by additional reads of MUTATION_FRAGMENTS.
-# Without it, collection-ttl applies.
+# Find the exact TTL of collection elements on ScyllaDB from 6.0, by additional reads. Without it,
+# collection-ttl applies.
 #probe-ttls: on
 
 # Disk space for the values that repairs removed. A repair stops when it is full.

@@ -127,11 +127,8 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
 }
 
 Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
-    const auto timeout = context_.options.schema_timeout;
-    const auto turn = co_await context_.schema_turns->take(Deadline::in(Shard::here().clock(), timeout));
-    if (!turn) co_return fail(Errc::overloaded, "other schema changes are in progress; try again");
     const auto session = open_session(side, nullptr);
-    auto done = co_await schema::run_statement(session.get(), std::move(statement), timeout);
+    auto done = co_await schema::run_statement(session.get(), std::move(statement), context_.options.schema_timeout);
     co_return done;
 }
 
@@ -393,6 +390,9 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     schema_copy_ = std::make_unique<schema::SchemaCopy>(
         context_.schema_context(), routing::primary_of(with_.default_phase()), [this] { return with_.proxy.router(); });
     schema_copy_->accept(coordinator_->schema_adjuster().accepted());
+    schema_copy_->count_suspended([this](const cql::SchemaPtr& schema, const cql::Schema& other, routing::Side side) {
+        return control::with_suspended_parts(schema, other, side, coordinator_->schema_adjuster().recorded());
+    });
     api.schema_copy = schema_copy_.get();
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);
     api.set_aside = set_aside_.get();

@@ -71,8 +71,8 @@ struct Capacities {
     /// Statements that background work has prepared, of each shard and cluster. A table needs about ten.
     std::size_t background_statements = 32'768;
 
-    /// Rows of each partition in a page of a token range. A scan reads the rest of a longer partition alone. At
-    /// least 1.
+    /// Rows in one request for a token range of Cassandra, if they can be large. A scan reads the rest of a partition
+    /// that fills a request alone. At least 1.
     std::size_t scan_rows_per_partition = 64;
     /// Partition keys that a scan must have listed before it may read token ranges for a large share. At least 1.
     std::size_t scan_sample_keys = 32;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "cluster/cluster.h"
+#include "cluster/tablet_finder.h"
 #include "cql/protocol/requests.h"
 #include "cql/protocol/response_peeks.h"
 
@@ -132,6 +133,11 @@ class PoolSession final : public Session {
             placement.token = token_of(*statement, views);
             prepared.push_back({std::move(statement), text});
         }
+        if (placement.token && placement.table != nullptr && text.starts_with("SELECT") && is_scylla()) {
+            CO_TRY(const auto wait, pace(*placement.table, *placement.token, options.is_urgent, by));
+            // The server has no way to tell a client when a partition may be read again.
+            if (wait > Nanos(0)) co_await sleep(wait);
+        }
         SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
         AWAIT_VALUE(const auto reply, ask(request, placement, version, options, prepared, by));
         co_return cql::Rows::from_response(reply);
@@ -234,6 +240,21 @@ class PoolSession final : public Session {
         }
         return found;
     }
+    Task<LocalReplicas> find_replicas(std::string keyspace, std::string table, cql::Token token) override {
+        auto found = local_replicas(keyspace, token);
+        const auto tables = cluster_.schema();
+        const auto* known = tables && tables->uses_tablets(keyspace) ? tables->table(keyspace, table) : nullptr;
+        if (known == nullptr || found.nodes.empty()) co_return found;
+        const auto hosts = co_await tablets_.hosts_of(this, known->id, token);
+        const auto topology = pool_.topology();
+        std::vector<Endpoint> replicas;
+        for (const auto& node : topology->nodes) {
+            if (node.datacenter == topology->local_datacenter && std::ranges::count(hosts, node.host_id) > 0)
+                replicas.push_back(node.endpoint);
+        }
+        if (replicas.size() >= found.quorum) found.nodes = std::move(replicas);
+        co_return found;
+    }
     bool has_remote_writers() const override {
         const auto& topology = pool_.topology();
         // A read that begins before the topology is known may be answered after it.
@@ -268,6 +289,18 @@ class PoolSession final : public Session {
         Bytes serialized;
         if (!cql::append_partition_key(key, serialized)) return std::nullopt;  // the server says what is wrong with it
         return cql::murmur3_token(serialized);
+    }
+
+    /// How long a read of this partition waits. It keeps half of its time for the server.
+    Result<Nanos> pace(const TableRoute& route, cql::Token token, bool is_urgent, Deadline by) {
+        const auto tables = cluster_.schema();
+        const auto* table = tables ? tables->table(route.keyspace(), route.table()) : nullptr;
+        if (table == nullptr || table->max_reads_per_second <= 0) return Nanos(0);
+        const auto now = Shard::here().clock().now();
+        const auto wait = statements_.pace().reserve(*table, token, now, is_urgent ? Nanos::max() : (by.at - now) / 2);
+        if (wait) return is_urgent ? Nanos(0) : *wait;
+        return fail(Errc::overloaded, fmt::format("Penumbra has used its share of the per_partition_rate_limit of {}",
+                                                  table->cql_name()));
     }
 
     /// A deadline that the caller chose stands, also a late one: a schema change may take a minute.
@@ -380,6 +413,7 @@ class PoolSession final : public Session {
     Cluster& cluster_;
     Pool& pool_;
     SessionStatements& statements_;
+    TabletFinder tablets_;
     const LoginPtr login_;
 };
 

@@ -7,6 +7,7 @@
 
 #include "base/bounded_cache.h"
 #include "cluster/identity.h"
+#include "cluster/partition_pace.h"
 #include "cluster/session.h"
 #include "cluster/table_route.h"
 #include "runtime/endpoint.h"
@@ -38,8 +39,10 @@ class SessionStatements {
     using Ptr = std::shared_ptr<SessionStatement>;
     Ptr find(const std::string& key);
     void put(const std::string& key, Ptr statement) { by_key_.put(key, std::move(statement)); }
+    PartitionPace& pace() { return pace_; }
 
   private:
+    PartitionPace pace_;
     BoundedCache<std::string, Ptr> by_key_{capacities().background_statements, Capacity::background_statements};
 };
 

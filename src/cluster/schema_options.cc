@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <map>
 #include <optional>
 #include <utility>
@@ -81,6 +82,11 @@ void read_tags(const TextPairs& tags, cql::Table& table) {
     }
 }
 
+/// Leaves `number` as it is if the text is none.
+void read_number(std::string_view text, std::int64_t& number) {
+    std::from_chars(text.data(), text.data() + text.size(), number);
+}
+
 /// Returns false for an extension that no statement can set.
 bool read_extension(const std::string& name, std::string_view bytes, cql::Table& table) {
     if (name == "paxos_grace_seconds") {
@@ -101,6 +107,8 @@ bool read_extension(const std::string& name, std::string_view bytes, cql::Table&
     table.options[name] = pairs_literal(*pairs);
     if (name == "cdc") table.has_cdc_log = (*pairs)["enabled"] == "true";
     if (name == "tombstone_gc") table.tombstone_gc = (*pairs)["mode"];
+    read_number((*pairs)["propagation_delay_in_seconds"], table.propagation_delay);
+    read_number((*pairs)["max_reads_per_second"], table.max_reads_per_second);
     return true;
 }
 
@@ -209,6 +217,18 @@ std::string read_replication(const cql::Row& row) {
         }
     }
     return fmt::format("{{{}}}", fmt::join(entries, ", "));
+}
+
+std::int64_t count_replicas(const cql::Row& row) {
+    std::int64_t total = 0;
+    if (const auto pairs = row.text_map("replication")) {
+        for (const auto& [datacenter, factor] : pairs.value()) {
+            std::int64_t count = 0;
+            read_number(factor, count);
+            total += count;
+        }
+    }
+    return total;
 }
 
 void read_scylla_keyspace_options(const cql::Row& row, cql::OptionValues& options) {

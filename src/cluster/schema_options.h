@@ -17,6 +17,8 @@ void read_scylla_table_options(const cql::Rows& rows, const cql::Row& row, cql::
 Result<std::string> read_mask(const cql::Row& row);
 /// The replication in a row of `keyspaces`, with ScyllaDB's rack lists.
 std::string read_replication(const cql::Row& row);
+/// In all data centres, by the same row.
+std::int64_t count_replicas(const cql::Row& row);
 /// Adds the options in a row of `scylla_keyspaces`.
 void read_scylla_keyspace_options(const cql::Row& row, cql::OptionValues& options);
 

@@ -166,8 +166,10 @@ Status add_functions(const cql::Rows& rows, bool aggregates, cql::Schema& schema
 Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,
                                     const cql::Rows& types, const cql::Rows& views, const FurtherSchemaRows& further) {
     auto schema = std::make_shared<cql::Schema>();
+    std::set<std::string> with_one_replica;
     for (const auto& row : keyspaces) {
         TRY(auto name, row.text("keyspace_name"));
+        if (count_replicas(row) == 1) with_one_replica.insert(name);
         if (const auto durable = row.boolean("durable_writes"); durable && !durable.value())
             schema->edit_keyspace_options(name)["durable_writes"] = "false";
         schema->add_keyspace(std::move(name), read_replication(row));
@@ -232,6 +234,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     TRY(add_further_options(further, built));
     for (auto& [key, table] : built) {
         leave_out_hidden_columns(table);
+        table.has_one_replica = with_one_replica.contains(table.keyspace);
         if (const auto found = further.masked.find(key); found != further.masked.end()) {
             table.masked = found->second;
             table.masked_for = further.reader;

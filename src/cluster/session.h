@@ -29,6 +29,7 @@ struct QueryOptions {
     std::optional<std::int64_t> timestamp;  ///< default timestamp of writes, microseconds
     Deadline by = Deadline::never();        ///< never: the cluster's own request timeout from now
     std::string datacenter = {};  ///< of the coordinator; empty: the local one
+    bool is_urgent = false;       ///< clients wait for it, so it does not wait for a PartitionPace
     /// Called after each request that was sent, with its time and its bytes on the link. May be empty.
     std::function<void(Nanos took, std::uint64_t link_bytes)> observe = {};
 };
@@ -87,6 +88,10 @@ class Session {
     };
     /// The nodes of the local data centre that may have this partition. Empty if they are not known.
     virtual LocalReplicas local_replicas(std::string_view /*keyspace*/, cql::Token /*token*/) const { return {}; }
+    /// The same, but with tablets only the replicas, if `system.tablets` can be read. They may be seconds out of date.
+    virtual Task<LocalReplicas> find_replicas(std::string keyspace, std::string /*table*/, cql::Token token) {
+        co_return local_replicas(keyspace, token);
+    }
     /// True if a write may have been acknowledged in another data centre. A read at LOCAL_QUORUM can miss it.
     virtual bool has_remote_writers() const { return false; }
     /// The other data centres that have a replica of this partition.

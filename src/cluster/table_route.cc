@@ -31,9 +31,20 @@ Result<TabletHint> parse_hint(BytesView bytes) {
     hint.after = cql::Token(after_token);
     hint.last = cql::Token(last_token);
     TRY(auto list, element(in));
+    if (hint.last <= hint.after)
+        return fail(Errc::malformed, "the tablet routing information has an invalid token range");
+    TRY(hint.replicas, read_tablet_replicas(list.rest()));
+    return hint;
+}
+
+}  // namespace
+
+Result<std::vector<TabletHint::Replica>> read_tablet_replicas(BytesView bytes) {
+    Reader list(bytes);
     TRY(const auto count, list.i32());
-    if (count < 0 || static_cast<std::size_t>(count) > kMostReplicas || hint.last <= hint.after)
-        return fail(Errc::malformed, "the tablet routing information has an invalid token range or replica count");
+    if (count < 0 || static_cast<std::size_t>(count) > kMostReplicas)
+        return fail(Errc::malformed, "the tablet routing information has an invalid replica count");
+    std::vector<TabletHint::Replica> replicas;
     for (std::int32_t i = 0; i < count; ++i) {
         TRY(auto pair, element(list));
         TRY(auto host, element(pair));
@@ -41,12 +52,10 @@ Result<TabletHint> parse_hint(BytesView bytes) {
         TRY(auto shard, element(pair));
         TRY(const auto number, shard.i32());
         if (number < 0) return fail(Errc::malformed, "the tablet routing information has a negative shard number");
-        hint.replicas.push_back({uuid, static_cast<std::uint32_t>(number)});
+        replicas.push_back({uuid, static_cast<std::uint32_t>(number)});
     }
-    return hint;
+    return replicas;
 }
-
-}  // namespace
 
 std::optional<TabletHint> read_tablet_hint(const cql::ResponsePrefix& prefix) {
     for (const auto& [key, value] : prefix.payload) {

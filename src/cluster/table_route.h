@@ -28,6 +28,8 @@ struct TabletHint {
     cql::Token last;   ///< and ends with it
     std::vector<Replica> replicas;
 };
+/// From a list<tuple<uuid, int>>.
+Result<std::vector<TabletHint::Replica>> read_tablet_replicas(BytesView bytes);
 /// Nothing where the payload holds no hint, or one that cannot be.
 std::optional<TabletHint> read_tablet_hint(const cql::ResponsePrefix& prefix);
 

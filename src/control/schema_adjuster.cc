@@ -5,14 +5,19 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/inject.h"
+#include "cluster/session.h"
+#include "cql/types/elements.h"
 
 namespace penumbra::control {
 
 using routing::Side;
 
 namespace {
+
+constexpr Seconds kSchemaPatience{10};
 
 ScopeUse intended_use(const routing::Scope& scope, const SyncRecord& sync, Move move) {
     return {&scope, move.to, move.begins_shadowing() && !sync.is_unconfirmed};
@@ -67,7 +72,7 @@ Task<void> SchemaAdjuster::watch(SchemaAdjuster* self, StopSignal* stop) {
         const auto adjusted = co_await self->adjust(nullptr, nullptr);
         self->last_error_ = adjusted ? std::string() : adjusted.error().what;
         if (!adjusted) {
-            self->log_.warn("cannot suspend or restore a schema feature; retry in 15 s",
+            self->log_.warn("cannot suspend, restore or prepare a schema feature; retry in 15 s",
                             {kv("error", adjusted.error())});
         } else if (!adjusted.value()) {
             co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), stop);
@@ -124,14 +129,17 @@ AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
 
 AdjustmentPlan SchemaAdjuster::plan(const routing::Scope* only, const ScopeUse* intent) const {
     auto planned = plan_adjustments(facts(intent), recorded_, only);
-    std::erase_if(planned.steps, [this](const AdjustmentStep& step) {
-        return !surroundings_.cluster(step.adjustment.side).is_up() || book_.cluster(step.adjustment.side).is_retired;
+    const auto is_away = [this](Side side) {
+        return !surroundings_.cluster(side).is_up() || book_.cluster(side).is_retired;
+    };
+    std::erase_if(planned.steps, [&](const AdjustmentStep& step) { return is_away(step.adjustment.side); });
+    std::erase_if(planned.without_paxos, [&](const auto& one) {
+        return is_away(one.first) || with_paxos_.contains({one.first, one.second.id});
     });
     return planned;
 }
 
 Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const ScopeUse* intent) {
-    constexpr Nanos kSchemaPatience = Seconds(10);
     const auto turn = co_await turns_.take(SIZE_MAX);
     auto planned = plan(only, intent);
     std::vector<Side> sides;
@@ -149,7 +157,11 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
     // One table that refuses does not hold up the others.
     Status all = ok();
     for (const auto& step : planned.steps) {
-        auto done = co_await carry_out(step);
+        auto done = co_await carry_out(step, intent);
+        if (!done && all) all = std::move(done);
+    }
+    for (const auto& one : planned.without_paxos) {
+        auto done = co_await create_paxos_table(one.first, &one.second);
         if (!done && all) all = std::move(done);
     }
     for (const auto side : sides) {
@@ -161,7 +173,48 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
     co_return !planned.steps.empty();
 }
 
-Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step) {
+/// A serial read needs the Paxos table too (storage_proxy::cas), and changes no row.
+Task<Status> SchemaAdjuster::create_paxos_table(Side side, const cql::Table* table) {
+    std::vector<std::string> conditions;
+    std::vector<cql::Cell> key;
+    for (const auto* column : table->partition_key()) {
+        conditions.push_back(cql::quote_identifier(column->name) + " = ?");
+        key.emplace_back(cql::any_value(*column->type));
+    }
+    const auto text = fmt::format("SELECT {} FROM {} WHERE {} LIMIT 1 USING TIMEOUT {}s",
+                                  cql::quote_identifier(table->partition_key().front()->name), table->cql_name(),
+                                  fmt::join(conditions, " AND "), kSchemaPatience.count());
+    auto* session = surroundings_.sessions[static_cast<std::size_t>(side)];
+    cluster::QueryOptions options;
+    options.consistency = cql::Consistency::local_serial;
+    options.by = Deadline::in(Shard::here().clock(), 2 * kSchemaPatience);
+    auto read = co_await session->execute(text, key, options);
+    // The server counts the creation against its timeout for contention, which is a second.
+    if (!read) read = co_await session->execute(text, key, options);
+    if (!read) {
+        co_return fail(std::move(read).error().in(fmt::format("the {} cannot prepare {} for conditional writes",
+                                                              routing::to_string(side), table->cql_name())));
+    }
+    with_paxos_.emplace(side, table->id);
+    co_return ok();
+}
+
+Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step, const ScopeUse* intent) {
+    std::optional<schema::SchemaTurns::Turn> turn;
+    if (!step.statement.empty()) {
+        turn = co_await surroundings_.schema_turns->take(Deadline::in(Shard::here().clock(), 6 * kSchemaPatience));
+        if (!turn) co_return fail(Errc::overloaded, "other schema changes are in progress; try again");
+        // An application's change may have come since the plan was made, and it wins.
+        routing::Scope only;
+        if (auto pattern = routing::TablePattern::parse(step.adjustment.keyspace + "." + step.adjustment.table))
+            only.allow.push_back(std::move(pattern).value());
+        const auto steps = plan(&only, intent).steps;
+        const auto now = std::ranges::find_if(steps, [&](const AdjustmentStep& one) {
+            return one.suspends == step.suspends && one.adjustment.key() == step.adjustment.key();
+        });
+        if (now == steps.end()) co_return ok();
+        step = *now;
+    }
     const auto& adjustment = step.adjustment;
     const auto what = to_string(adjustment);
     if (step.suspends) {

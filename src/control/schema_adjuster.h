@@ -1,7 +1,9 @@
 #pragma once
 
 #include <list>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -61,12 +63,14 @@ class SchemaAdjuster {
     /// Leaves out the steps for a cluster that is down.
     AdjustmentPlan plan(const routing::Scope* only, const ScopeUse* intent) const;
     Task<Result<bool>> adjust(const routing::Scope* only, const ScopeUse* intent);
-    Task<Status> carry_out(AdjustmentStep step);
+    Task<Status> carry_out(AdjustmentStep step, const ScopeUse* intent);
+    Task<Status> create_paxos_table(routing::Side side, const cql::Table* table);
 
     Book& book_;
     const Surroundings& surroundings_;
     AdjustmentFacts settings_;  ///< without schemas, uses and intent
     Adjustments recorded_;
+    std::set<std::pair<routing::Side, cql::Uuid>> with_paxos_;  ///< by table id; the schema may not show it
     std::list<const Intent*> intents_;
     std::string last_error_;  ///< of watch()
     Notifier changed_;        ///< the settings have changed, an intent has ended, or release() has failed

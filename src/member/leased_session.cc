@@ -39,6 +39,9 @@ class LeasedSession final : public cluster::Session {
     LocalReplicas local_replicas(std::string_view keyspace, cql::Token token) const override {
         return session_->local_replicas(keyspace, token);
     }
+    Task<LocalReplicas> find_replicas(std::string keyspace, std::string table, cql::Token token) override {
+        return session_->find_replicas(std::move(keyspace), std::move(table), token);
+    }
     bool has_remote_writers() const override { return session_->has_remote_writers(); }
     std::set<std::string> remote_datacenters(std::string_view keyspace, cql::Token token) const override {
         return session_->remote_datacenters(keyspace, token);

@@ -56,4 +56,19 @@ std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::T
     return found;
 }
 
+/// Each cluster deletes expired rows in a scan of its own, at the timestamp of that moment (alternator/ttl.cc).
+std::vector<std::string> AcceptedLosses::own_expiries(const std::vector<const cql::Table*>& tables,
+                                                      const cql::Schema& shadow) const {
+    std::vector<std::string> found;
+    for (const auto* table : tables) {
+        const auto* twin = shadow.table(table->keyspace, table->name);
+        if (twin == nullptr || twin->row_ttl_column.empty() || contains(*table, kRowTtl)) continue;
+        found.push_back(fmt::format(
+            "{0} has a per-row TTL. Each cluster deletes expired rows at its own time, so a row that is written after "
+            "its expiry can lose columns on only one of them. Run ALTER TABLE {0} TTL NULL for the move. {1}",
+            table->cql_name(), remedy(*table, kRowTtl)));
+    }
+    return found;
+}
+
 }  // namespace penumbra::schema

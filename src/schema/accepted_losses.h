@@ -27,6 +27,9 @@ class AcceptedLosses {
     /// A sentence for each protection, expiry or kind of index of these tables that `to` lacks and that is not
     /// accepted.
     std::vector<std::string> problems(const std::vector<const cql::Table*>& tables, const cql::Schema& to) const;
+    /// A sentence for each of these tables whose rows `shadow` deletes by a per-row TTL, unless that is accepted.
+    std::vector<std::string> own_expiries(const std::vector<const cql::Table*>& tables,
+                                          const cql::Schema& shadow) const;
 
   private:
     std::vector<std::pair<routing::TablePattern, std::string>> rules_;

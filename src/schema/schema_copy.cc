@@ -125,6 +125,10 @@ Task<Result<SchemaCopy::Schemas>> SchemaCopy::look() {
     if (!primary) co_return fail(std::move(primary).error().in(fmt::format("the {}", routing::to_string(from_))));
     auto there = co_await to_session_->schema_as_of(now, by);
     if (!there) co_return fail(std::move(there).error().in(fmt::format("the {}", routing::to_string(to_))));
+    if (with_suspended_) {
+        there = with_suspended_(there.value(), *primary.value(), to_);
+        primary = with_suspended_(primary.value(), *there.value(), from_);
+    }
     const auto router = router_();
     co_return Schemas{without_complete(without_tables(primary.value(), left_out_), *router),
                       without_complete(there.value(), *router)};

@@ -42,6 +42,10 @@ class SchemaCopy {
 
     void accept(AcceptedLosses accepted) { accepted_ = std::move(accepted); }
 
+    /// Returns a cluster's schema with what Penumbra has suspended there. Such a part is neither missing nor lost.
+    using WithSuspended = std::function<cql::SchemaPtr(const cql::SchemaPtr&, const cql::Schema& other, routing::Side)>;
+    void count_suspended(WithSuspended with_suspended) { with_suspended_ = std::move(with_suspended); }
+
     /// These tables of the primary are not copied.
     void leave_out(std::vector<routing::TablePattern> tables) { left_out_ = std::move(tables); }
 
@@ -74,6 +78,7 @@ class SchemaCopy {
     const std::function<routing::RouterPtr()> router_;
     std::unique_ptr<cluster::Session> from_session_, to_session_;
     AcceptedLosses accepted_;
+    WithSuspended with_suspended_;
     std::vector<routing::TablePattern> left_out_;
 };
 

@@ -319,8 +319,8 @@ struct Settings {
         {},
         {.live = true}};
     config::Setting<bool> probe_ttls{registry, "probe-ttls",
-                                     "Find the exact TTL of collection elements on ScyllaDB from 5.4, by additional "
-                                     "reads of MUTATION_FRAGMENTS. Without it, collection-ttl applies.",
+                                     "Find the exact TTL of collection elements on ScyllaDB from 6.0, by additional "
+                                     "reads. Without it, collection-ttl applies.",
                                      true};
     config::Setting<config::Size> undo_quota{
         registry,

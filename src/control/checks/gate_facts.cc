@@ -129,6 +129,11 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     } else {
         auto found = sync::check_schema(*from, *to, migration.scope, options_.tenant_column);
         std::ranges::move(found, std::back_inserter(facts.schema_differences));
+        if (routing::is_shadowed(move.to)) {
+            found = adjuster_.accepted().own_expiries(
+                sync::tables_in_scope(*from, migration.scope, options_.tenant_column), *to);
+            std::ranges::move(found, std::back_inserter(facts.schema_differences));
+        }
         const bool picky = !migration.scope.all_tenants() || !migration.scope.allow.empty();
         if (picky && sync::tables_in_scope(*from, migration.scope, options_.tenant_column).empty()) {
             facts.schema_differences.push_back(

@@ -182,6 +182,8 @@ GateResult ReadinessWatch::schema_gate(const ScopeGroup& group) const {
         std::ranges::move(adjuster_.accepted().problems(group.tables, *with_.target.schema()),
                           std::back_inserter(problems));
     }
+    std::ranges::move(adjuster_.accepted().own_expiries(group.tables, *with_.cluster(group.shadow).schema()),
+                      std::back_inserter(problems));
     for (const auto& difference : group.differences)
         problems.push_back(fmt::format("on the {}, {}", routing::to_string(group.shadow), difference));
     return gate_with(MoveGate::schemas_agree, std::move(problems),

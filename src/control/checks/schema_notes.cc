@@ -106,6 +106,7 @@ std::vector<Finding> schema_findings(const SchemaAdjuster& adjuster, const std::
             if (whole != nullptr && !source->is_servers_own(*whole)) moving.push_back(whole);
         }
         add("schema_losses", Verdict::problem, adjuster.accepted().problems(moving, *target), "");
+        add("row_ttl", Verdict::problem, adjuster.accepted().own_expiries(moving, *target), "");
         add("way_back", Verdict::advice, check_way_back(*source, *target, {}, {}).problems,
             "`reverse` would be refused, so the switch will be too. On the source: ");
         if (auto cdc = cdc_advice(moving, *source, *target); !cdc.empty())

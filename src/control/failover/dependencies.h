@@ -43,7 +43,8 @@ struct Surroundings {
     /// For each router. May be empty.
     std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
     Readiness* readiness = nullptr;
-    /// Runs one schema statement on a cluster as it is written, and waits until its nodes agree.
+    /// Runs one schema statement on a cluster as it is written, and waits until its nodes agree. The caller has the
+    /// turn of `schema_turns`.
     std::function<Task<Status>(routing::Side, std::string statement)> alter_schema = {};
     LossWatch::Sample sample = {};  ///< may be empty
     /// Of all background reads.

@@ -18,9 +18,12 @@ using Kind = Adjustment::Kind;
 using routing::Phase;
 using routing::Side;
 
+/// This has no effect while CDC is off. An application's ALTER replaces it, even one that also turns CDC off. It is
+/// spelled as the server returns it.
+constexpr std::string_view kCdcMark = "'ttl': '86399'";
+
 /// What all scopes do with one table on one cluster.
 struct TableUse {
-    bool is_shadowed = false;  ///< in either direction
     bool is_shadow = false;
     bool awaits_copy = false;
     bool serves_reads = false;
@@ -30,7 +33,6 @@ struct TableUse {
     void add(const ScopeUse& use, Side side) {
         const bool is_primary = routing::primary_of(use.phase) == side;
         const bool is_shadow_here = routing::is_shadowed(use.phase) && !is_primary;
-        is_shadowed |= routing::is_shadowed(use.phase);
         is_shadow |= is_shadow_here;
         awaits_copy |= is_shadow_here && use.awaits_copy;
         serves_reads |= is_primary;
@@ -44,6 +46,13 @@ struct PresentPart {
     Adjustment adjustment;
     std::string suspend;
 };
+
+/// Whether the table still has what the suspension of an option has left.
+bool shows_suspension(const cql::Table& table, const Adjustment& record) {
+    if (record.kind == Kind::tombstone_gc) return table.tombstone_gc == "timeout";
+    const auto option = table.options.find("cdc");
+    return option != table.options.end() && option->second.find(record.target) != std::string::npos;
+}
 
 /// Plans for the tables of one cluster.
 class SidePlanner {
@@ -62,8 +71,11 @@ class SidePlanner {
 
     void plan_table(const cql::Table& table, const std::vector<const Adjustment*>& records) {
         const auto parts = present_parts(table);
-        if (parts.empty() && records.empty()) return;
+        const bool needs_paxos = lacks_paxos(table);
+        if (parts.empty() && records.empty() && !needs_paxos) return;
         const auto before = use_of(table);
+        if (needs_paxos && before.is_shadow && (before.is_near_switch || !before.awaits_copy))
+            plan_.without_paxos.emplace_back(side_, table);
         auto use = before;
         const bool is_intended = facts_.intent && facts_.intent->scope->moves(table, facts_.tenant_column);
         if (is_intended) use.add(*facts_.intent, side_);
@@ -106,6 +118,14 @@ class SidePlanner {
         return use;
     }
 
+    /// A cluster with tablets shows which tables get conditional writes or serial reads. Any other does not.
+    bool lacks_paxos(const cql::Table& table) const {
+        if (!schema_.uses_tablets(table.keyspace) || schema_.refuses_conditions(table.keyspace)) return false;
+        const auto paxos = table.name + "$paxos";
+        return !table.is_counter && other_ != nullptr && schema_.table(table.keyspace, paxos) == nullptr &&
+               (!other_->uses_tablets(table.keyspace) || other_->table(table.keyspace, paxos) != nullptr);
+    }
+
     static std::string_view consent_for(Kind kind) {
         return kind == Kind::cdc ? schema::AcceptedLosses::kCdc : schema::AcceptedLosses::kVectorIndex;
     }
@@ -129,7 +149,7 @@ class SidePlanner {
     bool must_suspend(Kind kind, const cql::Table& table, const TableUse& use) const {
         switch (kind) {
             case Kind::tombstone_gc:
-                return use.is_shadow;
+                return false;
             case Kind::cdc:
             case Kind::vector_index:
                 // A copy cannot run while either stays, so suspending the other would gain nothing.
@@ -144,8 +164,6 @@ class SidePlanner {
     }
 
     bool stays_suspended(Kind kind, const cql::Table& table, const TableUse& use) const {
-        // A failover can make the primary a shadow at any time.
-        if (kind == Kind::tombstone_gc) return use.is_shadowed;
         return kind == Kind::cdc || kind == Kind::vector_index ? use.awaits_copy : must_suspend(kind, table, use);
     }
 
@@ -153,7 +171,7 @@ class SidePlanner {
         if (other_ == nullptr) return false;
         if (part.kind == Kind::view) return other_->table(part.keyspace, part.name) != nullptr;
         const auto* twin = other_->table(part.keyspace, part.table);
-        if (twin == nullptr || part.kind == Kind::tombstone_gc) return false;
+        if (twin == nullptr) return false;
         if (part.kind == Kind::cdc) return twin->has_cdc_log;
         return std::ranges::find(twin->indexes, part.target, &cql::Index::target) != twin->indexes.end();
     }
@@ -161,8 +179,7 @@ class SidePlanner {
     /// False if somebody has made another choice since.
     bool is_restorable(const Adjustment& record, const cql::Table& table) const {
         if (record.is_mirrored && other_ != nullptr && !other_has(record)) return false;
-        if (record.kind == Kind::tombstone_gc) return table.tombstone_gc == "timeout";
-        if (record.kind == Kind::cdc) return table.options.contains("cdc");
+        if (record.kind <= Kind::cdc) return shows_suspension(table, record);
         if (record.kind == Kind::view) return schema_.table(record.keyspace, record.name) == nullptr;
         return std::ranges::find(table.indexes, record.name, &cql::Index::name) == table.indexes.end();
     }
@@ -176,17 +193,15 @@ class SidePlanner {
             // What only this cluster has may serve a reader that Penumbra does not know.
             if (part.is_mirrored || kind < Kind::index) parts.push_back({std::move(part), std::move(suspend)});
         };
-        const auto add_option = [&](Kind kind, const char* option, std::string_view suspended) {
-            const auto alter = fmt::format("ALTER TABLE {} WITH {} = ", table.cql_name(), option);
-            add(kind, {}, alter + table.options.at(option), alter + std::string(suspended));
-        };
         const auto drop = [&](std::string_view what, const std::string& name) {
             return fmt::format("DROP {} {}.{}", what, cql::quote_identifier(table.keyspace),
                                cql::quote_identifier(name));
         };
-        if (table.tombstone_gc == "repair" || table.tombstone_gc == "immediate")
-            add_option(Kind::tombstone_gc, "tombstone_gc", "{'mode': 'timeout'}");
-        if (table.has_cdc_log) add_option(Kind::cdc, "cdc", "{'enabled': false}");
+        if (table.has_cdc_log) {
+            const auto alter = fmt::format("ALTER TABLE {} WITH cdc = ", table.cql_name());
+            add(Kind::cdc, {{}, std::string(kCdcMark), {}, {}}, alter + table.options.at("cdc"),
+                fmt::format("{}{{'enabled': false, {}}}", alter, kCdcMark));
+        }
         for (const auto& index : table.indexes) {
             if (!index.needs_cdc() && !facts_.defer_indexes) continue;
             add(index.needs_cdc() ? Kind::vector_index : Kind::index, index, cql::ddl::create_index(table, index),
@@ -209,6 +224,22 @@ class SidePlanner {
     std::optional<std::vector<ScopeUse>> uses_;
     std::multimap<std::pair<std::string, std::string>, const cql::Table*> views_;  ///< by base table
 };
+
+cql::Table with_part(cql::Table table, const cql::Table* twin, const Adjustment& record) {
+    if (record.kind > Kind::cdc) {
+        table.indexes.push_back({record.name, record.target, {}, {}});
+        // The record has no class and options, so the other cluster's stand for them.
+        for (const auto& index : twin ? twin->indexes : std::vector<cql::Index>()) {
+            if (index.target == record.target)
+                table.indexes.back() = {record.name, record.target, index.class_name, index.options};
+        }
+    } else if (shows_suspension(table, record)) {
+        const bool is_cdc = record.kind == Kind::cdc;
+        table.has_cdc_log |= is_cdc;
+        table.options[is_cdc ? "cdc" : "tombstone_gc"] = record.restore.substr(record.restore.rfind('{'));
+    }
+    return table;
+}
 
 bool selects_same_tables(const routing::Scope& a, const routing::Scope& b) {
     return a.all_tenants() == b.all_tenants() && a.is_rest == b.is_rest && a.splits_partitions == b.splits_partitions &&
@@ -262,19 +293,13 @@ cql::SchemaPtr with_suspended_parts(const cql::SchemaPtr& schema, const cql::Sch
                                     const Adjustments& recorded) {
     std::shared_ptr<cql::Schema> whole;
     for (const auto& [key, record] : recorded) {
-        if (record.side != side || record.kind == Kind::tombstone_gc) continue;
+        if (record.side != side) continue;
         if (!whole) whole = std::make_shared<cql::Schema>(*schema);
         if (record.kind == Kind::view) {
             const auto* view = other.table(record.keyspace, record.name);
             if (view != nullptr && whole->table(record.keyspace, record.name) == nullptr) whole->add_table(*view);
         } else if (const auto* table = whole->table(record.keyspace, record.table)) {
-            auto restored = *table;
-            if (record.kind == Kind::cdc) {
-                restored.has_cdc_log = true;
-            } else {
-                restored.indexes.push_back({record.name, record.target, {}, {}});
-            }
-            whole->add_table(std::move(restored));
+            whole->add_table(with_part(*table, other.table(record.keyspace, record.table), record));
         }
     }
     return whole ? whole : schema;

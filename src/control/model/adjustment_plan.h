@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "control/model/adjustment.h"
@@ -15,11 +16,12 @@
 /// Decides which parts of the schemas must be suspended now, and which can be restored. Pure. The result depends only
 /// on the present state, so a crash or a new leader needs no recovery.
 ///
-/// - `tombstone_gc` of the modes `repair` and `immediate` becomes `timeout` before a cluster is a table's shadow. A
-///   purged tombstone would let a late write restore deleted data. It is restored when the table is no longer shadowed.
 /// - ScyllaDB refuses old timestamps in a table with CDC. So CDC and vector indexes are suspended while the table
 ///   awaits a copy. If applications depend on them there, that takes the operator's consent.
 /// - With `defer_indexes`, indexes and views are dropped while a table that serves no reads awaits its first copy.
+/// - A `tombstone_gc` that an earlier release has changed is restored at once.
+/// - With tablets, ScyllaDB creates a table's Paxos table inside its first conditional write, which takes seconds. A
+///   shadow gets no such write, so its Paxos tables are created after the copy.
 namespace penumbra::control {
 
 /// What one or more migrations do with the tables of a scope.
@@ -52,12 +54,13 @@ struct AdjustmentStep {
 struct AdjustmentPlan {
     std::vector<AdjustmentStep> steps;
     std::vector<std::string> conflicts;  ///< why the intent must not be carried out
+    std::vector<std::pair<routing::Side, cql::Table>> without_paxos;
 };
 
 /// Covers the tables of `only`, or all tables if it is null.
 AdjustmentPlan plan_adjustments(const AdjustmentFacts& facts, const Adjustments& recorded, const routing::Scope* only);
 
-/// The schema of `side` with its suspended CDC, indexes and views. Gates compare this one.
+/// The schema of `side` with its suspended parts. Gates and `schema diff` compare this one.
 cql::SchemaPtr with_suspended_parts(const cql::SchemaPtr& schema, const cql::Schema& other, routing::Side side,
                                     const Adjustments& recorded);
 

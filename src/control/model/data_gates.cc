@@ -16,6 +16,12 @@ bool is_compared_since_switch(const Migration& migration) {
            migration.sync.full_verify->started_at >= migration.last_switch->at;
 }
 
+/// How long a replica may be away without bringing deleted rows back, up to kShortGcGrace. The mode `repair` waits for
+/// every replica.
+Seconds safe_outage(const cql::Table& table) {
+    return table.tombstone_gc == "repair" ? kShortGcGrace : std::min(table.tombstone_life(), kShortGcGrace);
+}
+
 }  // namespace
 
 std::string first_items(const std::vector<std::string>& items) {
@@ -29,24 +35,24 @@ std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema&
     std::vector<std::string> found;
     for (const auto* table : source) {
         const auto* twin = target.table(table->keyspace, table->name);
-        if (!twin || Seconds(std::min(table->gc_grace_seconds, twin->gc_grace_seconds)) >= kShortGcGrace) continue;
-        found.push_back(fmt::format("{} (source {}, target {})", table->cql_name(), table->gc_grace_seconds,
-                                    twin->gc_grace_seconds));
+        if (!twin || std::min(table->tombstone_life(), twin->tombstone_life()) >= kShortGcGrace) continue;
+        found.push_back(fmt::format("{} (source: {}; target: {})", table->cql_name(), cql::tombstone_setting(*table),
+                                    cql::tombstone_setting(*twin)));
     }
     return found;
 }
 
 GateResult tombstones_gate(const Tables& source, const cql::Schema& target) {
     const auto tables = short_gc_grace(source, target);
-    if (tables.empty()) return {MoveGate::tombstones_kept, true, "gc_grace_seconds is at least an hour"};
+    if (tables.empty()) return {MoveGate::tombstones_kept, true, "tombstones are kept for at least an hour"};
     const bool target_purges_first = std::ranges::any_of(source, [&](const auto* table) {
         const auto* twin = target.table(table->keyspace, table->name);
-        return twin && Seconds(twin->gc_grace_seconds) < std::min(kShortGcGrace, Seconds(table->gc_grace_seconds));
+        return twin && safe_outage(*twin) < safe_outage(*table);
     });
     return {MoveGate::tombstones_kept, !target_purges_first,
-            fmt::format("gc_grace_seconds is short in {}. {}", first_items(tables),
+            fmt::format("tombstones may be purged within an hour in {}. {}", first_items(tables),
                         target_purges_first
-                            ? "Raise it on the target to the source's value with ALTER TABLE"
+                            ? "Make the target keep them as long as the source, or for an hour, with ALTER TABLE"
                             : "Pending writes older than that are resynced, which is slower and requires the primary")};
 }
 

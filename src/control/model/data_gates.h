@@ -13,7 +13,7 @@ namespace penumbra::control {
 
 using Tables = std::vector<const cql::Table*>;
 
-/// Tables with a gc_grace_seconds below this are named by `check` and the gate.
+/// Tables that may purge a tombstone sooner are named by `check` and the gate.
 inline constexpr Seconds kShortGcGrace{3600};
 /// A read that no application has sent for so long is forgotten.
 inline constexpr std::chrono::days kReadShapeRetention{7};
@@ -21,7 +21,7 @@ inline constexpr std::chrono::days kReadShapeRetention{7};
 /// The first 20, and the number of the others.
 std::string first_items(const std::vector<std::string>& items);
 
-/// Describes each table whose gc_grace_seconds is short on either cluster.
+/// Describes each table whose tombstones are short-lived on either cluster.
 std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema& target);
 GateResult tombstones_gate(const Tables& source, const cql::Schema& target);
 

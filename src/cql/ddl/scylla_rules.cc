@@ -250,10 +250,15 @@ std::optional<FittedOption> fit_table_option(std::string_view name, const Proper
         return FittedOption{"0.0001", "ScyllaDB has no bloom filter with so few false positives"};
     auto gc = name == "tombstone_gc" ? OptionMap::from(statement.text, property.value) : std::nullopt;
     if (!gc || gc->value_or("mode", "") != "repair" || !is_colocated_view(statement, options)) return std::nullopt;
-    gc->set("mode", "timeout");
+    // The mode `repair` ignores gc_grace_seconds, so a low value may be a leftover that must not take effect.
+    const auto* grace = find_property(statement, "gc_grace_seconds");
+    const bool is_short = grace != nullptr && number_in(grace->value.text) < Table().gc_grace_seconds;
+    gc->set("mode", is_short ? "disabled" : "timeout");
     return FittedOption{gc->to_cql(),
-                        "with tablets, ScyllaDB refuses the mode repair on a view that has its table's "
-                        "partition key; gc_grace_seconds applies instead"};
+                        fmt::format("with tablets, ScyllaDB refuses the mode repair on a view that has its table's "
+                                    "partition key; {}",
+                                    is_short ? "its gc_grace_seconds is under ten days, so it keeps all tombstones"
+                                             : "gc_grace_seconds applies instead")};
 }
 
 std::string fit_chunk_length(OptionMap& compression, const Dialect& to) {

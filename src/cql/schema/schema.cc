@@ -75,6 +75,15 @@ std::vector<const ColumnDef*> Table::of_kind(ColumnKind kind) const {
     return found;
 }
 
+/// tombstone_gc.cc of ScyllaDB. A repair may end at any time, and a single replica does not wait for one.
+std::chrono::seconds Table::tombstone_life() const {
+    constexpr std::int64_t kForever = INT32_MAX;
+    if (tombstone_gc == "disabled") return std::chrono::seconds(kForever);
+    if (tombstone_gc == "repair")
+        return std::chrono::seconds(has_one_replica ? 0 : std::min(propagation_delay, kForever));
+    return std::chrono::seconds(tombstone_gc == "immediate" ? 0 : gc_grace_seconds);
+}
+
 std::string Table::cql_name() const {
     return quote_identifier(keyspace) + "." + quote_identifier(name);
 }
@@ -163,6 +172,15 @@ bool is_system_keyspace(std::string_view keyspace) {
         "dse_analytics", "dse_insights", "dse_insights_local", "dse_leases", "dse_perf", "dse_security", "dse_system",
         "dse_system_local", "solr_admin", "system_backups"};
     return std::ranges::find(kNames, keyspace) != kNames.end();
+}
+
+std::string tombstone_setting(const Table& table) {
+    if (table.tombstone_gc.empty() || table.tombstone_gc == "timeout")
+        return "gc_grace_seconds = " + std::to_string(table.gc_grace_seconds);
+    auto mode = "tombstone_gc = " + table.tombstone_gc;
+    if (table.tombstone_gc != "repair") return mode;
+    return mode + (table.has_one_replica ? " with one replica"
+                                         : " with a delay of " + std::to_string(table.propagation_delay) + " s");
 }
 
 std::string mask_problem(const Table& table) {

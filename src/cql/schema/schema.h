@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -73,6 +74,9 @@ struct Table {
     std::map<std::string, std::int64_t> dropped;
     std::string tombstone_gc;  ///< ScyllaDB: the mode; empty where the server does not say
     bool has_cdc_log = false;  ///< ScyllaDB: the option `cdc` is on
+    std::int64_t propagation_delay = 3600;  ///< seconds; of `tombstone_gc`
+    bool has_one_replica = false;
+    std::int64_t max_reads_per_second = 0;  ///< ScyllaDB: of each partition; 0 is no limit
     OptionValues options;
     std::map<std::string, std::string> masks;  ///< the masking function of each column that has one, for any user
     std::string row_ttl_column;                ///< ScyllaDB: the column that says when its row expires
@@ -87,6 +91,8 @@ struct Table {
     std::vector<const ColumnDef*> of_kind(ColumnKind kind) const;
     std::vector<const ColumnDef*> partition_key() const { return of_kind(ColumnKind::partition_key); }
     std::vector<const ColumnDef*> clustering() const { return of_kind(ColumnKind::clustering); }
+    /// A tombstone is kept at least this long. A write that arrives later may restore what it has deleted.
+    std::chrono::seconds tombstone_life() const;
     /// keyspace.table with quotes where CQL needs them.
     std::string cql_name() const;
 };
@@ -150,6 +156,9 @@ using SchemaPtr = std::shared_ptr<const Schema>;
 
 /// system, system_schema, system_auth, …: the keyspaces of the servers themselves.
 bool is_system_keyspace(std::string_view keyspace);
+
+/// What decides Table::tombstone_life(), such as "gc_grace_seconds = 0".
+std::string tombstone_setting(const Table& table);
 
 /// What to do about Table::masked; empty: nothing.
 std::string mask_problem(const Table& table);

@@ -182,4 +182,21 @@ std::size_t fixed_size(const DataType& type) {
     }
 }
 
+Bytes any_value(const DataType& type) {
+    using enum TypeKind;
+    const auto kind = type.kind;
+    if (kind == tuple || kind == udt || kind == vector) {
+        const auto count = kind == vector ? type.dimension : type.elements.size();
+        ElementsBuilder builder(type);
+        for (std::size_t i = 0; i < count; ++i)
+            builder.add(BytesView(any_value(*type.elements[kind == vector ? 0 : i])));
+        return std::move(builder).finish();
+    }
+    const bool has_four_bytes = kind == date || kind == inet || kind == list || kind == set || kind == map;
+    const std::size_t size = has_four_bytes ? 4 : kind == smallint ? 2 : kind == decimal ? 5 : kind == time ? 8 : 1;
+    Bytes zeros(std::max(fixed_size(type), size));
+    if (kind == timeuuid) zeros[6] = 0x10;  // the version
+    return zeros;
+}
+
 }  // namespace penumbra::cql

@@ -62,4 +62,7 @@ class ElementsBuilder {
 /// Size in bytes of every value of the type, or 0 when it varies: decides how a vector holds its elements.
 std::size_t fixed_size(const DataType& type);
 
+/// A short value that a server accepts for the type, also as a partition key.
+Bytes any_value(const DataType& type);
+
 }  // namespace penumbra::cql

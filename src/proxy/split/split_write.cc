@@ -107,12 +107,11 @@ Status check_replay_time(const SplitRequest& request) {
         for (const auto& piece : request.pieces) {
             for (const auto& part : piece.plan->parts) {
                 const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
-                if (!table || table->gc_grace_seconds >= kMinGraceSeconds) continue;
-                return fail(Errc::unsupported,
-                            fmt::format("a logged batch cannot be atomic, because {} has gc_grace_seconds = {} on the "
-                                        "{}. Raise it to {}, or use an UNLOGGED batch",
-                                        table->cql_name(), table->gc_grace_seconds, routing::to_string(side),
-                                        kMinGraceSeconds));
+                if (!table || table->tombstone_life() >= Seconds(kMinGraceSeconds)) continue;
+                return fail(Errc::unsupported, fmt::format("a logged batch cannot be atomic, because {} has {} on the "
+                                                           "{}. Keep tombstones for {} s, or use an UNLOGGED batch",
+                                                           table->cql_name(), cql::tombstone_setting(*table),
+                                                           routing::to_string(side), kMinGraceSeconds));
             }
         }
     }

@@ -50,6 +50,10 @@ class GuardedSession {
     cluster::Session::LocalReplicas local_replicas(std::string_view keyspace, cql::Token token) const {
         return session_->local_replicas(keyspace, token);
     }
+    Task<cluster::Session::LocalReplicas> find_replicas(std::string keyspace, std::string table,
+                                                        cql::Token token) const {
+        return session_->find_replicas(std::move(keyspace), std::move(table), token);
+    }
     bool has_remote_writers() const { return session_->has_remote_writers(); }
     std::set<std::string> remote_datacenters(std::string_view keyspace, cql::Token token) const {
         return session_->remote_datacenters(keyspace, token);

@@ -175,6 +175,7 @@ Result<cql::Rows> Requester::received(Result<cql::Rows> rows) {
 
 cluster::QueryOptions Requester::observed() const {
     cluster::QueryOptions options;
+    options.is_urgent = options_.under_hold;
     options.observe = [this](Nanos took, std::uint64_t link_bytes) {
         if (options_.pacer) options_.pacer->record(side_, took);
         for (const auto& budget : options_.budgets) budget->count_link(side_, link_bytes);

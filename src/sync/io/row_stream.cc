@@ -7,25 +7,21 @@
 
 #include <fmt/format.h>
 
-#include "base/assert.h"
 #include "base/capacities.h"
+#include "cql/types/elements.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
 
 namespace {
 
-/// Major and minor release of the oldest node.
-std::pair<int, int> version_of(const GuardedSession& session) {
+/// The major release of the oldest node.
+int version_of(const GuardedSession& session) {
     const auto text = session.release_version();
-    const auto* const end = text.data() + text.size();
-    std::pair<int, int> version{0, 0};
-    const auto major = std::from_chars(text.data(), end, version.first);
-    if (major.ptr != end) std::from_chars(major.ptr + 1, end, version.second);
-    return version;
+    int major = 0;
+    std::from_chars(text.data(), text.data() + text.size(), major);
+    return major;
 }
-/// From then on Cassandra knows PER PARTITION LIMIT.
-constexpr std::pair<int, int> kLimitsPartitions{3, 6};
 
 /// Times that one row is not answered in time while others are, before it is looked for in smaller pieces.
 constexpr int kPatience = 3;
@@ -40,7 +36,7 @@ const Error kStaticsBehindTombstones(
 
 /// All replicas agree on a partition key, so a stale one cannot hide a row from this filter.
 bool can_filter(const GuardedSession& session, const TableShape& shape) {
-    if (!shape.has_tenant_filter() || session.is_scylla() || version_of(session).first < 4) return false;
+    if (!shape.has_tenant_filter() || session.is_scylla() || version_of(session) < 4) return false;
     // The server would read an index in place of the table, and an index can lack rows.
     const auto schema = session.schema();
     const auto* table = schema ? schema->table(shape.table().keyspace, shape.table().name) : nullptr;
@@ -52,7 +48,7 @@ std::string_view scan_suffix(const GuardedSession& session) {
 }
 
 ElementTimes element_times(const GuardedSession& session) {
-    return !session.is_scylla() && version_of(session).first >= 5 ? ElementTimes::shown : ElementTimes::hidden;
+    return !session.is_scylla() && version_of(session) >= 5 ? ElementTimes::shown : ElementTimes::hidden;
 }
 
 // ---- what is asked
@@ -71,8 +67,6 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
     } else {
         const bool filters = filters_on_server_ && piece.slice.is_whole();
         auto suffix = filters ? shape_->tenant_filter(tokens) : piece.slice.conditions(*shape_);
-        if (limits_partitions(piece))
-            suffix += fmt::format(" PER PARTITION LIMIT {}", capacities().scan_rows_per_partition);
         if (filters || !piece.slice.is_whole()) suffix += " ALLOW FILTERING";
         piece.text = shape_->select_range(tokens, times_, suffix + std::string(scan_suffix(from_->session())));
         piece.values = shape_->range_values(tokens);
@@ -82,10 +76,14 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
     return piece;
 }
 
-/// A ScyllaDB ends each page at a megabyte by itself.
-bool RowStream::limits_partitions(const Piece& piece) const {
+/// A ScyllaDB ends each page at a megabyte by itself. On Cassandra, PER PARTITION LIMIT is no way out: with it the
+/// coordinator asks each replica again for the end of each partition (ShortReadRowsProtection).
+bool RowStream::may_meet_large_rows(const Piece& piece) const {
+    const auto has_any_size = [](const cql::ColumnDef& column) {
+        return !column.type->is_counter() && cql::fixed_size(*column.type) == 0;
+    };
     return piece.partition.empty() && piece.slice.is_whole() && !shape_->clustering().empty() &&
-           !from_->session().is_scylla() && version_of(from_->session()) >= kLimitsPartitions;
+           std::ranges::any_of(shape_->columns(), has_any_size) && !from_->session().is_scylla();
 }
 
 RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
@@ -142,12 +140,7 @@ bool RowStream::needs_page() {
         rows_.clear();
         next_ = 0;
         if (pieces_.empty()) return false;
-        auto& piece = pieces_.front();
-        if (!piece.ready.empty()) {
-            rows_ = std::move(piece.ready);
-            pieces_.pop_front();
-            continue;
-        }
+        const auto& piece = pieces_.front();
         if (piece.only_statics) {
             const bool came = seen_ && seen_->token == piece.tokens.end;
             if (!came) holes_.push_back({piece.tokens, piece.partition, {}, kStaticsBehindTombstones});
@@ -160,106 +153,59 @@ bool RowStream::needs_page() {
 }
 
 Task<Status> RowStream::read_page(std::int32_t max_rows) {
-    const auto& piece = pieces_.front();
-    const auto rows = std::min(size_.rows(), max_rows);
-    auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
-                            : from_->read_page(piece.text, piece.values, piece.paging_state, rows);
-    const auto began = Shard::here().clock().now();
-    auto read = co_await std::move(page);
-    from_->report().read_time += Shard::here().clock().now() - began;
-    if (!read) co_return ask_for_less(std::move(read.error()));
-    co_return take_page(read.value());
-}
-
-void RowStream::take_read_ahead(std::vector<RowItem>& rows) {
-    std::erase_if(pieces_, [&](Piece& piece) {
-        std::ranges::move(piece.ready, std::back_inserter(rows));
-        return !piece.ready.empty();
-    });
-}
-
-RowKey RowStream::key_of(const cql::Row& row) const {
-    RowKey key;
-    const auto keys = shape_->partition_key().size();
-    std::vector<BytesView> components;
-    for (std::size_t i = 0; i < keys; ++i) components.push_back(row[i].bytes());
-    // The decoder has put the same together before.
-    ASSERT(cql::append_partition_key(components, key.partition).has_value());
-    key.token = cql::murmur3_token(key.partition);
-    for (std::size_t i = 0; i < shape_->clustering().size() && row[keys + i].has_value(); ++i) {
-        const auto value = row[keys + i].bytes();
-        key.clustering.emplace_back(value.begin(), value.end());
+    const auto is_careful = may_meet_large_rows(pieces_.front());
+    const auto at_once = is_careful ? static_cast<std::int32_t>(capacities().scan_rows_per_partition) : max_rows;
+    page_bytes_ = 0;
+    for (auto left = std::min(size_.rows(), max_rows);;) {
+        const auto& piece = pieces_.front();
+        const auto rows = std::min({left, at_once, size_.rows()});
+        auto page = is_one_row_ ? from_->read(piece.text, piece.values, {}, 0)
+                                : from_->read_page(piece.text, piece.values, piece.paging_state, rows);
+        const auto began = Shard::here().clock().now();
+        auto read = co_await std::move(page);
+        from_->report().read_time += Shard::here().clock().now() - began;
+        if (!read) co_return ask_for_less(std::move(read.error()));
+        CO_TRY(const auto rest, take_rows(read.value()));
+        if (rest == Rest::in_long_partition) co_await single_out_partition();
+        left -= rows;
+        if (rest != Rest::more || !is_careful || left <= 0 || page_bytes_ >= PageSize::kWantedBytes / 2) co_return ok();
     }
-    return key;
 }
 
-Status RowStream::take_page(const cql::Rows& rows) {
+Result<RowStream::Rest> RowStream::take_rows(const cql::Rows& rows) {
     auto& piece = pieces_.front();
-    std::vector<RowItem> items;
-    TRY(piece.decoder->page(rows, wall_seconds(), items));
+    TRY(piece.decoder->page(rows, wall_seconds(), rows_));
     from_->report().foreign_bytes += piece.decoder->take_foreign_bytes();
-    page_bytes_ = rows.byte_count();
-    if (piece.statics_came) std::erase_if(items, [](const RowItem& item) { return item.key.is_static; });
+    page_bytes_ += rows.byte_count();
+    if (piece.statics_came) std::erase_if(rows_, [](const RowItem& item) { return item.key.is_static; });
     size_.came(rows.size(), rows.byte_count());
     from_->page_rows(shape_->cql_name()) = size_.rows();
     piece.paging_state = rows.paging_state().value_or(Bytes{});
-    const bool more = !piece.paging_state.empty();
-
-    std::vector<RowKey> longer;
+    bool is_long_partition = false;
     if (!rows.empty()) {
-        if (limits_partitions(piece)) {
-            const auto keys = shape_->partition_key().size();
-            const auto limit = capacities().scan_rows_per_partition;
-            if (piece.last && key_of(rows[0]).partition != piece.last->partition) piece.of_partition = 0;
-            for (std::size_t i = 0; i < rows.size(); ++i) {
-                for (std::size_t column = 0; i > 0 && column < keys; ++column) {
-                    if (equal(rows[i][column].bytes(), rows[i - 1][column].bytes())) continue;
-                    piece.of_partition = 0;
-                    break;
-                }
-                if (++piece.of_partition == limit) longer.push_back(key_of(rows[i]));
-            }
-        }
-        piece.last = seen_ = key_of(rows[rows.size() - 1]);
+        TRY(seen_, shape_->key_of(rows[rows.size() - 1]));
+        is_long_partition = piece.last && piece.last->partition == seen_->partition &&
+                            rows.size() >= capacities().scan_rows_per_partition && may_meet_large_rows(piece);
+        piece.last = seen_;
         for (auto& hole : holes_) {
             if (hole.partition.empty() && hole.tokens.contains(seen_->token)) hole.partition = seen_->partition;
         }
     }
-    queue(std::move(items), longer, more);
-    return ok();
+    if (!piece.paging_state.empty()) return is_long_partition ? Rest::in_long_partition : Rest::more;
+    pieces_.pop_front();
+    return Rest::none;
 }
 
-void RowStream::queue(std::vector<RowItem> items, const std::vector<RowKey>& longer, bool more) {
-    if (longer.empty()) {
-        rows_ = std::move(items);
-        if (!more) pieces_.pop_front();
-        return;
-    }
-    auto whole = std::move(pieces_.front());
+Task<void> RowStream::single_out_partition() {
+    const auto tokens = TokenRange::of(pieces_.front().last->token);
+    // The rest of the range begins behind the token, which another partition may share.
+    auto listing = from_->read_page(shape_->select_keys(tokens, {}), shape_->range_values(tokens), {}, 0);
+    const auto keys = co_await std::move(listing);
+    // The range can go on as it is, and its next request meets any lasting failure.
+    if (!keys || keys.value().size() != 1) co_return;
+    const auto rest = divide(pieces_.front());
     pieces_.pop_front();
-    std::vector<Piece> next;
-    auto from = items.begin();
-    const auto deliver = [&](std::vector<RowItem>::iterator to) {
-        if (from == to) return;
-        std::vector<RowItem> rows(std::make_move_iterator(from), std::make_move_iterator(to));
-        from = to;
-        if (next.empty() && rows_.empty()) {
-            rows_ = std::move(rows);
-            return;
-        }
-        next.emplace_back().ready = std::move(rows);
-    };
-    for (const auto& key : longer) {
-        deliver(std::find_if(from, items.end(), [&](const RowItem& item) { return item.key.token > key.token; }));
-        Piece rest;  // with a decoder of its own: that of the page is at another partition
-        rest.decoder = std::make_shared<TableShape::Decoder>(shape_, times_);
-        rest.statics_came = true;
-        for (auto& slice : ClusteringSlice().behind(*shape_, key.clustering))
-            next.push_back(piece(&rest, TokenRange::of(key.token), key.partition, std::move(slice)));
-    }
-    deliver(items.end());
-    if (more) next.push_back(std::move(whole));
-    pieces_.insert(pieces_.begin(), std::make_move_iterator(next.begin()), std::make_move_iterator(next.end()));
+    pieces_.insert(pieces_.begin(), rest.begin(), rest.end());
 }
 
 // ---- what does not come
@@ -291,12 +237,10 @@ Status RowStream::ask_for_less(Error why) {
 std::vector<RowStream::Piece> RowStream::divide(const Piece& whole) const {
     std::vector<Piece> parts;
     if (whole.last) {
-        // What is behind the last row that came, first of its own partition. Where that was limited, its rest was read.
+        // What is behind the last row that came, first of its own partition.
         const auto& last = *whole.last;
-        if (!limits_partitions(whole) || whole.of_partition < capacities().scan_rows_per_partition) {
-            for (auto& slice : whole.slice.behind(*shape_, last.clustering))
-                parts.push_back(piece(&whole, TokenRange::of(last.token), last.partition, std::move(slice)));
-        }
+        for (auto& slice : whole.slice.behind(*shape_, last.clustering))
+            parts.push_back(piece(&whole, TokenRange::of(last.token), last.partition, std::move(slice)));
         if (whole.partition.empty() && last.token < whole.tokens.end)
             parts.push_back(piece(&whole, {last.token, whole.tokens.end}, {}, {}));
         return parts;

@@ -19,10 +19,10 @@ namespace penumbra::sync {
 /// The rows of the scope in one token range or partition of one cluster, page by page and in order, holding one page.
 ///
 /// A page is bounded by bytes, as well as rows can do that (PageSize). The rows of one partition are of one kind, and
-/// its neighbour's may be a thousand times as large: a page of many partitions has only the first few rows of
-/// each, and the rest of a longer one is read by itself. What the replicas fail at, for its size or its tombstones, is
-/// read in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row
-/// say, is passed over and in holes().
+/// its neighbour's may be a thousand times as large. So a request for many partitions asks for few rows, and the rest
+/// of a partition that fills one is read by itself. What the replicas fail at, for its size or its tombstones, is read
+/// in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row say, is
+/// passed over and in holes().
 class RowStream {
   public:
     /// Where the rows of other tenants are dropped. The stream drops them itself if the server cannot, or refuses.
@@ -53,8 +53,6 @@ class RowStream {
         next_ = 0;
         return std::exchange(rows_, {});
     }
-    /// Appends the rows that were read already and follow the unread rest of a long partition.
-    void take_read_ahead(std::vector<RowItem>& rows);
 
     /// What could not be read at all.
     struct Hole {
@@ -70,7 +68,7 @@ class RowStream {
   private:
     static constexpr std::size_t kPieces = 16;
 
-    /// What is read by one SELECT and its pages, or rows that were read already.
+    /// What is read by one SELECT and its pages.
     struct Piece {
         TokenRange tokens;
         Bytes partition;  ///< where it is known to be of one
@@ -82,20 +80,19 @@ class RowStream {
         std::vector<cql::Cell> values;
         Bytes paging_state;
         std::optional<RowKey> last;  ///< that came of it
-        std::size_t of_partition = 0;  ///< rows of its partition so far
         int late = 0;
         int depth = 0;
-        std::vector<RowItem> ready;
     };
 
     RowStream(ShapePtr shape, Requester& from, ElementTimes times, std::int32_t page_size)
         : shape_(std::move(shape)), from_(&from), times_(times), size_(page_size, from.page_rows(shape_->cql_name())) {}
     Piece piece(const Piece* parent, TokenRange tokens, Bytes partition, ClusteringSlice slice) const;
-    bool limits_partitions(const Piece& piece) const;
-    Status take_page(const cql::Rows& rows);
-    /// The rows of a page, and behind each partition that has more than came what is left of it.
-    void queue(std::vector<RowItem> items, const std::vector<RowKey>& longer, bool more);
-    RowKey key_of(const cql::Row& row) const;
+    bool may_meet_large_rows(const Piece& piece) const;
+    /// What is left of the first piece.
+    enum class Rest : std::uint8_t { none, more, in_long_partition };
+    Result<Rest> take_rows(const cql::Rows& rows);
+    /// Makes a piece of the rest of the partition that the first piece is in, so that its pages can grow.
+    Task<void> single_out_partition();
     /// Puts smaller pieces in the place of the first.
     Status ask_for_less(Error why);
     std::vector<Piece> divide(const Piece& whole) const;

@@ -45,7 +45,7 @@ class Work {
     /// True if a deletion since `read_at` may have lost its tombstone on the shadow. A write of what was read then may
     /// have restored the row. Servers count whole seconds.
     bool outlived_tombstones(const TableShape& shape, std::int64_t read_at) const {
-        return Micros(wall_micros() - read_at) + Seconds(1) >= shape.gc_grace();
+        return Micros(wall_micros() - read_at) + Seconds(1) >= shape.tombstone_life();
     }
 
     /// The latest timestamp that a client's clock may give now. A later one is from the future.

@@ -134,7 +134,10 @@ Task<Status> copy_split(SplitRun* run) {
         co_await reader.wait_for_budget();
         const auto read_at = work.wall_micros();
         AWAIT_VALUE(auto page, copy_page(run, &reader));
-        may_have_restored |= page.has_rows && work.outlived_tombstones(*run->split.shape, read_at);
+        // ScyllaDB purges a tombstone only when its commit log has let go of it. That rarely happens within seconds,
+        // and the verify finds such a row.
+        const bool was_quick = work.pair.to.is_scylla() && Micros(work.wall_micros() - read_at) < kCopyTolerance;
+        may_have_restored |= page.has_rows && !was_quick && work.outlived_tombstones(*run->split.shape, read_at);
         // These are read anew, under a hold.
         AWAIT_OK(reconciler.bring_wholes(run->split.shape, std::move(page.wholes), page.expiries));
         run->count(page.rows);

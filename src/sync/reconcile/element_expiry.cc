@@ -1,6 +1,7 @@
 #include "sync/reconcile/element_expiry.h"
 
 #include <algorithm>
+#include <compare>
 
 #include "cql/types/elements.h"
 #include "sync/reconcile/fragment_reader.h"
@@ -11,32 +12,25 @@ namespace penumbra::sync {
 
 namespace {
 
-constexpr std::size_t kRowsPerLookup = 64;
+Task<Status> look_up_all(Work* work, std::vector<ElementLookup> lookups);
 
-Task<Status> look_up_elements(Work* work, ShapePtr shape, RowRef row) {
-    std::vector<CellImage*> elements;
-    for (auto& cell : row.image->cells) {
-        if (cell.is_element) elements.push_back(&cell);
+Task<Status> look_up(Work* work, ElementLookup* lookup) {
+    for (Bytes paging_state; lookup->rows_left() > 0;) {
+        const auto rows = std::min(static_cast<std::int32_t>(lookup->rows_left()), work->options.page_size + 1);
+        AWAIT_VALUE(const auto page, work->from.read(lookup->text(), lookup->values(), paging_state, rows));
+        CO_TRY(lookup->take(page, work->wall_seconds()));
+        paging_state = page.paging_state().value_or(Bytes());
     }
-    const Bytes first_page;
-    for (std::span<CellImage* const> left(elements); !left.empty();) {
-        const auto some = left.first(elements_per_lookup(left));
-        auto lookup = plan_element_lookup(*shape, *row.key, some);
-        AWAIT_VALUE(const auto answer,
-                    work->from.read(std::move(lookup.text), std::move(lookup.values), first_page, 0));
-        CO_TRY(take_element_lookup(*shape, answer, work->wall_seconds(), some));
-        left = left.subspan(some.size());
-    }
-    co_return ok();
+    auto done = co_await look_up_all(work, lookup->rest());
+    co_return done;
 }
 
-Task<Status> look_up_rows(Work* work, ShapePtr shape, std::span<const RowRef> rows) {
-    while (!rows.empty()) {
-        const auto some = rows.first(std::min(rows.size(), kRowsPerLookup));
-        std::vector<Task<Status>> lookups;
-        for (const auto& row : some) lookups.push_back(look_up_elements(work, shape, row));
-        AWAIT_OK(all_succeed(std::move(lookups)));
-        rows = rows.subspan(some.size());
+Task<Status> look_up_all(Work* work, std::vector<ElementLookup> lookups) {
+    constexpr std::size_t kLookupsAtOnce = 16;
+    for (std::size_t next = 0; next < lookups.size();) {
+        std::vector<Task<Status>> reads;
+        while (next < lookups.size() && reads.size() < kLookupsAtOnce) reads.push_back(look_up(work, &lookups[next++]));
+        AWAIT_OK(all_succeed(std::move(reads)));
     }
     co_return ok();
 }
@@ -105,12 +99,19 @@ Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std
     std::erase_if(rows, [](const RowRef& row) {
         return row.image->wholes.empty() && std::ranges::none_of(row.image->cells, &CellImage::is_element);
     });
-    if (shows_single_elements(work->pair.from)) {
-        AWAIT_OK(look_up_rows(work, shape, rows));
+    const bool probes = work->options.evidence.probes_ttls && work->pair.from.is_scylla();
+    if (probes) {
+        std::ranges::sort(rows,
+                          [&](const RowRef& a, const RowRef& b) { return std::is_lt(shape->compare(*a.key, *b.key)); });
+    }
+    if (probes && shows_single_elements(work->pair.from)) {
+        std::vector<RowElements> elements;
+        for (const auto& row : rows) add_elements(*row.key, *row.image, elements);
+        AWAIT_OK(look_up_all(work, ElementLookup::plan(*shape, elements)));
         // WRITETIME takes no element of a list.
         std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
     }
-    if (work->options.evidence.probes_ttls && shows_fragments(work->pair.from, shape->table())) {
+    if (probes && shows_fragments(work->pair.from, shape->table())) {
         AWAIT_VALUE(rows, date_by_fragments(work, shape, std::move(rows)));
     }
     if (rows.empty()) co_return ExpirySource::server;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <compare>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -17,9 +18,12 @@ namespace {
 struct FragmentedRow {
     RowRef row;
     RowFragments fragments = {};
-    bool has_quorum = false;
+    cluster::Session::LocalReplicas replicas = {};
+    std::set<Endpoint> answered = {};  ///< with fragments of its partition
+
+    bool has_quorum() const { return !answered.empty() && answered.size() >= replicas.quorum; }
 };
-/// Rows of one partition in clustering order, or its statics.
+/// Rows that one statement reads.
 using FragmentRun = std::span<FragmentedRow>;
 
 class FragmentReader {
@@ -30,18 +34,18 @@ class FragmentReader {
     Task<Status> date(std::span<const RowRef> rows, std::vector<RowRef>* undated);
 
   private:
-    enum class Answer : std::uint8_t { taken, no_replica, too_large };
-
+    std::size_t run_length(FragmentRun rows) const;
     Task<Status> read_runs(std::span<FragmentedRow> rows);
     Task<Status> read_patiently(FragmentRun run);
     Task<Status> read_quorum(FragmentRun run);
-    Result<Answer> take(const cql::Rows& answer, FragmentRun run) const;
+    Task<Status> read_halves(FragmentRun run);
+    Status take(const cql::Rows& answer, const Endpoint& node, FragmentRun run) const;
     bool date_row(const FragmentedRow& one, const RowImage& later) const;
     void give_up(const Error& why);
 
     Work& work_;
     const ShapePtr shape_;
-    std::vector<Endpoint> last_replicas_;  ///< asked first, because neighbouring partitions share a tablet
+    std::set<Endpoint> last_replicas_;  ///< asked first if the replicas are not known
     bool has_given_up_ = false;
 };
 
@@ -61,53 +65,65 @@ void FragmentReader::give_up(const Error& why) {
     }
 }
 
-Result<FragmentReader::Answer> FragmentReader::take(const cql::Rows& answer, FragmentRun run) const {
-    if (answer.empty()) return Answer::no_replica;
-    if (answer.size() >= kMaxFragments) return Answer::too_large;
+Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, FragmentRun run) const {
     const auto json_at = shape_->clustering().size() + 1;
-    if (answer.columns().size() != json_at + 1) return fail(Errc::malformed, "its fragments have unexpected columns");
+    std::vector<BytesView> components(shape_->partition_key().size());
+    if (!answer.empty() && answer.columns().size() != json_at + 1 + components.size())
+        return fail(Errc::malformed, "its fragments have unexpected columns");
     const bool is_static = run.front().row.key->is_static;
     for (const auto fragment : answer) {
+        for (std::size_t i = 0; i < components.size(); ++i) components[i] = fragment[json_at + 1 + i].bytes();
+        Bytes partition;
+        TRY(cql::append_partition_key(components, partition));
         const auto region = fragment[std::size_t{0}].bytes();
-        if (region.size() != 1 || region[0] != (is_static ? kStaticRegion : kClusteredRegion)) continue;
-        const auto owner = std::ranges::find_if(run, [&](const FragmentedRow& one) {
+        const bool is_row = region.size() == 1 && region[0] == (is_static ? kStaticRegion : kClusteredRegion);
+        for (auto& one : run) {
+            if (one.row.key->partition != partition) continue;
+            one.answered.insert(node);
             std::size_t at = 0;
-            return std::ranges::all_of(one.row.key->clustering,
-                                       [&](const Bytes& part) { return equal(part, fragment[++at].bytes()); });
-        });
-        if (owner == run.end()) continue;
-        TRY(owner->fragments.add(*shape_, is_static, text_of(fragment[json_at].bytes())));
+            const auto is_next = [&](const Bytes& part) { return equal(part, fragment[++at].bytes()); };
+            if (!is_row || !std::ranges::all_of(one.row.key->clustering, is_next)) continue;
+            TRY(one.fragments.add(*shape_, is_static, text_of(fragment[json_at].bytes())));
+        }
     }
-    return Answer::taken;
+    return ok();
+}
+
+Task<Status> FragmentReader::read_halves(FragmentRun run) {
+    if (run.size() == 1) co_return ok();
+    AWAIT_OK(read_quorum(run.first(run.size() / 2)));
+    auto done = co_await read_quorum(run.subspan(run.size() / 2));
+    co_return done;
 }
 
 Task<Status> FragmentReader::read_quorum(FragmentRun run) {
-    const auto& first = *run.front().row.key;
-    const auto query = plan_fragment_query(*shape_, first, *run.back().row.key);
-    auto replicas = work_.pair.from.local_replicas(shape_->table().keyspace, first.token);
-    std::ranges::stable_partition(
-        replicas.nodes, [this](const Endpoint& node) { return std::ranges::count(last_replicas_, node) > 0; });
-    std::vector<Endpoint> answered;
+    std::vector<const RowKey*> keys;
+    for (const auto& one : run) keys.push_back(one.row.key);
+    const auto query = plan_fragment_query(*shape_, keys);
+    // A tablet may have moved since its replicas were read, so the other nodes follow them.
+    auto nodes = run.front().replicas.nodes;
+    std::ranges::stable_partition(nodes, [this](const Endpoint& node) { return last_replicas_.contains(node); });
+    for (const auto& node : work_.pair.from.local_replicas(shape_->table().keyspace, keys.front()->token).nodes) {
+        if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+    }
     Status failure = ok();
-    for (const auto& node : replicas.nodes) {
+    for (const auto& node : nodes) {
         auto read = co_await work_.from.read_on(node, query.text, query.values);
-        if (!read && !fragments_may_come(read.error())) co_return fail(std::move(read).error());
+        const bool is_refused = !read && !fragments_may_come(read.error());
+        // max_partition_key_restrictions_per_query may be lower than its default.
+        const bool has_too_many_keys = is_refused && read.error().what.find("cartesian") != std::string::npos;
+        if (has_too_many_keys || (read && read.value().size() >= kMaxFragments)) {
+            auto done = co_await read_halves(run);
+            co_return done;
+        }
+        if (is_refused) co_return fail(std::move(read).error());
         if (!read) {
             failure = fail(std::move(read).error());
             continue;
         }
-        auto taken = take(read.value(), run);
-        CO_TRY(const auto answer, std::move(taken));
-        if (answer == Answer::too_large) {
-            if (run.size() == 1) co_return ok();
-            auto done = co_await read_quorum(run.first(run.size() / 2));
-            if (done) done = co_await read_quorum(run.subspan(run.size() / 2));
-            co_return done;
-        }
-        if (answer == Answer::taken) answered.push_back(node);
-        if (answered.size() < replicas.quorum) continue;
-        for (auto& one : run) one.has_quorum = true;
-        last_replicas_ = std::move(answered);
+        CO_TRY(take(read.value(), node, run));
+        if (!std::ranges::all_of(run, &FragmentedRow::has_quorum)) continue;
+        last_replicas_ = run.back().answered;
         co_return ok();
     }
     co_return failure;
@@ -130,14 +146,33 @@ Task<Status> FragmentReader::read_patiently(FragmentRun run) {
     co_return ok();
 }
 
+/// A run has rows on the same replicas, and at least half of the partitions that the server looks up are wanted.
+std::size_t FragmentReader::run_length(FragmentRun rows) const {
+    constexpr std::size_t kMaxPartitions = 100;  // the default of max_partition_key_restrictions_per_query
+    const auto& first = rows.front();
+    std::vector<std::set<cql::Cell>> values(shape_->partition_key().size());
+    std::size_t length = 0;
+    for (std::size_t partitions = 0; length < rows.size(); ++length) {
+        const auto& key = *rows[length].row.key;
+        if (key.is_static != first.row.key->is_static) break;
+        if (length > 0 && key.partition == rows[length - 1].row.key->partition) continue;
+        std::size_t combinations = 1;
+        auto column = values.begin();
+        for (auto& value : shape_->key_values(key.partition, {})) {
+            column->insert(std::move(value));
+            combinations *= (column++)->size();
+        }
+        if (combinations > std::min(2 * ++partitions, kMaxPartitions) ||
+            rows[length].replicas.nodes != first.replicas.nodes)
+            break;
+    }
+    return length;
+}
+
 Task<Status> FragmentReader::read_runs(std::span<FragmentedRow> rows) {
     std::vector<Task<Status>> reads;
     for (auto left = rows; !left.empty();) {
-        const auto& key = *left.front().row.key;
-        const auto end = std::ranges::find_if(left, [&](const FragmentedRow& one) {
-            return one.row.key->is_static != key.is_static || one.row.key->partition != key.partition;
-        });
-        const auto run = left.first(static_cast<std::size_t>(end - left.begin()));
+        const auto run = left.first(run_length(left));
         left = left.subspan(run.size());
         if (!last_replicas_.empty()) {
             reads.push_back(read_patiently(run));
@@ -167,20 +202,30 @@ bool FragmentReader::date_row(const FragmentedRow& one, const RowImage& later) c
 Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowRef>* undated) {
     std::vector<FragmentedRow> all;
     all.reserve(rows.size());
-    for (const auto& row : rows) all.push_back({row});
+    for (const auto& row : rows) {
+        auto replicas =
+            co_await work_.pair.from.find_replicas(shape_->table().keyspace, shape_->table().name, row.key->token);
+        all.push_back({row, {}, std::move(replicas)});
+    }
+    std::ranges::stable_partition(all, [](const FragmentedRow& one) { return one.row.key->is_static; });
     AWAIT_OK(read_runs(all));
+    std::ranges::sort(all, [this](const FragmentedRow& a, const FragmentedRow& b) {
+        return std::is_lt(shape_->compare(*a.row.key, *b.row.key));
+    });
     if (has_given_up_) {
         undated->insert(undated->end(), rows.begin(), rows.end());
         co_return ok();
     }
     std::vector<RowKey> keys;
     keys.reserve(rows.size());
-    for (const auto& row : rows) keys.push_back(*row.key);
+    for (const auto& one : all) keys.push_back(*one.row.key);
+    auto density = Density::dense;
     // The fragments print values as ambiguous text. A second read shows instead which elements have changed meanwhile.
-    AWAIT_VALUE(const auto later, read_neighbours(shape_, &work_.from, ElementTimes::hidden, std::move(keys)));
+    AWAIT_VALUE(const auto later,
+                read_neighbours(shape_, &work_.from, ElementTimes::hidden, std::move(keys), std::nullopt, &density));
     const RowImage gone;
     for (std::size_t i = 0; i < all.size(); ++i) {
-        const bool is_dated = (all[i].has_quorum || !later[i]) && date_row(all[i], later[i] ? *later[i] : gone);
+        const bool is_dated = (all[i].has_quorum() || !later[i]) && date_row(all[i], later[i] ? *later[i] : gone);
         if (!is_dated) undated->push_back(all[i].row);
     }
     co_return ok();
@@ -200,9 +245,7 @@ bool shows_fragments(const GuardedSession& session, const cql::Table& table) {
 }
 
 Task<Result<std::vector<RowRef>>> date_by_fragments(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
-    constexpr std::size_t kRowsAtOnce = 64;
-    std::ranges::sort(rows,
-                      [&](const RowRef& a, const RowRef& b) { return std::is_lt(shape->compare(*a.key, *b.key)); });
+    constexpr std::size_t kRowsAtOnce = 200;
     FragmentReader reader(*work, shape);
     std::vector<RowRef> undated;
     for (std::span<const RowRef> left(rows); !left.empty();) {

@@ -98,7 +98,8 @@ Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Reque
                                         std::optional<RowImage> Suspect::*into) {
     std::vector<RowKey> keys;
     for (const auto& suspect : *suspects) keys.push_back(suspect.key);
-    AWAIT_VALUE(auto images, read_neighbours(shape, side, times, std::move(keys), level_of(*shape)));
+    auto density = Density::dense;
+    AWAIT_VALUE(auto images, read_neighbours(shape, side, times, std::move(keys), level_of(*shape), &density));
     for (std::size_t i = 0; i < images.size(); ++i) (*suspects)[i].*into = std::move(images[i]);
     co_return ok();
 }

@@ -28,8 +28,8 @@ void FactFinder::see_schemas() {
         if (!before || INJECT("sync.forget_short_grace")) continue;
         for (const auto* table : tables_in_scope(*present[i], {}, "")) {
             const auto* earlier = before->table(table->keyspace, table->name);
-            if (earlier == nullptr || earlier->gc_grace_seconds >= table->gc_grace_seconds) continue;
-            const auto until = Shard::here().clock().wall_micros() - Micros(Seconds(earlier->gc_grace_seconds)).count();
+            if (earlier == nullptr || earlier->tombstone_life() >= table->tombstone_life()) continue;
+            const auto until = Shard::here().clock().wall_micros() - Micros(earlier->tombstone_life()).count();
             context_.evidence.observations->add({Observation::Kind::purged_until, table->keyspace, table->name}, until);
         }
     }
@@ -97,7 +97,7 @@ void FactFinder::describe_statement(const Item& item, ItemFacts& facts) const {
         facts.is_too_old |= context_.evidence.observations->may_have_purged(rows.keyspace, rows.table, written_at);
         for (const auto& schema : schemas_) {
             const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
-            facts.is_too_old |= table != nullptr && age_on_arrival >= Seconds(table->gc_grace_seconds);
+            facts.is_too_old |= table != nullptr && age_on_arrival >= table->tombstone_life();
         }
     }
     if (INJECT("sync.replay_after_truncate")) facts.is_overtaken = false;

@@ -5,12 +5,14 @@
 #include <exception>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <tuple>
 #include <utility>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
@@ -129,7 +131,11 @@ bool date_column(const cql::DataType& type, const RowFragments::Versions& versio
 
 }  // namespace
 
-FragmentQuery plan_fragment_query(const TableShape& shape, const RowKey& first, const RowKey& last) {
+FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys) {
+    const auto [least, greatest] = std::ranges::minmax(keys, [&](const RowKey* a, const RowKey* b) {
+        return std::is_lt(shape.compare({{}, {}, false, a->clustering}, {{}, {}, false, b->clustering}));
+    });
+    const auto& first = *least;
     std::string clustering;
     std::string markers;
     for (const auto& column : shape.clustering()) {
@@ -144,11 +150,23 @@ FragmentQuery plan_fragment_query(const TableShape& shape, const RowKey& first, 
                            first.is_static ? kStaticRegion : kClusteredRegion, first.is_static ? "" : markers);
     };
     FragmentQuery query;
+    std::string partition;
+    std::string where;
+    for (std::size_t i = 0; i < shape.partition_key().size(); ++i) {
+        std::set<cql::Cell> values;
+        for (const auto* key : keys) values.insert(shape.key_values(key->partition, {}).at(i));
+        const auto name = cql::quote_identifier(shape.partition_key()[i].name);
+        const std::vector<std::string_view> list(values.size(), "?");
+        partition += ", " + name;
+        where += fmt::format(" {} {} {}", i == 0 ? "WHERE" : "AND", name,
+                             list.size() == 1 ? "= ?" : fmt::format("IN ({})", fmt::join(list, ", ")));
+        query.values.insert(query.values.end(), values.begin(), values.end());
+    }
     query.text =
-        fmt::format("SELECT partition_region{}, metadata FROM MUTATION_FRAGMENTS({}){}{}{} LIMIT {}", clustering,
-                    shape.cql_name(), shape.where(true), bound(">=", '!'), bound("<=", '~'), kMaxFragments);
-    query.values = shape.key_values(first.partition, first.clustering);
-    query.values.insert(query.values.end(), last.clustering.begin(), last.clustering.end());
+        fmt::format("SELECT partition_region{}, metadata{} FROM MUTATION_FRAGMENTS({}){}{}{} LIMIT {}", clustering,
+                    partition, shape.cql_name(), where, bound(">=", '!'), bound("<=", '~'), kMaxFragments);
+    query.values.insert(query.values.end(), first.clustering.begin(), first.clustering.end());
+    query.values.insert(query.values.end(), greatest->clustering.begin(), greatest->clustering.end());
     return query;
 }
 

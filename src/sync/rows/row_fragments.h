@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,14 +15,15 @@
 namespace penumbra::sync {
 
 struct FragmentQuery {
-    std::string text;  ///< selects the partition region, the clustering columns and the JSON
+    std::string text;  ///< selects the partition region, the clustering columns, the JSON and the partition key
     std::vector<cql::Cell> values;
 };
 inline constexpr std::size_t kMaxFragments = 2000;
 inline constexpr std::uint8_t kStaticRegion = 1, kClusteredRegion = 2;
 
-/// For the rows from `first` to `last` of one partition, or for its statics. The answer has at most kMaxFragments rows.
-FragmentQuery plan_fragment_query(const TableShape& shape, const RowKey& first, const RowKey& last);
+/// For rows that are all static or all not. The server reads each combination of their partition key's columns, since
+/// token() does not work here (scylladb#18768). The answer has at most kMaxFragments rows.
+FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys);
 
 /// The fragments of one row from several sources and replicas. They give times to elements that an ordinary read has
 /// returned, and never decide whether an element exists. Pure.

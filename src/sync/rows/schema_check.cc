@@ -47,6 +47,17 @@ std::string accord_problem(const cql::Table& table) {
         table.cql_name(), mode->second);
 }
 
+/// Raft orders the writes of such a keyspace (cql3/statements/strong_consistency of ScyllaDB).
+void check_consistency(const cql::Schema& schema, const std::string& keyspace, std::vector<std::string>& problems) {
+    const auto& options = schema.keyspace_options(keyspace);
+    const auto level = options.find("consistency");
+    if (level == options.end()) return;
+    problems.push_back(
+        fmt::format("keyspace {} is strongly consistent (consistency = {}). It refuses range scans, and ignores the "
+                    "timestamps that keep both clusters equal. Leave it out of the migration",
+                    keyspace, level->second));
+}
+
 /// A remark if `to` seems to have the table's keyspace under another name.
 std::string renamed(const cql::Schema& from, const cql::Schema& to, const cql::Table& table) {
     for (const auto& [keyspace, replication] : to.keyspaces()) {
@@ -116,7 +127,11 @@ std::vector<SchemaProblem> schema_problems(const cql::Schema& from, const cql::S
     for (const auto* table : tables_in_scope(from, scope, tenant_column)) {
         const bool is_first = std::exchange(keyspace, table->keyspace) != table->keyspace;
         std::vector<std::string> texts;
-        if (to.has_keyspace(keyspace)) {
+        check_consistency(from, keyspace, texts);
+        if (texts.empty()) check_consistency(to, keyspace, texts);
+        if (!texts.empty()) {
+            if (!is_first) texts.front().clear();
+        } else if (to.has_keyspace(keyspace)) {
             check_table(from, to, *table, derived, texts);
             if (is_first) check_functions(from, to, keyspace, texts);
         } else {

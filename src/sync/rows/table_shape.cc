@@ -105,7 +105,7 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
             shape->left_out_ += (shape->left_out_.empty() ? "" : ", ") + sync::quoted(column);
         }
     }
-    shape->gc_grace_ = std::chrono::seconds(std::min(table.gc_grace_seconds, other.gc_grace_seconds));
+    shape->tombstone_life_ = other.tombstone_life();
     shape->put_texts_together();
 
     const auto tenant_key = tenant_column.of(table);
@@ -452,6 +452,18 @@ Status TableShape::Decoder::page(const cql::Rows& rows, std::int64_t now_seconds
         if (!only_statics && which_ != Rows::statics) out.push_back(std::move(item));
     }
     return ok();
+}
+
+Result<RowKey> TableShape::key_of(const cql::Row& row) const {
+    RowKey key;
+    const auto keys = partition_key_.size();
+    std::vector<BytesView> components(keys);
+    for (std::size_t i = 0; i < keys; ++i) components[i] = row[i].bytes();
+    TRY(cql::append_partition_key(components, key.partition));
+    key.token = cql::murmur3_token(key.partition);
+    for (std::size_t i = 0; i < clustering_.size() && row[keys + i].has_value(); ++i)
+        key.clustering.push_back(copy_of(row[keys + i].bytes()));
+    return key;
 }
 
 std::weak_ordering TableShape::compare(const RowKey& a, const RowKey& b) const {

@@ -37,8 +37,8 @@ class TableShape {
 
     const std::string& cql_name() const { return name_; }
     const cql::Table& table() const { return table_; }
-    /// The shorter gc_grace_seconds of the two clusters.
-    std::chrono::seconds gc_grace() const { return gc_grace_; }
+    /// Of the other cluster, which gets the writes.
+    std::chrono::seconds tombstone_life() const { return tombstone_life_; }
     const std::vector<cql::ColumnDef>& partition_key() const { return partition_key_; }
     const std::vector<cql::ColumnDef>& clustering() const { return clustering_; }
     /// Names of columns that only `table` has, or has otherwise; empty: none.
@@ -71,6 +71,8 @@ class TableShape {
     const Bytes& only_tenant() const { return *tenants_.begin(); }
 
     std::string select_range(const TokenRange& range, ElementTimes times, std::string_view suffix) const;
+    /// Its part from " FROM" on.
+    std::string from_range(const TokenRange& range) const;
     /// The keys of the partitions in the range. It takes range_values().
     std::string select_keys(const TokenRange& range, std::string_view suffix) const;
     std::string select_partition(ElementTimes times) const;
@@ -114,6 +116,8 @@ class TableShape {
         bool statics_done_ = false;
     };
 
+    /// Of a row that begins with the columns of key_names(). It has no clustering values if it has only statics.
+    Result<RowKey> key_of(const cql::Row& row) const;
     /// As both kinds of server order rows.
     std::weak_ordering compare(const RowKey& a, const RowKey& b) const;
     /// "k=1, c='x'" with the literals of the types.
@@ -127,7 +131,6 @@ class TableShape {
 
     /// What every statement of the table says, put together once.
     void put_texts_together();
-    std::string from_range(const TokenRange& range) const;
     std::string selected(ElementTimes times) const;
     /// Whether these are rows of what selected() asks for. A server that answers something else is not believed.
     Status check_columns(const cql::Rows& rows, ElementTimes times) const;
@@ -141,7 +144,7 @@ class TableShape {
     cql::Table table_;
     std::string name_;
     std::string left_out_;
-    std::chrono::seconds gc_grace_{};
+    std::chrono::seconds tombstone_life_{};
     std::vector<cql::ColumnDef> partition_key_, clustering_, columns_;
     bool has_statics_ = false;
     std::string where_row_, where_partition_, key_names_;

@@ -75,12 +75,12 @@ Task<Result<cql::Rows>> SampleReader::read_at(Coordinator at, std::string text, 
     co_return rows;
 }
 
-Task<std::vector<Result<cql::Rows>>> SampleReader::read_replicas(routing::Side side, std::string keyspace,
+Task<std::vector<Result<cql::Rows>>> SampleReader::read_replicas(routing::Side side, const cql::Table* table,
                                                                  cql::Token token, std::string text,
                                                                  std::vector<cql::Cell> values) {
     const auto& session = clusters_.of(side);
-    const auto local = session.local_replicas(keyspace, token);
-    // With tablets any node may be a replica, so the token picks some.
+    const auto local = co_await session.find_replicas(table->keyspace, table->name, token);
+    // Without system.tablets any node may be a replica, so the token picks some.
     auto count = std::min(local.nodes.size(), 2 * local.quorum - 1);
     if (INJECT("sync.sample_one_replica")) count = 0;
     const auto first = static_cast<std::size_t>(token.value()) >> 1U;

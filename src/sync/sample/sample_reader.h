@@ -61,7 +61,7 @@ class SampleReader {
     void continue_history(SeekHistory* history);
     /// Through each replica of the partition, which prefers its own rows. Other data centres count if they may have
     /// proxies. The order is the same while the ring is.
-    Task<std::vector<Result<cql::Rows>>> read_replicas(routing::Side side, std::string keyspace, cql::Token token,
+    Task<std::vector<Result<cql::Rows>>> read_replicas(routing::Side side, const cql::Table* table, cql::Token token,
                                                        std::string text, std::vector<cql::Cell> values);
     /// Fails once a tenth of the reads, and at least eight, were too much for the replicas. No more are sent then.
     Status health() const;

@@ -83,7 +83,7 @@ Task<TableSample::Suspicion> TableSample::look(PickedRow row) {
         seen.is_on_primary = !there || outline.is_within(there.value());
     }
     auto reading =
-        reader_.read_replicas(routing::other(seen.row.primary()), shape_->table().keyspace, key.token,
+        reader_.read_replicas(routing::other(seen.row.primary()), &shape_->table(), key.token,
                               picker_.queries().select(key), shape_->key_values(key.partition, key.clustering));
     const auto answers = co_await std::move(reading);
     for (const auto& answer : answers) {

@@ -262,14 +262,14 @@ Task<Scan::Attempt> Scan::attempt(Running* running) {
 
 bool Scan::may_lease(const Running& running) const {
     // A page that outlives a tombstone needs a repair, which only this process may make.
-    constexpr Seconds kMinGcGrace{600};
+    constexpr Seconds kMinTombstoneLife{600};
     constexpr std::size_t kUselessLeasesAllowed = 8;
     const auto& shape = *running.split.shape;
     const auto& table = *running.table;
     if (running.split.is_lookup) return false;
     if (work_.options.has_gaps && work_.options.has_gaps()) return false;  // a member does not see the journal
     return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
-           (reads_ == Reads::both || shape.gc_grace() >= kMinGcGrace) &&
+           (reads_ == Reads::both || shape.tombstone_life() >= kMinTombstoneLife) &&
            table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);
 }
 

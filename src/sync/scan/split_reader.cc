@@ -59,7 +59,6 @@ SplitReader::Page SplitReader::take_all() {
     for (std::size_t i = 0; i < std::min(kMaxWindow, streams_.size()); ++i) {
         auto rows = streams_[i].take_all();
         if (is_in_order && !rows.empty()) page.last = rows.back().key;
-        streams_[i].take_read_ahead(rows);
         is_in_order &= !streams_[i].needs_page();
         if (page.rows.empty()) {
             page.rows = std::move(rows);

@@ -106,6 +106,12 @@ class FakeSession final : public cluster::Session {
     bool is_scylla() const override { return scylla; }
     LocalReplicas replicas;
     LocalReplicas local_replicas(std::string_view, cql::Token) const override { return replicas; }
+    std::vector<Endpoint> tablet;  ///< empty: not known
+    Task<LocalReplicas> find_replicas(std::string, std::string, cql::Token) override {
+        auto found = replicas;
+        if (!tablet.empty()) found.nodes = tablet;
+        co_return found;
+    }
     std::set<std::string> remote;  ///< other data centres, each with writers
     bool has_remote_writers() const override { return !remote.empty(); }
     std::set<std::string> remote_datacenters(std::string_view, cql::Token) const override { return remote; }

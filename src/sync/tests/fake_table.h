@@ -44,10 +44,7 @@ class FakeTable {
 
     Result<cql::Rows> answer(const FakeSession::Asked& asked) {
         const auto conditions = conditions_of(asked);
-        const auto at = asked.text.find("PER PARTITION LIMIT ");
-        const auto most_of_partition = asked.text.starts_with("SELECT DISTINCT") ? 1
-                                       : at == std::string::npos                 ? ~std::size_t{0}
-                                                                 : std::stoul(asked.text.substr(at + 20));
+        const auto most_of_partition = asked.text.starts_with("SELECT DISTINCT") ? 1 : ~std::size_t{0};
         const auto most = asked.page_size == 0 ? ~std::size_t{0} : static_cast<std::size_t>(asked.page_size);
         auto [from, of_partition] = place_of(asked.paging_state);
         std::size_t deleted = 0, count = 0, bytes = 0;

@@ -24,7 +24,7 @@ struct AdjustmentPlans : ::testing::Test {
     }
     static void set_cdc(cql::Table& table, bool is_on) {
         table.has_cdc_log = is_on;
-        table.options["cdc"] = is_on ? "{'enabled': 'true', 'ttl': '9'}" : "{'enabled': 'false'}";
+        table.options["cdc"] = is_on ? "{'enabled': 'true', 'ttl': '9'}" : "{'enabled': 'false', 'ttl': '86399'}";
     }
     static void set_gc(cql::Table& table, const std::string& mode) {
         table.tombstone_gc = mode;
@@ -37,12 +37,14 @@ struct AdjustmentPlans : ::testing::Test {
         for (const auto side : routing::kSides) {
             const auto schema = std::make_shared<cql::Schema>();
             schema->add_table(side == routing::Side::source ? source : target);
+            if (edit) edit(side, *schema);
             facts.schemas[static_cast<std::size_t>(side)] = schema;
         }
         facts.uses = [&uses] { return uses; };
         facts.intent = intent;
         const auto plan = plan_adjustments(facts, recorded, nullptr);
         conflicts = plan.conflicts;
+        without_paxos = plan.without_paxos.size();
         std::vector<std::string> statements;
         for (const auto& step : plan.steps) {
             recorded.erase(step.adjustment.key());
@@ -58,22 +60,74 @@ struct AdjustmentPlans : ::testing::Test {
     AdjustmentFacts facts;
     Adjustments recorded;
     std::vector<std::string> conflicts;
+    std::size_t without_paxos = 0;
+    std::function<void(routing::Side, cql::Schema&)> edit;
 };
 
-TEST_F(AdjustmentPlans, TombstonesAreKeptOnEachShadowUntilTheLastMigrationEnds) {
+TEST_F(AdjustmentPlans, TombstoneGcIsNeverChangedAndAnEarlierChangeIsUndoneAtOnce) {
     set_gc(source, "repair");
-    set_gc(target, "repair");
-    EXPECT_THAT(run({in(Phase::source_only)}), IsEmpty());
-    EXPECT_THAT(run({}, in(Phase::shadow_async, true)),
-                ElementsAre("target: ALTER TABLE k.t WITH tombstone_gc = {'mode': 'timeout'}"));
-    set_gc(target, "timeout");
-    EXPECT_THAT(run({in(Phase::shadow_sync)}, in(Phase::target_primary)), ElementsAre(HasSubstr("source: ALTER")));
-    set_gc(source, "timeout");
-    EXPECT_THAT(run({in(Phase::target_only), in(Phase::target_primary)}), IsEmpty());
+    set_gc(target, "immediate");
+    EXPECT_THAT(run({}, in(Phase::shadow_async, true)), IsEmpty());
+    EXPECT_THAT(run({in(Phase::shadow_sync)}, in(Phase::target_primary)), IsEmpty());
+
+    for (const auto side : routing::kSides) {
+        const Adjustment record{side,
+                                "k",
+                                "t",
+                                Adjustment::Kind::tombstone_gc,
+                                {},
+                                {},
+                                "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'repair'}"};
+        recorded.emplace(record.key(), record);
+    }
     set_gc(source, "disabled");  // an operator's own choice stays
-    EXPECT_THAT(run({in(Phase::target_only)}),
+    set_gc(target, "timeout");
+    EXPECT_THAT(run({in(Phase::shadow_sync)}),
                 ElementsAre("target: ALTER TABLE k.t WITH tombstone_gc = {'mode': 'repair'}"));
     EXPECT_THAT(recorded, IsEmpty());
+}
+
+TEST_F(AdjustmentPlans, AnAlterThatTurnsCdcOffWinsOverItsSuspension) {
+    set_cdc(target, true);
+    const auto original = target.options;
+    EXPECT_EQ(run({in(Phase::shadow_async, true)}).size(), 1U);
+    set_cdc(target, false);
+    run({in(Phase::shadow_async, true)});
+    EXPECT_EQ(with_suspended_parts(facts.schemas[1], *facts.schemas[0], routing::Side::target, recorded)
+                  ->table("k", "t")
+                  ->options,
+              original);
+    target.options["cdc"] = "{'enabled': 'false', 'ttl': '86400'}";
+    EXPECT_THAT(run({in(Phase::shadow_sync)}), IsEmpty());
+    EXPECT_THAT(recorded, IsEmpty());
+}
+
+TEST_F(AdjustmentPlans, ACopiedShadowWithTabletsGetsThePaxosTablesThatItMayNeed) {
+    std::array has_tablets{false, true}, has_paxos{false, false};
+    edit = [&](routing::Side side, cql::Schema& schema) {
+        schema.set_features({std::string(cql::feature::kConditionsWithTablets)});
+        if (has_tablets[static_cast<std::size_t>(side)]) schema.edit_keyspace_options("k")["tablets"] = "{}";
+        if (!has_paxos[static_cast<std::size_t>(side)]) return;
+        auto paxos = source;
+        paxos.name = "t$paxos";
+        schema.add_table(paxos);
+        paxos.keyspace = "system_schema";
+        paxos.name = "scylla_tables";
+        schema.add_table(paxos);
+    };
+    const auto lacking = [&](const ScopeUse& use) {
+        run({use});
+        return without_paxos;
+    };
+    EXPECT_EQ(lacking(in(Phase::shadow_async, true)), 0U);
+    EXPECT_EQ(lacking(in(Phase::shadow_async)), 1U);
+    EXPECT_EQ(lacking(in(Phase::target_primary)), 0U) << "a cluster that serves is left alone";
+    has_tablets[0] = true;
+    EXPECT_EQ(lacking(in(Phase::shadow_sync)), 0U) << "the source shows that the table gets no conditional writes";
+    has_paxos[0] = true;
+    EXPECT_EQ(lacking(in(Phase::shadow_sync)), 1U);
+    has_paxos[1] = true;
+    EXPECT_EQ(lacking(in(Phase::shadow_sync)), 0U);
 }
 
 TEST_F(AdjustmentPlans, ARecordWhoseStatementNeverRanIsRepeatedOrDropped) {
@@ -88,7 +142,8 @@ TEST_F(AdjustmentPlans, AVectorIndexGoesBeforeCdcAndReturnsAfterIt) {
     set_cdc(target, true);
     target.indexes = {{"ann", "v", "vector_index", {}}};
     EXPECT_THAT(run({in(Phase::shadow_async, true)}),
-                ElementsAre("target: DROP INDEX k.ann", "target: ALTER TABLE k.t WITH cdc = {'enabled': false}"));
+                ElementsAre("target: DROP INDEX k.ann",
+                            "target: ALTER TABLE k.t WITH cdc = {'enabled': false, 'ttl': '86399'}"));
     set_cdc(target, false);
     target.indexes.clear();
     EXPECT_THAT(run({in(Phase::shadow_async, true), in(Phase::shadow_sync)}, in(Phase::target_primary)), IsEmpty());

@@ -212,6 +212,8 @@ TEST(ScyllaRules, AViewBesideItsTablesTabletsCannotWaitForRepairs) {
     EXPECT_EQ(sent(create, release("2026.2"), options), "same");
     target->edit_keyspace_options("k")["tablets"] = "{'enabled': true}";
     EXPECT_THAT(sent(create, release("2026.2"), options), EndsWith("tombstone_gc = {'mode': 'timeout'}"));
+    EXPECT_THAT(sent(create + " AND gc_grace_seconds = 60", release("2026.2"), options),
+                ::testing::HasSubstr("{'mode': 'disabled'}"));
 }
 
 }  // namespace

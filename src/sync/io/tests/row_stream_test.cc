@@ -61,7 +61,14 @@ TEST_F(RowStreamTest, ManySmallRowsAreReadByTheHundred) {
         for (int c = 0; c < 50 * k; ++c) table.row(k, c);
     }
     EXPECT_EQ(read().size(), 9500U);
-    EXPECT_LT(session.asked.size(), 80U);
+    EXPECT_LT(session.asked.size(), 100U);
+}
+
+TEST_F(RowStreamTest, SmallPartitionsAreReadOnceAndWithoutALimitForEach) {
+    for (int k = 0; k < 2000; ++k) table.row(k, 0);
+    EXPECT_EQ(read().size(), 2000U);
+    EXPECT_LT(session.asked.size(), 40U);
+    for (const auto& asked : session.asked) EXPECT_TRUE(asked.text.ends_with(" FROM ks.t")) << asked.text;
 }
 
 TEST_F(RowStreamTest, RowsBehindALongRunOfDeletedOnesAreRead) {

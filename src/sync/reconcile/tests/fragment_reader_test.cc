@@ -47,11 +47,13 @@ class FragmentReplicas : public ::testing::Test {
         cql::RowsBuilder rows("ks", "tags_$mutation_fragments");
         rows.add_column("partition_region", cql::scalar(cql::TypeKind::tinyint));
         rows.add_column("metadata", cql::scalar(cql::TypeKind::text));
+        rows.add_column("k", cql::scalar(cql::TypeKind::int_));
         if (timestamp > 0) {
             rows.add(bytes_of("\2"));
             rows.add(bytes_of(fmt::format(
                 R"({{"columns":{{"s":{{"cells":[{{"key":"7","value":{{"is_live":true,"timestamp":{}}}}}]}}}}}})",
                 timestamp)));
+            rows.add(BytesView(cql::encode_int(7)));
         }
         cql::encode_rows(frame, {}, rows.view());
         return frame;
@@ -96,6 +98,15 @@ TEST_F(FragmentReplicas, AQuorumOutvotesAStaleReplica) {
     EXPECT_EQ(from.sent_at.size(), 3U);
     written = {10, 0, 0, 0};
     EXPECT_EQ(dated(), std::nullopt);
+}
+
+TEST_F(FragmentReplicas, TheReplicasOfATabletAreAskedFirstAndOtherNodesIfItHasMoved) {
+    from.tablet = {from.replicas.nodes[2], from.replicas.nodes[3]};
+    written = {0, 0, 20, 20};
+    EXPECT_EQ(dated(), 20);
+    EXPECT_EQ(from.sent_at.size(), 2U);
+    written = {30, 0, 0, 20};
+    EXPECT_EQ(dated(), 30);
 }
 
 TEST_F(FragmentReplicas, ARefusalLeavesTheRowToTheRules) {

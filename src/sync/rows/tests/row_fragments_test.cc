@@ -46,12 +46,18 @@ struct Fragments : ::testing::Test {
 TEST_F(Fragments, TheQueryBoundsEachSource) {
     const RowKey first{{}, cql::encode_int(1), false, {cql::encode_text("z")}};
     const RowKey last{{}, cql::encode_int(1), false, {cql::encode_text("a")}};
-    const auto query = plan_fragment_query(*shape, first, last);
+    const auto query = plan_fragment_query(*shape, std::array{&first, &last});
     EXPECT_EQ(query.text,
-              "SELECT partition_region, c, metadata FROM MUTATION_FRAGMENTS(ks.t) WHERE k = ? AND (mutation_source, "
+              "SELECT partition_region, c, metadata, k FROM MUTATION_FRAGMENTS(ks.t) WHERE k = ? AND (mutation_source, "
               "partition_region, c) >= SCYLLA_CLUSTERING_BOUND ('!', 2, ?) AND (mutation_source, partition_region, c) "
               "<= SCYLLA_CLUSTERING_BOUND ('~', 2, ?) LIMIT 2000");
     EXPECT_THAT(query.values, ::testing::ElementsAre(cql::encode_int(1), cql::encode_text("z"), cql::encode_text("a")));
+
+    const RowKey other{{}, cql::encode_int(2), false, {cql::encode_text("zz")}};
+    const auto of_both = plan_fragment_query(*shape, std::array{&first, &last, &other});
+    EXPECT_THAT(of_both.text, ::testing::HasSubstr("WHERE k IN (?, ?) AND"));
+    EXPECT_THAT(of_both.values, ::testing::ElementsAre(cql::encode_int(1), cql::encode_int(2), cql::encode_text("zz"),
+                                                       cql::encode_text("a")));
 }
 
 TEST_F(Fragments, TheNewestCellDatesAnElementThatHasNotChanged) {

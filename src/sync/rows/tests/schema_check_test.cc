@@ -202,6 +202,19 @@ TEST(SchemaCheck, ACopyNeedsNoIndex) {
     EXPECT_EQ(check_schema(pair.from, pair.to, {}, "", Derived::ignored), Texts{});
 }
 
+TEST(SchemaCheckOfStrongConsistency, SuchAKeyspaceIsRefusedByNameOnEitherCluster) {
+    cql::Schema plain;
+    plain.add_keyspace("shop", "");
+    plain.add_table({"shop", "accounts"});
+    plain.add_table({"shop", "orders"});
+    auto strong = plain;
+    strong.edit_keyspace_options("shop")["consistency"] = "'global'";
+    for (const auto& problems : {check_schema(plain, strong, {}, {}), check_schema(strong, plain, {}, {})}) {
+        ASSERT_EQ(problems.size(), 1U);
+        EXPECT_TRUE(problems[0].starts_with("keyspace shop is strongly consistent")) << problems[0];
+    }
+}
+
 TEST(SchemaCheckOfAccord, SuchATableIsRefusedOnEitherCluster) {
     cql::Schema plain;
     plain.add_keyspace("shop", "");
