@@ -11,6 +11,7 @@ import os
 import time
 from pathlib import Path
 
+import decoy
 import pytest
 
 from differ.running import Options, Pair, Run
@@ -31,3 +32,20 @@ def test_nobody_can_tell(penumbra, source, target, capsys: pytest.CaptureFixture
     assert run.statements >= statements - len(pair.directs()) * 100
     assert run.counts["answered"] > statements / 5, "most statements must do something"
     assert run.counts["cells compared"] > 0
+
+
+@pytest.mark.timeout(1200)
+def test_nobody_can_tell_another_keyspace_name(penumbra, source, target) -> None:
+    seed = int(os.environ.get("PENUMBRA_SEED", time.time()))
+    statements = int(os.environ.get("PENUMBRA_STATEMENTS", "20000")) // 4
+    process = penumbra(start=False)
+    pair = Pair(process.contact_point, source.contact_point, target.contact_point, admin=process.admin)
+    # A replay has other keyspaces than the map, so nothing is shrunk.
+    run = Run(pair, Options(statements=statements, seed=seed, version=int(os.environ.get("PENUMBRA_PROTOCOL", "4")),
+                            lanes=2, shrinks=0, renamed=True))
+    run.make_decoys()
+    process.flags = ("--request-timeout", "1m", "--map-keyspace", run.keyspace_map())
+    with decoy.untouched(target.contact_point, run.keyspaces("p")):
+        process.start()
+        assert run.execute(), f"seed {seed}: {len(run.found)} answers differ; {run.problems}"
+    assert run.counts["answered"] > statements / 5, "most statements must do something"

@@ -156,6 +156,7 @@ class Run:
     moves: bool = False                                    # A migration takes the keyspace along while the program runs.
     secured: bool = False                                  # On clusters that want a password.
     tls: bool = False                                      # TLS on each leg; the clusters are the secured ones.
+    renamed: bool = False                                  # With map-keyspace, and a decoy on the target.
 
     def suits(self, driver: Driver) -> bool:
         protocol, compression = self.options.get("protocol"), self.options.get("compression")
@@ -172,6 +173,7 @@ RUNS = [
     Run("snappy", "Snappy", options={"compression": "snappy", "protocol": 4}, groups=WIRE),
     Run("shadow_sync", "each write goes to both clusters", phase="shadow_sync"),
     Run("target_primary", "the target is primary; compared with a direct run on the target", phase="target_primary"),
+    Run("renamed", "as target_primary, but the keyspace has another name on the target", phase="target_primary", renamed=True),
     Run("moving", "shadow_sync becomes target_primary between two pages", moves=True, groups=MOVED,
         drivers=("python", "java4", "gocql")),
     Run("password", "clusters with passwords", secured=True, options=LOGIN, groups=GUARDED, drivers=SECURED),

@@ -228,7 +228,9 @@ Result<SystemRead> SystemRead::begin(const Statement& statement, std::string_vie
             TRY(request.rename(restriction));
             may_meet_hidden &= restriction.column != read.key_;
         }
-        TRY(read.choose_columns(statement, may_meet_hidden, request));
+        if (statement.complete) {
+            TRY(read.choose_columns(statement, may_meet_hidden, request));
+        }
         if (may_meet_hidden) read.limit_ = request.lift(statement.limit);
     }
     edit.ask_for_metadata(parameters);

@@ -85,6 +85,10 @@ KNOWN: list[Known] = [
     Known("place of a syntax error",
           "The proxy replaces now() and similar calls by values. The server's syntax error quotes the text that it received.",
           _quotes_the_values),
+    Known("unclear keyspace",
+          "With map-keyspace, the proxy refuses a text that it cannot parse if a word in it may be a mapped keyspace. The "
+          "code is the server's, and the message is the proxy's own.",
+          lambda step, ours, theirs: ours.code == theirs.code == 0x2000 and "map-keyspace" in str(ours.shown.get("message"))),
     Known("warning about USE",
           "Cassandra warns once per connection that unqualified names are prepared after USE, with an id made of the "
           "keyspace's name. The proxy's connections are shared by many clients, so the warning comes to some of them, and "

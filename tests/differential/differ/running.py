@@ -53,6 +53,7 @@ class Options:
     keep: bool = False
     without_system: bool = False
     without_changes: bool = False
+    renamed: bool = False      # the proxy has Run.keyspace_map()
 
 
 @dataclass
@@ -102,6 +103,23 @@ class Run:
     def keyspaces(self, side: str) -> list[str]:
         return [keyspace_name(self.name, number, side) for number in range(self.options.lanes)]
 
+    def keyspace_map(self) -> str:
+        return ",".join(f"{ours}={there}" for ours, there in zip(self.keyspaces("p"), self.keyspaces("t"), strict=True))
+
+    def make_decoys(self) -> None:
+        """Gives the target keyspaces of its own, with the names and tables of the proxy's."""
+        for number, name in enumerate(self.keyspaces("p")):
+            direct = Endpoint("decoy", self.pair.target, name, self.options.version, self.pair.login)
+            for step in self._stream(number).beginning():
+                direct.begin(step)
+                direct.finish()
+            direct.close()
+
+    def _stream(self, number: int) -> Stream:
+        options = self.options
+        return Stream(f"{options.seed}/{number}", options.version, options.tables, options.vectors, options.without_system,
+                      options.without_changes)
+
     def make_lane(self, number: int, run: str | None = None, primary: str | None = None) -> Lane:
         run = run or self.name
         ours, theirs = keyspace_name(run, number, "p"), keyspace_name(run, number, "d")
@@ -114,9 +132,7 @@ class Run:
         """All portions. True if every answer was the same. Raises Gone when a cluster that judges has ended: nothing is
         known of the proxy then. A proxy that has ended is a problem like others."""
         options = self.options
-        works = [Work(n, self.make_lane(n), Stream(f"{options.seed}/{n}", options.version, options.tables, options.vectors,
-                                                             options.without_system, options.without_changes))
-                 for n in range(options.lanes)]
+        works = [Work(n, self.make_lane(n), self._stream(n)) for n in range(options.lanes)]
         migration = None
         try:
             self._all(works, lambda work: work.run(work.stream.beginning(), options.phases[0], options.most_failures))
@@ -197,7 +213,8 @@ class Run:
     # --- the end: both clusters have the same cells ---
 
     def _compare_cells(self) -> None:
-        if not (self.pair.source and self.pair.target):
+        # compare.py knows one name for a keyspace. The sweeps of the last two phases read every row on the target.
+        if not (self.pair.source and self.pair.target) or self.options.renamed:
             return
         import compare  # Needs the stock driver; only here.
         found = compare.compare(self.pair.source, self.pair.target, self.keyspaces("p"), ranges=1, max_shown=30)
