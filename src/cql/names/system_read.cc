@@ -231,7 +231,9 @@ Result<SystemRead> SystemRead::begin(const Statement& statement, std::string_vie
         if (statement.complete) {
             TRY(read.choose_columns(statement, may_meet_hidden, request));
         }
-        if (may_meet_hidden) read.limit_ = request.lift(statement.limit);
+        // The rows of one table, such as its many tablets, are hidden together or not at all.
+        const auto* table = statement.restriction_on("table_id");
+        if (may_meet_hidden && !(table && table->op == Operator::eq)) read.limit_ = request.lift(statement.limit);
     }
     edit.ask_for_metadata(parameters);
     text = request.apply(statement.text, edit);

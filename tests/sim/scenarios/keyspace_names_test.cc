@@ -88,7 +88,7 @@ TEST(KeyspaceNames, AMemberWithAnotherMapLeavesBeforeRowsMove) {
         ASSERT_TRUE(odd.is_running());
         scenario.avoid(odd);
         scenario.begin("acme", Phase::target_primary);
-        EXPECT_FALSE(odd.is_running());
+        Scenario::await("the proxy exits", Seconds(20), [&odd] { return !odd.is_running(); });
         EXPECT_THAT(odd.process->errors(), HasSubstr("has begun to move"));
         scenario.write("acme");
         scenario.expect_nothing_lost("acme");

@@ -154,6 +154,9 @@ TEST_P(Renamer, HidesTheTargetsOwnKeyspaceWhateverIsSelected) {
     EXPECT_EQ(shown(rows({"keyspace_name", "t"}, {"shop", "decoy", "store_of_ours", "shop", "x", "b", "x", "c"})),
               rows({"t"}, {"shop", "b"}));
 
+    EXPECT_EQ(sent(query("SELECT replicas FROM system.tablets WHERE table_id = ? LIMIT 9")),
+              query("SELECT keyspace_name, replicas FROM system.tablets WHERE table_id = ? LIMIT 9"));
+
     sent(query("SELECT table_name AS k, index_name FROM system.\"IndexInfo\""));
     EXPECT_EQ(shown(rows({"k", "index_name"}, {"shop", "a", "store_of_ours", "b"})),
               rows({"k", "index_name"}, {"shop", "b"}));
