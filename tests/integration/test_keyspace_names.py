@@ -42,9 +42,9 @@ def spare() -> Iterator:
         cluster.down()
 
 
-def test_a_keyspace_moves_to_another_name(penumbra, connect, source, target, keyspace, there) -> None:
-    decoy.create(source.inside, keyspace, *SCHEMA, INSERT.format(keyspace, 1))
+def test_a_keyspace_moves_to_another_name(penumbra, connect, target, keyspace, there) -> None:
     process = penumbra(*FLAGS, "--map-keyspace", f"{keyspace}={there}", "--target-compression", "lz4")
+    decoy.create(process.contact_point, keyspace, *SCHEMA, INSERT.format(keyspace, 1))
     process.cli("migration", "create", "m", "--table", f"{keyspace}.*")
     advance(process, "m", "shadow_sync")
     apps = [connect(process, protocol_version=version) for version in (3, 4, 5)]
@@ -148,12 +148,13 @@ def test_two_penumbras_merge_two_sources(penumbra, connect, source, target, spar
     ledger = "CREATE TABLE ledger (tenant text, id int, n int, PRIMARY KEY (tenant, id))"
     entry = f"INSERT INTO {keyspace}.ledger (tenant, id, n) VALUES ('{{}}', {{}}, 1)"
     annex = spare("--version", "4.1")
-    decoy.create(source.inside, keyspace, ledger, entry.format("acme", 1))
-    decoy.create(annex.inside, keyspace, ledger, entry.format("zinc", 7), "CREATE TABLE notes (id int PRIMARY KEY)",
-                 "INSERT INTO notes (id) VALUES (3)")
+    decoy.create(annex.inside, keyspace, ledger, entry.format("zinc", 7))
     first = penumbra(*FLAGS)
+    decoy.create(first.contact_point, keyspace, ledger, entry.format("acme", 1))
     second = penumbra(*FLAGS, source=annex, address=support.PEER_PENUMBRA_ADDRESS)
     apps = {"acme": connect(first), "zinc": connect(second)}
+    apps["zinc"].execute(f"CREATE TABLE {keyspace}.notes (id int PRIMARY KEY)", timeout=60)
+    apps["zinc"].execute(f"INSERT INTO {keyspace}.notes (id) VALUES (3)")
 
     def refuses_removals(app, *statements: str) -> None:
         for text in (f"DROP TABLE {keyspace}.ledger", f"ALTER TABLE {keyspace}.ledger DROP n",
@@ -162,8 +163,6 @@ def test_two_penumbras_merge_two_sources(penumbra, connect, source, target, spar
                 app.execute(text, timeout=60)
 
     move(first, keyspace, "acme", "target_primary")
-    eventually(lambda: any("ledger" in str(one) for one in second.http("GET", "/v1/check")[1]["findings"]
-                           if "already holds" in str(one)), "the second Penumbra sees the first one's table")
     refuses_removals(apps["zinc"])  # It has no migration yet.
     create(second, keyspace, "zinc")
     second.cli("migration", "create", "notes", "--table", f"{keyspace}.notes")

@@ -122,6 +122,8 @@ Status FrameRenamer::translate_execute(const FrameView& frame, std::string_view 
     write_long_string(writer, text_of(execute.id).substr(kTextIdPrefix.size()));
     edit_.reset(frame);
     edit_.splice(execute.id_at, execute.parameters.consistency_at - execute.id_at, text);
+    // A QUERY has no id of its columns, so the node could not tell that the caller knows other ones.
+    if (execute.result_metadata_id) edit_.ask_for_metadata(execute.parameters);
     Bytes query;
     edit_.append_to(query);
     query[kOpcodeAt] = static_cast<Byte>(Opcode::query);

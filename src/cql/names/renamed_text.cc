@@ -103,14 +103,17 @@ std::string_view leading_name(std::string_view text) {
     return text.substr(0, static_cast<std::size_t>(std::ranges::find_if_not(text, is_name_character) - text.begin()));
 }
 
+bool is_qualifier(std::string_view after) {
+    return after.size() > 1 && after[0] == '.' && after[1] != ' ';
+}
+
 /// A keyspace may be called `data` or `table`. Such a word counts only if its surroundings mark it as a name.
 bool is_name_in_prose(std::string_view before, std::string_view word, std::string_view after) {
     if (before.ends_with('.')) return false;
     if (!std::ranges::all_of(word, [](char c) { return c >= 'a' && c <= 'z'; })) return true;
-    const bool qualifies = after.size() > 1 && after[0] == '.' && after[1] != ' ';
     const bool is_enclosed =
         !before.empty() && std::string_view("'\"/([").find(before.back()) != std::string_view::npos;
-    return qualifies || is_enclosed || after.starts_with('>') || before.ends_with("eyspace ") ||
+    return is_qualifier(after) || is_enclosed || after.starts_with('>') || before.ends_with("eyspace ") ||
            before.ends_with("KEYSPACE ");
 }
 
@@ -156,8 +159,16 @@ std::string renamed_prose(std::string_view text, const Renaming& names) {
         const auto word = text.substr(at, std::max<std::size_t>(leading_name(text.substr(at)).size(), 1));
         const bool is_name =
             names.changes(word) && is_name_in_prose(text.substr(0, at), word, text.substr(at + word.size()));
-        out += is_name ? names(word).value_or(word) : word;
+        const auto name = is_name ? names(word).value_or(word) : word;
         at += word.size();
+        if (is_name && out.ends_with('"') && text.substr(at).starts_with('"') && is_qualifier(text.substr(at + 1))) {
+            // The server has quoted a qualifier, which the other name may not need.
+            out.pop_back();
+            out += identifier(name);
+            ++at;
+        } else {
+            out += name;
+        }
     }
     return out;
 }

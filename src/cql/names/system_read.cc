@@ -235,6 +235,7 @@ Result<SystemRead> SystemRead::begin(const Statement& statement, std::string_vie
         const auto* table = statement.restriction_on("table_id");
         if (may_meet_hidden && !(table && table->op == Operator::eq)) read.limit_ = request.lift(statement.limit);
     }
+    read.skips_metadata_ = parameters.has(query_flag::kSkipMetadata);
     edit.ask_for_metadata(parameters);
     text = request.apply(statement.text, edit);
     return read;
@@ -302,6 +303,7 @@ Status SystemRead::answer(const FrameView& frame, const Renaming& to_source, Byt
     });
     columns.erase(columns.begin(), columns.begin() + static_cast<std::ptrdiff_t>(first));
     metadata.column_count = static_cast<std::int32_t>(columns.size());
+    if (skips_metadata_) metadata.flags |= metadata_flag::kNoMetadata;
     const ResponseHead head{.version = frame.version(),
                             .stream = frame.header.stream,
                             .tracing_id = prefix.tracing_id,

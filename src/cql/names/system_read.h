@@ -41,6 +41,7 @@ class SystemRead {
     std::string_view key_;               ///< see keyspace_column()
     std::vector<std::string> selected_;  ///< the table's name for each column; empty if the result has those names
     bool has_added_key_ = false;         ///< as the first column
+    bool skips_metadata_ = false;        ///< the caller does; the rows cannot be translated without it
     std::optional<std::int32_t> limit_;  ///< taken out of the request, because hidden rows must not count
 };
 

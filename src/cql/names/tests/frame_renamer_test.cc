@@ -42,12 +42,14 @@ class Renamer : public testing::TestWithParam<ProtocolVersion> {
         return frame;
     }
     /// Rows of text columns of a system table.
-    static Bytes rows(const Texts& columns, const Texts& cells) {
+    static Bytes rows(const Texts& columns, const Texts& cells, bool no_metadata = false) {
         RowsBuilder builder("system_schema", "tables");
         for (const auto& name : columns) builder.add_column(name, scalar(TypeKind::text));
         for (const auto& cell : cells) builder.add(bytes_of(cell));
+        auto view = builder.view();
+        if (no_metadata) view.metadata.flags |= metadata_flag::kNoMetadata;
         Bytes frame;
-        encode_rows(frame, answering(), builder.view());
+        encode_rows(frame, answering(), view);
         return frame;
     }
     std::optional<ErrorCode> refusal_of(const Bytes& frame) {
@@ -152,7 +154,7 @@ TEST_P(Renamer, HidesTheTargetsOwnKeyspaceWhateverIsSelected) {
                    "system_schema"),
               query("SELECT keyspace_name, table_name AS t FROM scylla_tables LIMIT 2147483647", {.page_size = -1}));
     EXPECT_EQ(shown(rows({"keyspace_name", "t"}, {"shop", "decoy", "store_of_ours", "shop", "x", "b", "x", "c"})),
-              rows({"t"}, {"shop", "b"}));
+              rows({"t"}, {"shop", "b"}, true));
 
     EXPECT_EQ(sent(query("SELECT replicas FROM system.tablets WHERE table_id = ? LIMIT 9")),
               query("SELECT keyspace_name, replicas FROM system.tablets WHERE table_id = ? LIMIT 9"));

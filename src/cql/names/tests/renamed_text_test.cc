@@ -106,6 +106,7 @@ TEST(RenamedProse, KeepsOrdinaryWords) {
     EXPECT_EQ(shown("unconfigured table t in table.t, of table."), "unconfigured table t in shop.t, of table.");
     EXPECT_EQ(shown("Keyspace table, 'table', <all functions in table>"),
               "Keyspace shop, 'shop', <all functions in shop>");
+    EXPECT_EQ(shown(R"(in "table".t of keyspace "table". A)"), R"(in shop.t of keyspace "shop". A)");
     EXPECT_EQ(shown("in ref_2 and ref_2.ref_2, not ref_22 or ref"), "in ref and ref.ref_2, not ref_22 or ref");
 }
 
