@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/inject.h"
 #include "control/checks/others_rows.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
@@ -20,8 +21,8 @@ Coordinator::Coordinator(CoordinatorOptions options, Surroundings surroundings)
       book_(surroundings_.store),
       jobs_(
           book_, tables_, surroundings_.background, surroundings_.make_mover, options_.tenant_column,
-          [this] { state_watch_.see_copied(); }, surroundings_.announce_tables, surroundings_.owed,
-          surroundings_.others) {}
+          [this] { state_watch_.see_copied(); }, std::bind_front(&Coordinator::store_job_evidence, this),
+          surroundings_.owed, surroundings_.others) {}
 
 Coordinator::~Coordinator() = default;
 
@@ -283,6 +284,15 @@ Task<void> Coordinator::follow_state(Coordinator* self) {
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
         co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &self->stop_watching_);
     }
+}
+
+Task<Status> Coordinator::store_job_evidence(bool is_repair) {
+    // The gates must know the job's guesses for as long as its rows count as copied.
+    if (!INJECT("control.store_job_before_guesses")) co_await state_watch_.store_observations(false);
+    // A repaired row is proven only once a successor would doubt its table after a power loss of the shadow.
+    if (!is_repair || !surroundings_.announce_tables || INJECT("control.prove_unannounced_repair")) co_return ok();
+    auto announced = co_await surroundings_.announce_tables();
+    co_return announced;
 }
 
 Task<void> Coordinator::decide(Coordinator* self) {

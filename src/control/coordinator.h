@@ -163,6 +163,7 @@ class Coordinator {
     Task<void> flush();
     /// Passes on what follows from the state alone, when that has changed.
     static Task<void> follow_state(Coordinator* self);
+    Task<Status> store_job_evidence(bool is_repair);
     /// Starts automatic failovers and jobs, and stores the observations.
     static Task<void> decide(Coordinator* self);
     /// Measures what changes without an event: the disk, rates and ages.

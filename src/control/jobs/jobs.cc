@@ -168,15 +168,15 @@ sync::PaceOrder PaceChange::after(sync::PaceOrder order) const {
 }
 
 Jobs::Jobs(Book& book, const TableWatch& tables, Shard& background, MakeMover make_mover,
-           routing::TenantColumns tenant_column, std::function<void()> on_copied,
-           std::function<Task<Status>()> announce_tables, OwedWrites& owed, const Others* others)
+           routing::TenantColumns tenant_column, std::function<void()> on_copied, StoreEvidence store_evidence,
+           OwedWrites& owed, const Others* others)
     : book_(book),
       tables_(tables),
       background_(background),
       make_mover_(std::move(make_mover)),
       tenant_column_(std::move(tenant_column)),
       on_copied_(std::move(on_copied)),
-      announce_tables_(std::move(announce_tables)),
+      store_evidence_(std::move(store_evidence)),
       owed_(owed),
       others_(others) {}
 
@@ -492,7 +492,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
         self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.late_window();
     if (auto checked = self->check_no_dispute(job->record); report && !checked) report = fail(checked.error());
     if (report) {
-        const auto announced = co_await self->announce_repairs(job);
+        const auto announced = co_await self->store_evidence_(job->record.repair);
         if (!announced) report = fail(announced.error());
     }
     job->over = true;
@@ -515,12 +515,6 @@ Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
     job->flusher_ended.set(Unit{});
 }
 
-Task<Status> Jobs::announce_repairs(RunningPtr job) const {
-    if (!job->record.repair || !announce_tables_ || INJECT("control.prove_unannounced_repair")) co_return ok();
-    auto announced = co_await announce_tables_();
-    co_return announced;
-}
-
 Task<void> Jobs::flush(RunningPtr job, bool is_complete) {
     if (job->is_abandoned || !job->checkpoint) co_return;
     const auto now = progress(*job);
@@ -534,7 +528,7 @@ Task<void> Jobs::flush(RunningPtr job, bool is_complete) {
     record.done = now.done;
     record.total = now.total;
     record.report.rows = now.rows;
-    auto stored = co_await announce_repairs(job);
+    auto stored = co_await store_evidence_(record.repair);
     if (job->is_abandoned) co_return;
     if (stored) stored = co_await book_.on_store(&StateStore::add_portions, changes.added, record, changes.obsolete);
     if (stored) {

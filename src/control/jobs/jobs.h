@@ -50,10 +50,14 @@ std::string to_text(const sync::PaceOrder& order);
 /// resumes one that failed or was stopped.
 class Jobs {
   public:
-    /// `on_copied` is called when a copy has ended, before the job is seen to be done.
+    /// Makes durable what a job's rows depend on after a crash. The argument says whether the job repairs.
+    using StoreEvidence = std::function<Task<Status>(bool)>;
+
+    /// `on_copied` is called when a copy has ended, before the job is seen to be done. `store_evidence` is awaited
+    /// before a job's progress or result is stored.
     Jobs(Book& book, const TableWatch& tables, Shard& background, MakeMover make_mover,
-         routing::TenantColumns tenant_column, std::function<void()> on_copied,
-         std::function<Task<Status>()> announce_tables, OwedWrites& owed, const Others* others);
+         routing::TenantColumns tenant_column, std::function<void()> on_copied, StoreEvidence store_evidence,
+         OwedWrites& owed, const Others* others);
     ~Jobs();
     Jobs(const Jobs&) = delete;
 
@@ -113,8 +117,6 @@ class Jobs {
     Status check_no_dispute(const JobRecord& job) const;
     static Task<void> run(Jobs* self, RunningPtr job, MoverOrder order);
     static Task<void> flush_loop(Jobs* self, RunningPtr job);
-    /// A repaired row is proven only once a successor would doubt its table after a power loss of the shadow.
-    Task<Status> announce_repairs(RunningPtr job) const;
     /// Stores the counts, and the checkpoint unless the job is complete.
     Task<void> flush(RunningPtr job, bool is_complete);
     Task<void> finish(RunningPtr job, Result<sync::Report> report);
@@ -130,7 +132,7 @@ class Jobs {
     MakeMover make_mover_;
     routing::TenantColumns tenant_column_;
     std::function<void()> on_copied_;
-    std::function<Task<Status>()> announce_tables_;
+    StoreEvidence store_evidence_;
     std::function<void(routing::ScopeId)> on_differences_;
     OwedWrites& owed_;
     const Others* const others_;  ///< null without a fleet
