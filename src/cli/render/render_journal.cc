@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -101,6 +102,13 @@ std::string render_set_aside(const json::value& document) {
     auto out = table.str();
     const auto total = count(document, "total");
     if (total > entries.size()) out += fmt::format("and {} more\n", grouped(total - entries.size()));
+    // The end of a reason often has the remedy.
+    std::set<std::string> long_reasons;
+    for (const auto& one : entries) {
+        const auto reason = text(one, "reason");
+        if (cut(reason, kReasonWidth) != reason && long_reasons.insert(reason).second)
+            out += fmt::format("\nEntry {}: {}\n", text(one, "entry"), reason);
+    }
     return out;
 }
 
