@@ -34,6 +34,7 @@ class Checkers {
     bool kept_authority(const Partition& partition) const;
     void check_authorities();
     void check_shadows();
+    bool is_left_to_search(const MigrationView& migration, const Partition& partition) const;
     void check_replicas(routing::Side shadow, const Partition& partition);
     void check_times(const Partition& partition);
     void check_cold_table(const MigrationView& migration);
