@@ -296,6 +296,14 @@ TEST(ShadowState, TheShadowOfASuspectPrimaryStaysWhole) {
     EXPECT_EQ(treatment_of(moved.sync, RepairMandate::automatic, kTables[0], kToken), Treatment::overwrite);
 }
 
+TEST(ShadowState, NoRepairIsAdvisedThatPenumbraIsAboutToRun) {
+    const auto moved = proven_and({"source_lost_a", "verify_doubts", "a_differs", "failover"});
+    HealthFacts facts;
+    facts.pending[static_cast<std::size_t>(routing::Side::source)].entries = 5000;
+    EXPECT_EQ(health_of(moved, facts).next_action, "wait");
+    EXPECT_EQ(health_of(moved, facts).next_command, "penumbra journal status");
+}
+
 Migration after_loss(const std::vector<std::string>& names) {
     auto migration = proven_and(names);
     apply(migration, event::VerifyBegan{90, false, true}, 90);

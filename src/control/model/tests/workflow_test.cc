@@ -152,6 +152,14 @@ TEST(Gates, OpenWhenAllIsWell) {
     EXPECT_THAT(check(MoveGate::clocks_agree, {so, sa}, good()).detail, HasSubstr("source +3 ms, target -4 ms"));
 }
 
+TEST(Gates, NoneClaimsWhatItHasNotChecked) {
+    auto facts = good();
+    facts.health.is_verified = false;
+    facts.health.sync = SyncState::unknown;
+    EXPECT_EQ(check(MoveGate::in_step, {ss, tp}, facts).detail, "not checked, because the target is not verified");
+    EXPECT_FALSE(check(MoveGate::verified, {ss, tp}, facts).passed);
+}
+
 TEST(Gates, EachClosesForItsReason) {
     const Move forward{ss, tp};
     const auto closed = [&](MoveGate gate, const std::function<void(Facts&)>& change) {
