@@ -86,7 +86,8 @@ std::string_view remedy_of(Errc code, const std::vector<std::string>& path) {
 std::string remedy_of(const control::ChangeReport& report) {
     const auto closed = std::ranges::find(report.gates, false, &control::GateResult::passed);
     if (closed != report.gates.end() && closed->gate == MoveGate::clusters_reachable &&
-        routing::primary_of(report.from) != routing::primary_of(report.to))
+        routing::primary_of(report.from) != routing::primary_of(report.to) &&
+        !closed->detail.starts_with(routing::to_string(routing::primary_of(report.to))))
         return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`",
                            remedy_of(*closed, report.migration), report.migration,
                            routing::to_string(routing::primary_of(report.to)));

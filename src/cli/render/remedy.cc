@@ -9,11 +9,11 @@ namespace penumbra::cli {
 
 namespace {
 
-/// Empty unless the refused move changes the primary.
-std::string failover_remedy(const boost::json::value& refusal, std::string_view migration) {
+/// Empty unless the refused move changes the primary, to a cluster that `detail` does not report as unreachable.
+std::string failover_remedy(const boost::json::value& refusal, std::string_view migration, std::string_view detail) {
     const auto from = text(refusal, "from");
     const auto to = text(refusal, "to");
-    if (primary_of(from) == primary_of(to)) return {};
+    if (primary_of(from) == primary_of(to) || detail.starts_with(primary_of(to))) return {};
     return fmt::format(
         "If the {} is lost: penumbra failover {} --to {}\n"
         "Your command with --force --reason TEXT fails over too.\n",
@@ -29,7 +29,7 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
     std::string failover;
     for (const auto& gate : list(refusal, "gates")) {
         if (truth(gate, "passed")) continue;
-        if (text(gate, "gate") == "clusters_reachable") failover = failover_remedy(refusal, name);
+        if (text(gate, "gate") == "clusters_reachable") failover = failover_remedy(refusal, name, text(gate, "detail"));
         const auto step = text(gate, "remedy");
         // Two gates may ask for the same.
         if (step != "-" && steps.find(step + "\n") == std::string::npos) steps += fmt::format("  {}\n", step);

@@ -42,7 +42,7 @@ std::string take_time(std::string_view& text, std::string_view word, std::int64_
 std::string readable_cell(std::string_view cell, std::size_t width) {
     const auto expires = take_time(cell, " expires ", 1);
     const auto written = take_time(cell, " written ", 1'000'000);
-    return cut(cell, width) + written + expires;
+    return (width == 0 || written.empty() ? cut(cell, width) : cut_middle(cell, width)) + written + expires;
 }
 
 std::ptrdiff_t place_of(std::string_view phase) {

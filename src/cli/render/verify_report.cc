@@ -165,7 +165,7 @@ std::string verify_report_page(const json::value& report) {
 <title>Verify of {0}</title>
 <style>
 :root {{ color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; }}
-body {{ max-width: 62rem; margin: 2rem auto; padding: 0 1rem; }}
+body {{ max-width: 80rem; margin: 2rem auto; padding: 0 1rem; }}
 h1 {{ margin-bottom: 1rem; }}
 h2 {{ margin: 1.8rem 0 .4rem; font-size: 1.15rem; }}
 .verdict {{ --colour: #b57600; border-left: .4rem solid var(--colour); background: #8881; padding: .8rem 1.1rem; }}
@@ -176,6 +176,8 @@ table {{ border-collapse: collapse; width: 100%; }}
 tr {{ break-inside: avoid; }}
 th, td {{ border-bottom: 1px solid #8884; padding: .3rem 1.2rem .3rem 0; text-align: left; vertical-align: top; }}
 td {{ overflow-wrap: anywhere; min-width: 6.5rem; }}
+td:nth-child(-n+2) {{ min-width: 11rem; }}
+td:nth-child(n+5) {{ min-width: 14rem; }}
 </style>
 <h1>Verify of {0}</h1>
 <p class="verdict {1}"><b>{2}</b>{3}</p>

@@ -59,6 +59,17 @@ TEST(Screens, TheHistoryHasAnIncidentThatNoPageHasWatched) {
     });
 }
 
+TEST(Screens, AFailoverThatIsReversedWithinOneStepKeepsItsMark) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        succeed(scenario.world(), {"failover", "acme", "--to", "target"});
+        std::this_thread::sleep_for(Seconds(1));
+        scenario.change_primary("acme");
+        std::this_thread::sleep_for(Seconds(1));
+        EXPECT_THAT(history_marks(scenario), testing::ElementsAre("failover target 1", "switch source 1"));
+    });
+}
+
 TEST(Screens, AStandbySaysSinceWhenItIsReady) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();

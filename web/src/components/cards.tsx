@@ -21,7 +21,7 @@ export function ClusterCard({ side, cluster }: { side: Side; cluster: Cluster })
       {state === "replaced" && <p>A different cluster has its address. To use that one: <code>penumbra cluster adopt {side}</code></p>}
       {state === "up" && <p>{latency ? `p50 ${millis(latency.p50_ms)}, p99 ${millis(latency.p99_ms)}` : "No recent requests"}</p>}
       <p class="quiet">{name}, {scylla_version ? `ScyllaDB ${scylla_version}` : `Cassandra ${release_version}`}</p>
-      {down.slice(0, NODES_SHOWN).map(({ node, why }) => <p key={node}>{node}: {why}</p>)}
+      {down.slice(0, NODES_SHOWN).map(({ node, why }) => <p key={node}>{why.includes(node) ? why : `${node}: ${why}`}</p>)}
     </section>
   );
 }

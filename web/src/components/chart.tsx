@@ -13,7 +13,7 @@ const LEAST_SPAN_SECONDS = 60;
 /** app.css has the same colours for the list of marks. */
 const MARK_COLOURS: Record<Mark["kind"], string> = { down: "trouble", up: "calm", failover: "busy", switch: "quiet" };
 
-export interface Line { of: Series; colour: "accent" | "second" | "trouble"; label?: string }
+export interface Line { of: Series; colour: "accent" | "second"; label?: string }
 
 const rounded = (value: number): string => count(Number(value.toFixed(value < 10 ? 1 : 0)));
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });

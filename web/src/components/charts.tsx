@@ -14,7 +14,7 @@ const SPANS = { 900: "Last 15 minutes", 3600: "Last hour", 14400: "Last 4 hours"
 
 const CHARTS = {
   "Requests per second": [{ of: "requests", colour: "accent" }],
-  "Errors per second": [{ of: "errors", colour: "trouble" }],
+  "Errors per second": [{ of: "errors", colour: "accent" }],
   "Pending writes": [{ of: "pending", colour: "accent" }],
   "p99, ms": [{ of: "source_p99_ms", colour: "second", label: "source" }, { of: "target_p99_ms", colour: "accent", label: "target" }],
   "Rows copied or verified per second": [{ of: "job_rows", colour: "accent" }],
@@ -30,7 +30,7 @@ export function Charts({ titles }: { titles: (keyof typeof CHARTS)[] }) {
       <div class="bar">
         <ol class="marks" aria-label="Marks">
           {marks.length > MARKS_SHOWN && <li>{marks.length - MARKS_SHOWN} earlier</li>}
-          {marks.slice(-MARKS_SHOWN).map((mark) => <li data-mark={mark.kind}>{timeOfDay(secondsOf(mark.at))} {markText(mark)}</li>)}
+          {marks.slice(-MARKS_SHOWN).map((mark) => <li data-mark={mark.kind}><strong>{timeOfDay(secondsOf(mark.at))}</strong> · {markText(mark)}</li>)}
         </ol>
         <span class="quiet">{error ? `The charts are not current: ${error.message}` : "All tenants. Times are in UTC."}</span>
         <select aria-label="Time shown" value={seconds} onChange={({ currentTarget }) => setSeconds(Number(currentTarget.value))}>

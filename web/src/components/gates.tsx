@@ -7,7 +7,7 @@ function GateList({ gates }: { gates: Gate[] }) {
     <ul class="gates">{gates.map(({ gate, passed, detail, remedy }) => (
       <li key={gate}>
         <strong>{gate}</strong>
-        <span class={passed ? "good" : "error"}>{!passed ? "closed" : detail.startsWith("not checked,") ? "–" : "open"}</span>
+        <span class={passed ? "good" : "closed"}>{!passed ? "closed" : detail.startsWith("not checked,") ? "–" : "open"}</span>
         <span><span class="quiet"><ServerText text={detail} /></span>{remedy && <span class="remedy">To open it: <ServerText text={remedy} /></span>}</span>
       </li>
     ))}</ul>

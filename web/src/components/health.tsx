@@ -6,6 +6,7 @@ import { ConfirmDialog } from "../dialogs/dialog.js";
 import { ago, count, duration, plural } from "../lib/text.js";
 import { rpoOf, syncOf } from "../lib/wording.js";
 import { Buttons, DialogButton, Section, ServerText, Table } from "./basics.js";
+import { mainStepOf } from "./migration_buttons.js";
 
 const AT_RISK_SHOWN = 50;
 
@@ -23,7 +24,7 @@ export function HealthCard({ migration }: { migration: Migration }) {
       </dl>
       {owed > 0 && <p>The oldest pending write is {duration(oldest_owed_seconds)} old.</p>}
       {health.unknown_reason && <p>The sync state became unknown{health.unknown_since && ` ${ago(health.unknown_since)}`}: {health.unknown_reason}</p>}
-      {purpose !== "standby" && health.sync !== "not_copied" && health.obstacles?.map(({ gate, detail }) =>
+      {mainStepOf(migration) !== "failover" && !health.failed_over_at && health.sync !== "not_copied" && health.obstacles?.map(({ gate, detail }) =>
         <p>A failover would pass the closed gate {gate}: <ServerText text={detail} /></p>)}
       {health.notes?.map((note) => <p>Note: <ServerText text={note} /></p>)}
       {purpose !== "standby" && health.armed && <p>The automatic failover is armed.</p>}

@@ -153,8 +153,9 @@ export function Differences({ job: { result: { samples = [], differences, repair
       <Table label="Differences" columns={["Table", "Key", "Column", "Kind", "Source", "Target"]}>
         {samples.map((one) => (
           <tr>
-            {[one.table, one.key, one.column, words(one.kind)].map((text) => <td class="text">{text}</td>)}
-            {[one.source, one.target].map(cellOf).map(([value, ...times]) => <td class="text">{value || NONE}{times.map((time) => <small>{time}</small>)}</td>)}
+            <td>{one.table}</td><td class="text key">{one.key}</td><td class="text">{one.column}</td><td>{words(one.kind)}</td>
+            {[one.source, one.target].map(cellOf).map(([value, ...times]) =>
+              <td class="text value">{value || NONE}{times.map((time) => <small>{time}</small>)}</td>)}
           </tr>
         ))}
       </Table>

@@ -24,11 +24,11 @@ const JOBS = {
 
 export type MainStep = "failover" | "switch" | "reverse" | "complete" | keyof typeof JOBS;
 
-/** Null while the operator has to wait, or while the next step is in a section of its own. */
+/** Null for a move that has to wait, or whose next step is in a section of its own. */
 export function mainStepOf({ purpose, phase, health: { next_action: due, failed_over_at, failover, served } }: Migration): MainStep | null {
   if (due === "failover" || due === "switch" || due === "reverse" || due === "complete") return due;
   if (due === "copy" || due === "verify" || due === "repair") return due;
-  if (due !== null || !failover || !served) return null;
+  if (!failover || !served) return null;
   if (failed_over_at) return phase === "target_primary" ? "reverse" : "switch";
   return purpose === "standby" ? "failover" : null;
 }

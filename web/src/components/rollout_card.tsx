@@ -74,12 +74,13 @@ function Controls({ rollout: { id, state } }: { rollout: Rollout }) {
   );
 }
 
-/** `migrations` are those that the page has loaded. The bar counts the others only when their wave is done. */
+/** `migrations` are those that the page has loaded. The bar counts the others when they have arrived. */
 export function RolloutCard({ rollout, migrations }: { rollout: Rollout; migrations: Migration[] }) {
   const { id, state, until, summary, members, migrations_done, migrations_total, waves_done, waves_total } = rollout;
   const severity = severityOf(rollout);
-  const moving = isActive(rollout) ? migrations.filter(({ name }) => members.some((one) => one.name === name)) : [];
-  const done = moving.reduce((sum, one) => sum + shareOf(one), migrations_done);
+  const moving = isActive(rollout) ? migrations.filter(({ name }) => members.some((one) => one.name === name && one.state === "moving")) : [];
+  const arrived = isActive(rollout) ? members.filter((one) => one.state === "arrived").length : 0;
+  const done = moving.reduce((sum, one) => sum + shareOf(one), migrations_done + arrived);
   return (
     <section class="card" data-severity={severity} aria-label={`Rollout ${id}`}>
       <div class="bar">

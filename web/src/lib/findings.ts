@@ -48,12 +48,12 @@ export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
   for (const side of SIDES) {
     if (clusters[side].state === "replaced") add("trouble", `A different cluster has the ${side}’s address`);
   }
-  if (serving?.exposure) add("trouble", capitalised(serving.exposure));
   // The panel of a standby has its reasons, and so has that of an outage.
   const shadows = serving?.shadows ?? [];
   const unready = shadows.some(({ standbys, failed_over, failover }) => standbys > 0 && failed_over === 0 && !failover.ready);
   if (unready && down === 0 && !overview.rollouts.some(isActive)) add("trouble", "The standby is not ready");
-  if (down === 0 && !unready) for (const line of serving?.would_break ?? []) add("trouble", `If the primary died now: ${line}`);
+  if (serving?.exposure) add("trouble", capitalised(serving.exposure));
+  if (down === 0 && lost.length === 0 && !unready) for (const line of serving?.would_break ?? []) add("trouble", `If the primary died now: ${line}`);
   for (const { summary } of fleet?.problems ?? []) add("trouble", `Fleet: ${summary}`);
   for (const { id, state, stage } of currentRollouts(overview)) {
     if (state === "stopped") add("trouble", `Rollout ${id} has stopped`, links.rollout(id));

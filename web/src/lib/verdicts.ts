@@ -15,7 +15,9 @@ const CONSEQUENCES: Partial<Record<Outlook["verdict"], string>> = {
 };
 
 export function failoverVerdict({ verdict, detail }: Outlook): Verdict {
-  return { severity: SEVERITY_OF[verdict], word: words(verdict), text: CONSEQUENCES[verdict] ?? `${capitalised(detail)}.` };
+  // "A failover now: pending" would read as if one had begun.
+  const word = verdict === "pending" ? "safe, with pending writes" : words(verdict);
+  return { severity: SEVERITY_OF[verdict], word, text: CONSEQUENCES[verdict] ?? `${capitalised(detail)}.` };
 }
 
 /** Of the planned switch that undoes a failover. Its dialog checks the gates. */

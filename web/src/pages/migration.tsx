@@ -63,10 +63,10 @@ function versionOf({ epoch, phase, copy, verify, job, set_aside, health }: Migra
     health.served, health.sync, health.at_risk_listed, health.failover?.ready];
 }
 
-/** The latest rollout whose current wave has this migration. A finished one is shown while its result holds. */
-function rolloutOf({ rollouts }: Overview, { name, phase }: Migration) {
+/** The latest rollout whose current wave has this migration. A move shows a finished one while its result holds. */
+function rolloutOf({ rollouts }: Overview, { name, phase, purpose }: Migration) {
   const found = rollouts.find(({ members }) => members.some((one) => one.name === name));
-  return found?.state === "done" && phase !== found.until ? undefined : found;
+  return found?.state === "done" && (phase !== found.until || purpose === "standby") ? undefined : found;
 }
 
 function Details({ overview, migration }: { overview: Overview; migration: Migration }) {
@@ -84,6 +84,8 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
   const [audit, rejected, atRisk] = lists.data ?? [];
   const rollout = rolloutOf(overview, migration);
   const error = lists.error ?? lastJob.error ?? ahead.error;
+  const isIncident = !health.served || health.failed_over_at !== null;
+  const charts = <Charts titles={["Errors per second", "Pending writes", "Rows copied or verified per second"]} />;
   return <>
     <div class="bar headline"><h1>{name}</h1><p class="figure" data-severity={health.severity}><Dot severity={health.severity} />{stateOf(migration)}</p></div>
     <Scope migration={migration} />
@@ -96,11 +98,12 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
     <HealthCard migration={migration} />
     <AtRiskSection migration={migration} entries={atRisk?.at_risk ?? []} />
     <RejectedSection name={name} total={rejected?.total ?? 0} entries={rejected?.set_aside ?? []} />
+    {isIncident && charts}
     {lastJob.data && <Differences job={lastJob.data} />}
     {rollout && <RolloutCard rollout={rollout} migrations={[migration]} />}
     {lastJob.data && <JobCard job={lastJob.data} />}
     {gates && <Section title={`Gates to ${goal ?? ""}`}><Gates gates={gates} /></Section>}
-    <Charts titles={["Errors per second", "Pending writes", "Rows copied or verified per second"]} />
+    {!isIncident && charts}
     <ShadowReads migration={migration} />
     {audit && <AuditLog entries={audit.audit} />}
   </>;

@@ -67,7 +67,9 @@ export class Browser {
   /** Unfolds the page's other commands, if it has some. */
   button(name) {
     return this.eventually(() => {
-      this.page.queryByText("Other commands")?.parentElement.setAttribute("open", "");
+      // Each change of the page repeats this function, so it must not change the page again.
+      const folded = this.page.queryByText("Other commands")?.parentElement;
+      if (folded?.open === false) folded.open = true;
       return this.page.getByRole("button", { name });
     });
   }

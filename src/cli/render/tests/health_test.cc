@@ -67,6 +67,9 @@ TEST(Health, AnUnreachablePrimaryPointsToFailover) {
     EXPECT_THAT(remedy("target_primary", "shadow_sync"), HasSubstr("penumbra failover acme --to source"));
     EXPECT_THAT(remedy("target_primary", "shadow_sync"), HasSubstr("--force"));
     EXPECT_THAT(remedy("shadow_async", "shadow_sync"), Not(HasSubstr("failover")));
+    const auto to_lost = json::parse(R"({"from": "target_primary", "to": "shadow_sync",
+        "gates": [{"gate": "clusters_reachable", "passed": false, "detail": "source: no node responds"}]})");
+    EXPECT_THAT(remedy_of(to_lost, {}), Not(HasSubstr("failover")));
 }
 
 }  // namespace

@@ -36,8 +36,8 @@ TEST(VerifyReport, ShowsWriteTimesAsDates) {
     EXPECT_THAT(
         page_of(R"({"result": {"samples": [{"source": "ink written 1795363200000042", "target": "written 7 x"}]}})"),
         HasSubstr("<td>ink written 2026-11-22 16:00:00.000042 UTC</td><td>written 7 x</td>"));
-    EXPECT_EQ(readable_cell("'a long value' written 1795363200000042 expires 1795363260", 5),
-              "'a l. written 2026-11-22 16:00:00.000042 UTC expires 2026-11-22 16:01:00 UTC");
+    EXPECT_EQ(readable_cell("'a long value' written 1795363200000042 expires 1795363260", 8),
+              "'a ..ue' written 2026-11-22 16:00:00.000042 UTC expires 2026-11-22 16:01:00 UTC");
     EXPECT_EQ(readable_cell("1 written 9223372036854775807"), "1 written 9223372036854775807");
 }
 
