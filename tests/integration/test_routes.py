@@ -15,12 +15,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import gateway as gateways
 import pytest
+import support
 from cassandra.cluster import Cluster, Session
 from cassandra.metadata import Murmur3Token
-
-import gateway as gateways
-import support
 from gateway import Gateway
 from support import NET, CassandraCluster, Penumbra, eventually
 from tenants import FLAGS, advance, create, rows
@@ -78,8 +77,8 @@ def at(source: CassandraCluster, contact_point: str) -> CassandraCluster:
 
 
 def by_port(gateway: Gateway, nodes: list[Node], leads_to: list[Node] | None = None) -> tuple[str, str]:
-    routes = (f"{one.advertises}={gateway.route_to(other.host_id)}" for one, other in zip(nodes, leads_to or nodes))
-    return "--source-routes", ",".join(routes)
+    pairs = zip(nodes, leads_to or nodes, strict=True)
+    return "--source-routes", ",".join(f"{one.advertises}={gateway.route_to(other.host_id)}" for one, other in pairs)
 
 
 def advice(process: Penumbra, about: str = "source_nodes") -> str:
