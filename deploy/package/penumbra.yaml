@@ -38,8 +38,8 @@ target: [10.0.2.1:9042,10.0.2.2:9042]
 # Local data centre of the target. Empty: that of the first contact point to respond.
 #target-datacenter: ''
 
-# How to reach source nodes whose own addresses do not work here. NODE=HOST:PORT names a node by its address or host
-# id, any=HOST:PORT is a load balancer, and client-routes=CONNECTION_ID[@HOST] is ScyllaDB's Private Link.
+# How to reach source nodes whose own addresses do not work here. NODE=HOST:PORT names a node by its address or
+# host id, any=HOST:PORT is a load balancer, and client-routes=CONNECTION_ID[@HOST] is ScyllaDB's Private Link.
 #source-routes: []
 
 # How to reach target nodes. See source-routes.

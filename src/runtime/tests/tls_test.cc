@@ -509,6 +509,27 @@ TEST(TlsContext, KnowsWhenItsChainExpires) {
     EXPECT_FALSE(TlsContext::make(TlsRole::client, pair.target).value()->certificate().has_value());
 }
 
+TEST(TlsContext, ReadsAnArchiveAgainWhenItIsReplaced) {
+    const Pair pair;
+    const auto pack = [&pair](const char* name) {
+        const Identity identity({.name = name}, &authority());
+        return pair.files.write("archive", identity.certificate() + identity.key());
+    };
+    TlsOptions options;
+    options.certificate = "cert";
+    options.key = "key";
+    options.archive = pack("first");
+    options.unpack = [](const std::filesystem::path& archive, const std::string& /*file*/) -> Result<std::string> {
+        std::ifstream in(archive);
+        return std::string(std::istreambuf_iterator<char>(in), {});
+    };
+    const auto context = TlsContext::make(TlsRole::client, options).value();
+    EXPECT_FALSE(context->reload(TlsContext::Reload::if_changed).value());
+    pack("second");
+    EXPECT_TRUE(context->reload(TlsContext::Reload::if_changed).value());
+    EXPECT_EQ(context->certificate()->subject, "/CN=second");
+}
+
 TEST(TlsReloader, RotatesForNewConnectionsAndKeepsTheOldWhenTheNewIsBroken) {
     run([]() -> Task<void> {
         Pair pair;
