@@ -38,6 +38,11 @@ class Node:
     tokens: list[int]
 
 
+def create_keyspace(session: Session, name: str, replicas: int) -> None:
+    session.execute(f"CREATE KEYSPACE IF NOT EXISTS {name} WITH replication = "
+                    f"{{'class': 'NetworkTopologyStrategy', 'datacenter1': {replicas}}}", timeout=120)
+
+
 @pytest.fixture(scope="module")
 def source() -> Iterator[CassandraCluster]:
     cluster = CassandraCluster.up(f"{support.PREFIX}-routes", "--version", "4.1", "--nodes", "3", "--address",
@@ -49,7 +54,7 @@ def source() -> Iterator[CassandraCluster]:
 
 @pytest.fixture(scope="module")
 def nodes(source: CassandraCluster) -> list[Node]:
-    """The cluster gets a keyspace with one replica, so each key has one right coordinator."""
+    """KEYSPACE has one replica, so each key has one right coordinator."""
     found = []
     for number in (1, 2, 3):
         with support.connect(f"{NET}.10{number}:9042", schema_metadata_enabled=False).cluster as cluster:
@@ -57,8 +62,8 @@ def nodes(source: CassandraCluster) -> list[Node]:
         found.append(Node(f"{NET}.10{number}", f"{NET}.11{number}", str(local.host_id), list(map(int, local.tokens))))
     with support.connect(source.contact_point, schema_metadata_enabled=False).cluster as cluster:
         session = cluster.connect()
-        session.execute(f"CREATE KEYSPACE IF NOT EXISTS {KEYSPACE} WITH replication = "
-                        "{'class': 'NetworkTopologyStrategy', 'datacenter1': 1}", timeout=120)
+        create_keyspace(session, KEYSPACE, 1)
+        create_keyspace(session, "moving", 3)
         session.execute(f"CREATE TABLE IF NOT EXISTS {KEYSPACE}.k (id int PRIMARY KEY)", timeout=120)
         reads = [f"SELECT schema_version FROM system.{table}" for table in ("local", "peers")]
         eventually(lambda: len({row for read in reads for row in rows(session, read)}) == 1, "schema agreement")
@@ -127,8 +132,7 @@ def test_init_and_check_name_the_nodes_and_what_the_target_holds(penumbra, conne
     theirs = connect(target)
     try:
         for keyspace in (KEYSPACE, "billing"):
-            theirs.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
-                           "{'class': 'NetworkTopologyStrategy', 'datacenter1': 1}", timeout=60)
+            create_keyspace(theirs, keyspace, 1)
             theirs.execute(f"CREATE TABLE {keyspace}.k (id int PRIMARY KEY)", timeout=60)
             theirs.execute(f"INSERT INTO {keyspace}.k (id) VALUES (1)")
         contact_point = gateway.route_to(nodes[0].host_id)
@@ -206,22 +210,18 @@ def test_client_routes_follow_their_event(penumbra, connect, source, nodes, tmp_
 
 def test_a_tenant_moves_by_port_and_a_restart_outlives_the_contact_point(penumbra, connect, source, target, nodes,
                                                                          gateway) -> None:
+    direct = connect(target)
+    create_keyspace(direct, "moving", 1)
     process = penumbra(*PATIENT, *by_port(gateway, nodes), source=at(source, gateway.route_to(nodes[2].host_id)))
     session = connect(process)
     await_nodes(process, 3)
     assert advice(process) == ""
     assert_token_aware(session, nodes)
     try:
-        session.execute("CREATE KEYSPACE moving WITH replication = "
-                        "{'class': 'NetworkTopologyStrategy', 'datacenter1': 3}", timeout=120)
         session.execute("CREATE TABLE moving.t (tenant text, id int, PRIMARY KEY ((tenant, id)))", timeout=120)
         for number in range(30):
             session.execute("INSERT INTO moving.t (tenant, id) VALUES ('acme', %s)", (number,))
         create(process, "moving", "acme")
-        direct = connect(target)
-        direct.execute("CREATE KEYSPACE IF NOT EXISTS moving WITH replication = "
-                       "{'class': 'NetworkTopologyStrategy', 'datacenter1': 1}", timeout=120)
-        process.cli("schema", "copy")
         advance(process, "acme", "target_primary")
         assert len(rows(direct, "SELECT id FROM moving.t")) == 30
 
@@ -233,5 +233,4 @@ def test_a_tenant_moves_by_port_and_a_restart_outlives_the_contact_point(penumbr
         connect(process).execute("INSERT INTO moving.t (tenant, id) VALUES ('birch', 1)")
     finally:
         process.stop()
-        for keyspace in ("moving", KEYSPACE):
-            connect(target).execute(f"DROP KEYSPACE IF EXISTS {keyspace}", timeout=60)
+        direct.execute("DROP KEYSPACE moving", timeout=60)

@@ -178,9 +178,10 @@ Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::Te
     const auto record = book->tables().find(name);
     if (record != book->tables().end() && record->second.origin != TableRecord::Origin::own) co_return true;
     const auto source = sessions[0] ? sessions[0]->schema() : nullptr;
-    if (!source || !source->table(name.first, name.second) || has_had_every_tenant(*book, *table) ||
-        by.passed(Shard::here().clock().now()))
-        co_return false;
+    if (!source) co_return false;
+    // Tables have no records before the first migration.
+    if (!source->table(name.first, name.second)) co_return record == book->tables().end();
+    if (has_had_every_tenant(*book, *table) || by.passed(Shard::here().clock().now())) co_return false;
     const auto key_types = [](const cql::Table& one) {
         std::vector<cql::TypeKind> types;
         for (const auto* column : one.partition_key()) types.push_back(column->type->kind);

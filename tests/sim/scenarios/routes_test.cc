@@ -65,8 +65,6 @@ TEST(TargetContents, CheckNamesWhatDidNotComeFromTheSource) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
         const auto said = [&] { return serialize(scenario.get("/v1/check")); };
-        scenario.begin("acme", routing::Phase::shadow_sync);
-        scenario.write("acme");
         EXPECT_THAT(said(), testing::Not(testing::HasSubstr("target_contents")));
         auto& target = world.site(routing::Side::target);
         target.execute(world.application.tables.keyspace_definition("theirs"));
@@ -78,6 +76,10 @@ TEST(TargetContents, CheckNamesWhatDidNotComeFromTheSource) {
                    text.find("shop.other_team") != std::string::npos &&
                    text.find("--map-keyspace shop=") != std::string::npos;
         });
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        scenario.write("acme");
+        EXPECT_THAT(said(), testing::HasSubstr("has too: shop.other_team. "))
+            << "the migration's own rows do not count";
     });
 }
 
