@@ -280,6 +280,7 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
                                         : effect_timestamp(request_, outcome.conditional, shard_.timestamps());
         terms.list_timestamp = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
     }
+    terms.is_confirmed = outcome.primary.outcome == LegOutcome::ok;
     terms.is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint8_t kDefaultTtlsHead = 15;
 constexpr std::uint8_t kFollowUpHead = 16;
+constexpr std::uint8_t kRefused = 1, kConfirmed = 2;
 constexpr std::size_t kFieldsAt = 1 + 4;
 
 std::uint32_t checksum_of(std::string_view keyspace, std::string_view table) {
@@ -69,7 +70,7 @@ Bytes FollowUpTerms::encode() const {
     Writer out(fields);
     out.i64(not_before);
     out.i64(give_up_at);
-    out.u8(is_refused ? 1 : 0);
+    out.u8((is_refused ? kRefused : 0) | (is_confirmed ? kConfirmed : 0));
     out.u8(awaits_replica ? 1 : 0);
     if (list_timestamp) out.i64(*list_timestamp);
     Bytes head{kFollowUpHead};
@@ -84,7 +85,9 @@ Result<std::optional<FollowUpTerms>> FollowUpTerms::decode(BytesView payload) {
     FollowUpTerms terms;
     TRY(terms.not_before, in.i64());
     TRY(terms.give_up_at, in.i64());
-    TRY(terms.is_refused, in.u8());
+    TRY(const auto on_primary, in.u8());
+    terms.is_refused = (on_primary & kRefused) != 0;
+    terms.is_confirmed = (on_primary & kConfirmed) != 0;
     TRY(terms.awaits_replica, in.u8());
     if (!in.done()) {
         TRY(terms.list_timestamp, in.i64());

@@ -42,6 +42,7 @@ struct FollowUpTerms {
     std::optional<std::int64_t> list_timestamp = {};
     bool is_refused = false;      ///< The primary has refused the write for good, so no client may read it.
     bool awaits_replica = false;  ///< The other replicas have responded, so this follow-up delays no switch.
+    bool is_confirmed = false;    ///< The primary has the write, so only the shadow may apply it late.
 
     Bytes encode() const;
     /// Nothing if the payload has no such head.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
 #include "runtime/shard.h"
 
 namespace penumbra::sync {
@@ -17,6 +18,9 @@ bool names_row(const Item& item, const Rows& row) {
 
 Drift drift_of_item(const Item& item) {
     if (item.is_range() || item.has(tag::kReversed) || item.kind == Item::Kind::batch) return Drift::either_behind;
+    // The write has its own entry until the shadow has it. Its follow-up stays much longer, and must not explain a
+    // loss.
+    if (item.terms.is_confirmed && !INJECT("sync.explain_loss_by_follow_up")) return Drift::form;
     if (item.is_unacknowledged) {
         // The shadow gets a conditional write only after the primary has confirmed it.
         const bool is_conditional =
