@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import threading
 import time
 
 import pytest
+from cassandra.concurrent import execute_concurrent
 from cassandra.protocol import _ProtocolHandler
+from cassandra.query import BatchStatement, BatchType
 from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, move, restart_with, rows
 
 SESSIONS = "CREATE TABLE sessions (tenant text PRIMARY KEY, v int, s set<int>, m map<int, int>, l list<int>)"
@@ -73,3 +76,53 @@ def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) 
     named = f"{keyspace}.sessions (source 864000, target 10)"
     assert named in closed_gates(process, "switch", "acme", "--to", "shadow_async")["tombstones_kept"]
     assert named in str(process.http("GET", "/v1/check")[1])
+
+
+def append_steadily(app, keyspace: str, stop: threading.Event) -> None:
+    """Sends 300 appends a second, each of which is pending until its resync."""
+    append = app.prepare(f"UPDATE {keyspace}.feeds SET events = events + [1] WHERE tenant = 'acme' AND id = ?")
+    began, sent = time.monotonic(), 0
+    while not stop.wait(began + sent / 300 - time.monotonic()):
+        app.execute_async(append, (sent,))
+        sent += 1
+
+
+@pytest.mark.slow
+def test_a_hundred_thousand_copied_locks_end_within_a_minute(penumbra, connect, both, keyspace) -> None:
+    create_tables(
+        both,
+        "CREATE TABLE locks (tenant text, name int, PRIMARY KEY (tenant, name))",
+        "CREATE TABLE feeds (tenant text, id int, events list<int>, PRIMARY KEY (tenant, id))",
+    )
+    process = penumbra(*FLAGS)
+    insert = both[0].prepare("INSERT INTO locks (tenant, name) VALUES (?, ?) USING TTL ?")
+    expiry = time.time() + 120
+
+    def locks_of(tenant: int) -> tuple[BatchStatement, tuple[()]]:
+        batch = BatchStatement(BatchType.UNLOGGED)
+        for name in range(50):
+            batch.add(insert, (f"t{tenant}", name, max(int(expiry - time.time()), 1)))
+        return batch, ()
+
+    def locks_left(tenants: range) -> int:
+        return sum(len(rows(both[1], f"SELECT name FROM locks WHERE tenant = 't{tenant}'")) for tenant in tenants)
+
+    execute_concurrent(both[0], map(locks_of, range(2000)), concurrency=8)
+    process.cli("migration", "create", "all", "--table", f"{keyspace}.*")
+    process.cli("run", "all", "--until", "target_primary")
+    assert rows(both[1], "SELECT count(*) FROM locks") == [(100_000,)]
+    assert time.time() < expiry, "the locks expired before the switch"
+
+    time.sleep(max(expiry - 5 - time.time(), 0))
+    stop = threading.Event()
+    appender = threading.Thread(target=append_steadily, args=(connect(process), keyspace, stop))
+    appender.start()
+    try:
+        # A count of all rows would slow the target down, so a sample comes first.
+        while locks_left(range(0, 2000, 100)) or rows(both[1], "SELECT count(*) FROM locks") != [(0,)]:
+            assert time.time() < expiry + 60, "copied locks are left after a minute"
+            time.sleep(2)
+    finally:
+        stop.set()
+        appender.join()
+    assert rows(both[1], "SELECT count(*) FROM feeds")[0][0] > 1000

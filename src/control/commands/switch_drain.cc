@@ -69,7 +69,10 @@ Task<void> SwitchDrain::await_pending() {
 /// ends. None can follow while the shadow gets the updates by resyncs.
 Task<void> SwitchDrain::defer_counters() {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
-    const bool is_needed = pending.tagged(sync::tag::kDelta) > 0 && pending.tagged(sync::tag::kAtRisk) > 0;
+    // Any other write that is at risk ends within milliseconds.
+    constexpr Micros kLong = Millis(500);
+    const bool is_needed = pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) &&
+                           has_pending_from(Shard::here().clock().wall_micros() - kLong.count());
     if (!is_needed || force_ || defers_counters_ || INJECT("control.switch_awaits_quiet_counters")) co_return;
     defers_counters_ = true;
     // The last such update may have to wait for the resync of an earlier one of its row.

@@ -5,7 +5,10 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "cli/text/json_view.h"
+#include "sim/application/mutations.h"
+#include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
@@ -52,6 +55,13 @@ void await_rows(Scenario& scenario, std::size_t rows, Nanos within) {
 void show_ttl(Scenario& scenario) {
     Client client(scenario.deployment().contact_points());
     ASSERT_TRUE(client.execute({"INSERT INTO shop.locks (tenant_id, name) VALUES ('birch', 0) USING TTL 5"}));
+}
+
+/// Some capacities take effect only at a start.
+void restart_with(Scenario& scenario, const Capacities& values) {
+    ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+    set_capacities(values);
+    scenario.deployment().start_all();
 }
 
 std::string failover_report(Scenario& scenario) {
@@ -195,6 +205,47 @@ TEST(Expiry, StatusSaysWhyExpiredLocksStay) {
         world.site(Side::target).cluster().refuse_statements_with("");
         await_rows(scenario, 0, Seconds(5));
         Scenario::await("the end of the report", Seconds(5), [&] { return overdue().empty(); });
+    });
+}
+
+TEST(Expiry, LocksPastTheCapacityEndToo) {
+    Scenario::play({}, [](Scenario& scenario) {
+        restart_with(scenario, {.key_only_rows = 1});
+        move_locks(scenario, 5, 5);
+        await_rows(scenario, 5, kLockTtl);
+    });
+}
+
+TEST(Expiry, CompleteWaitsForLocksWhoseObservationDoesNotFit) {
+    Scenario::play({}, [](Scenario& scenario) {
+        set_capacities({.observations_per_kind = 0});
+        move_locks(scenario, 3, 0);
+        show_ttl(scenario);
+        EXPECT_FALSE(scenario.world().command({"complete", "acme"}).succeeded());
+    });
+}
+
+TEST(Expiry, ALockWhoseTtlWasLostEndsAfterARestart) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        restart_with(scenario, {.row_marker_expiries = 1});
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        world.explain_differences();
+        scenario.set_links(Side::target, network::cut);
+        auto& partition = scenario.partition("acme");
+        Dice dice(1);
+        for (int count = 0; count < 30; ++count)
+            ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
+        Client client(scenario.deployment().contact_points());
+        for (const int name : {1, 2}) {
+            ASSERT_TRUE(client.execute(
+                {fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL 120", name)}));
+        }
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        restart_with(scenario, {});
+        EXPECT_THAT(world.command({"status"}).output, testing::HasSubstr("lost the TTL on the shadow"));
+        await_rows(scenario, 0, Seconds(180));
     });
 }
 

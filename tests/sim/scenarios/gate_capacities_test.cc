@@ -8,6 +8,7 @@
 
 #include "base/capacities.h"
 #include "sim/scenarios/scenario.h"
+#include "sim/scenarios/users.h"
 
 namespace penumbra::sim::rounds {
 namespace {
@@ -70,6 +71,51 @@ TEST(GateCapacities, UncheckedStatementsCloseTheGateUntilTheWindowHasPassed) {
         succeed(scenario.world(), {"run", "acme"});
         EXPECT_EQ(scenario.migration("acme").phase, routing::Phase::target_primary);
     });
+}
+
+TEST(GateCapacities, StatementsThatDoNotFitIntoTheStateCloseTheGateAfterARestart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        set_capacities({.stored_usage_bytes = 0});
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        send_shapes(scenario, "id", 70);  // Each of the 64 notes takes one entry.
+        ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+        scenario.deployment().start_all();
+        EXPECT_THAT(dry_switch(scenario), testing::HasSubstr("did not fit into the record"));
+    });
+}
+
+TEST(GateCapacities, ARefusalThatDoesNotFitClosesTheGate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        set_capacities({.incidents = 0});
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        auto& target = scenario.world().site(routing::Side::target).cluster();
+        target.refuse_statements_with("n = 77");
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"UPDATE shop.orders SET n = 77 WHERE tenant_id = 'acme' AND id = 77"}));
+        std::this_thread::sleep_for(Seconds(2));
+        EXPECT_THAT(dry_switch(scenario), testing::HasSubstr("did not fit into the record"));
+    });
+}
+
+/// The reader reads, and the target then takes something from it.
+void expect_closed_for_the_reader(const Capacities& values, const std::string& on_target) {
+    Scenario::play({"logins"}, [&](Scenario& scenario) {
+        auto& world = scenario.world();
+        set_capacities(values);
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok");
+        world.site(routing::Side::target).execute(on_target);
+        EXPECT_THAT(dry_switch(scenario), testing::HasSubstr("fit into the record"));
+    });
+}
+
+TEST(GateCapacities, AUserThatDoesNotFitClosesTheGate) {
+    expect_closed_for_the_reader({.users = 0}, "ALTER ROLE " + kReader + " WITH PASSWORD = 'another'");
+}
+
+TEST(GateCapacities, APermissionThatDoesNotFitClosesTheGate) {
+    expect_closed_for_the_reader({.user_permissions = 0}, "REVOKE SELECT ON ALL KEYSPACES FROM " + kReader);
 }
 
 }  // namespace

@@ -2,12 +2,14 @@
 // what they depend on.
 
 #include <atomic>
+#include <csignal>
 #include <list>
 #include <thread>
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
@@ -19,6 +21,7 @@ using routing::Phase;
 using routing::Side;
 
 constexpr auto kAppend = "UPDATE shop.feeds SET events = events + [1] WHERE tenant_id = 'acme' AND id = 1";
+constexpr auto kAppendTo = "UPDATE shop.feeds SET events = events + [1] WHERE tenant_id = 'acme' AND id = {}";
 constexpr auto kEvents = "SELECT events FROM shop.feeds WHERE tenant_id = 'acme' AND id = 1";
 constexpr auto kCount = "UPDATE shop.clicks SET n = n + 1 WHERE tenant_id = 'acme' AND id = 1";
 constexpr auto kClicks = "SELECT n FROM shop.clicks WHERE tenant_id = 'acme' AND id = 1";
@@ -59,10 +62,11 @@ class BusyTenant {
         threads_.emplace_back([this, text] { ++(send(text) ? successes : errors); });
         std::this_thread::sleep_for(Millis(20));
     }
-    /// Starts the request twice a second until join(), so several slow ones are always in flight.
+    /// Starts the request twice a second until join(), so several slow ones are always in flight. A number replaces {}.
     void keep_starting(const std::string& text) {
         repeater_ = std::thread([this, text] {
-            for (; !is_stopped_; std::this_thread::sleep_for(Millis(480))) start(text);
+            for (int number = 0; !is_stopped_; std::this_thread::sleep_for(Millis(480)))
+                start(fmt::format(fmt::runtime(text), ++number));
         });
         std::this_thread::sleep_for(Seconds(3));
     }
@@ -70,6 +74,22 @@ class BusyTenant {
         is_stopped_ = true;
         if (repeater_.joinable()) repeater_.join();
         for (auto& thread : std::exchange(threads_, {})) thread.join();
+    }
+
+    /// The capacities of the journal take effect at a start.
+    void restart(const Capacities& values) {
+        auto& proxy = world_.deployment.proxies().front();
+        ASSERT_TRUE(world_.deployment.stop(proxy));
+        set_capacities(values);
+        world_.deployment.start_all();
+        std::this_thread::sleep_for(Seconds(3));
+    }
+    /// A batch that appends to these rows times out. The source applies it that long after its arrival.
+    void time_out_appends(int rows, Nanos applied_after) {
+        std::string batch = "BEGIN UNLOGGED BATCH ";
+        for (int id = 0; id < rows; ++id) batch += fmt::format(fmt::runtime(kAppendTo), id) + "; ";
+        source().time_out_writes(1, applied_after);
+        ASSERT_FALSE(send(batch + "APPLY BATCH"));
     }
 
     std::int64_t pending() { return scenario_.get("/v1/status").at("journal").at("owed").to_number<std::int64_t>(); }
@@ -162,6 +182,94 @@ TEST(NeverQuiet, SlowWritesSucceedAcrossASwitch) {
         tenant.switch_quickly();
         tenant.expect_equal_in_the_end("SELECT n, writetime(n) FROM shop.notes");
         EXPECT_EQ(tenant.errors, 0);
+    });
+}
+
+TEST(NeverQuiet, SlowAppendsSucceedAcrossASwitch) {
+    play([](BusyTenant& tenant, World& /*world*/) {
+        tenant.source().delay_responses_to_writes_with("events + [1]", Millis(2500));
+        tenant.keep_starting(kAppendTo);
+        tenant.switch_quickly();
+        tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+        EXPECT_EQ(tenant.errors, 0);
+        EXPECT_EQ(tenant.read("SELECT count(*) FROM shop.feeds WHERE tenant_id = 'acme'"),
+                  fmt::format("({})", tenant.successes));
+        EXPECT_THAT(tenant.read("SELECT events FROM shop.feeds"), testing::Not(testing::HasSubstr("1, 1")));
+    });
+}
+
+TEST(NeverQuiet, ASwitchResyncsManyTimedOutRowsBeforeItsHold) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.restart({.pending_window = 8});
+        world.set_distance(Side::target, Millis(4));
+        tenant.time_out_appends(150, Nanos(0));
+        Scenario::await("the first resyncs", Seconds(4), [&] { return tenant.pending() == 0; });
+        tenant.switch_quickly();
+        EXPECT_EQ(tenant.read("SELECT count(*) FROM shop.feeds WHERE tenant_id = 'acme'"), "(150)");
+        tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+    });
+}
+
+TEST(NeverQuiet, FollowUpsPastTheirCapacityCloseTheGate) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.restart({.follow_ups = 2});
+        tenant.time_out_appends(5, kLate);
+        std::this_thread::sleep_for(Millis(1100));
+        const auto seen = tenant.read("SELECT * FROM shop.feeds WHERE tenant_id = 'acme'");
+        EXPECT_THAT(world.command({"switch", "acme", "--to", "target_primary"}).errors,
+                    testing::HasSubstr("journal_drained"));
+        std::this_thread::sleep_for(kLateWrites);
+        tenant.switch_quickly();
+        EXPECT_EQ(tenant.read("SELECT * FROM shop.feeds WHERE tenant_id = 'acme'"), seen);
+    });
+}
+
+TEST(NeverQuiet, ALateWriteThatIsReadDuringASwitchStays) {
+    play([](BusyTenant& tenant, World& world) {
+        world.explain_differences();
+        tenant.source().time_out_writes(2, std::nullopt);
+        tenant.start(kCount);
+        ASSERT_FALSE(tenant.send(kAppend));
+        tenant.join();
+        std::this_thread::sleep_for(Millis(200));
+        // The append arrives after the switch has resynced its row, while the counter's resync still runs.
+        tenant.source().delay_reads_with("clicks", Millis(200));
+        std::thread reader([&] {
+            while (tenant.pending() != 1) std::this_thread::sleep_for(Millis(20));
+            tenant.source().execute(kAppend).value();
+            EXPECT_EQ(tenant.read(kEvents), "([1])");
+        });
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        reader.join();
+        EXPECT_EQ(tenant.read(kEvents), "([1])");
+    });
+}
+
+TEST(NeverQuiet, CounterUpdatesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.target().time_out_writes_with("n = n + 1", kLate);
+        tenant.keep_starting(kCount);
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        tenant.target().time_out_writes_with("", std::nullopt);
+        tenant.expect_equal_in_the_end(kClicks);
+        EXPECT_EQ(tenant.read(kClicks), fmt::format("({})", tenant.successes + tenant.errors));
+    });
+}
+
+TEST(NeverQuiet, AnUpdateThatASwitchDefersWaitsForOneThatMayArrive) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.target().time_out_writes(1, Seconds(5));
+        ASSERT_TRUE(tenant.send(kCount));
+        std::this_thread::sleep_for(Seconds(1));
+        std::thread client([&] {
+            std::this_thread::sleep_for(Seconds(2));
+            EXPECT_TRUE(tenant.send(kCount));
+            std::this_thread::sleep_for(Millis(1500));
+            EXPECT_EQ(tenant.target().read(kClicks).value().print(), "(1)") << "a failover would keep a surplus";
+        });
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        client.join();
+        EXPECT_EQ(tenant.read(kClicks), "(2)");
     });
 }
 
@@ -299,6 +407,49 @@ TEST(NeverQuiet, ALeaderThatStopsKeepsTheProof) {
         EXPECT_NE(&scenario.leader(), &former);
         succeed(scenario.world(), {"switch", "acme", "--to", "target_primary"});
         tenant.expect_equal_in_the_end(kEvents);
+    });
+}
+
+TEST(NeverQuiet, SlowWritesSucceedAcrossAHandover) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        auto& former = scenario.leader();
+        scenario.avoid(former);
+        const auto verify = scenario.get("/v1/migrations/acme").at("verify");
+        tenant.source().delay_responses_to_writes_with("acme", Seconds(3));
+        // Each kind of write goes through each proxy.
+        std::list<std::jthread> clients;
+        for (int id = 0; const auto& proxy : scenario.deployment().contact_points()) {
+            const auto insert =
+                fmt::format("INSERT INTO shop.notes (tenant_id, id) VALUES ('acme', {}) IF NOT EXISTS", ++id + 1);
+            for (const auto& text : {insert, std::string(kCount), std::string(kAppend), std::string(kNote)})
+                clients.emplace_back([=] { EXPECT_TRUE(Client({proxy}).execute({text})) << text; });
+        }
+        std::this_thread::sleep_for(Millis(500));
+        tenant.source().delay_responses_to_writes_with("", Nanos(0));
+        ASSERT_TRUE(scenario.deployment().stop(former));
+        clients.clear();
+        EXPECT_NE(&scenario.leader(), &former);
+        for (const auto* all : {"SELECT * FROM shop.notes", kClicks, kEvents}) tenant.expect_equal_in_the_end(all);
+        EXPECT_EQ(tenant.read(kClicks) + tenant.read(kEvents), "(3)([1, 1, 1])");
+        EXPECT_EQ(scenario.get("/v1/migrations/acme").at("verify"), verify);
+        tenant.switch_quickly();
+    });
+}
+
+TEST(NeverQuiet, ALeaderThatDiesAfterItsHandoverLeavesNoDifference) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        auto& former = scenario.leader();
+        scenario.avoid(former);
+        scenario.world().disturbances.mark();
+        tenant.source().delay_responses_to_writes_with("n = n + 1", kSlow);
+        tenant.start(kCount);
+        former.process->signal(SIGTERM);
+        std::this_thread::sleep_for(Seconds(2));
+        scenario.deployment().kill(former);
+        scenario.deployment().start_all();
+        tenant.expect_equal_in_the_end(kClicks);
     });
 }
 

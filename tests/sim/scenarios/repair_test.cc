@@ -57,6 +57,45 @@ TEST(Repair, ARetriedWriteRestoresNoDeletedRow) {
     });
 }
 
+TEST(Repair, ARetriedWriteRestoresNoDeletedRowUnderTheNextLeader) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        reject_a_row_and_delete_it(scenario);
+        auto& former = scenario.leader();
+        scenario.set_links(Side::target, network::cut);
+        succeed(scenario.world(), {"rejected", "retry", "acme"});
+        scenario.avoid(former);
+        ASSERT_TRUE(scenario.deployment().stop(former));
+        scenario.set_links(Side::target, network::open);
+        EXPECT_NE(&scenario.leader(), &former);
+        await_replay(scenario);
+        EXPECT_FALSE(scenario.world().rows_on(Side::target, scenario.partition("acme")).contains(0));
+    });
+}
+
+TEST(Repair, APendingWriteRestoresNoRowWhoseTombstoneAShortGraceHasRemoved) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        auto& target = world.site(Side::target);
+        Dice dice(1);
+        world.disturbances.mark();
+        target.cluster().time_out_writes_with("INSERT", std::nullopt);
+        target.execute("ALTER TABLE shop.orders WITH gc_grace_seconds = 30");
+        acknowledge(world, partition, insertion(partition.table(), 0, dice));
+        acknowledge(world, partition, deletion(partition.table(), 0));
+        std::this_thread::sleep_for(Seconds(5));
+        scenario.set_links(Side::target, network::cut);
+        target.cluster().time_out_writes_with("", std::nullopt);
+        std::this_thread::sleep_for(Seconds(40));
+        target.cluster().purge();
+        target.execute("ALTER TABLE shop.orders WITH gc_grace_seconds = 864000");
+        scenario.set_links(Side::target, network::open);
+        await_replay(scenario);
+        EXPECT_FALSE(world.rows_on(Side::target, partition).contains(0));
+    });
+}
+
 TEST(Repair, AResyncLeavesNoTombstoneInTheFuture) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
