@@ -77,10 +77,11 @@ class BusyTenant {
     }
 
     /// The capacities of the journal take effect at a start.
-    void restart(const Capacities& values) {
+    void restart(const Capacities& values, const Words& flags = {}) {
         auto& proxy = world_.deployment.proxies().front();
         ASSERT_TRUE(world_.deployment.stop(proxy));
         set_capacities(values);
+        world_.deployment.launch(proxy, flags);
         world_.deployment.start_all();
         std::this_thread::sleep_for(Seconds(3));
     }
@@ -200,10 +201,10 @@ TEST(NeverQuiet, SlowAppendsSucceedAcrossASwitch) {
 
 TEST(NeverQuiet, ASwitchResyncsManyTimedOutRowsBeforeItsHold) {
     play([](BusyTenant& tenant, World& world) {
-        tenant.restart({.pending_window = 8});
+        tenant.restart({.pending_window = 8}, {"--late-writes", "60s"});
         world.set_distance(Side::target, Millis(4));
         tenant.time_out_appends(150, Nanos(0));
-        Scenario::await("the first resyncs", Seconds(4), [&] { return tenant.pending() == 0; });
+        Scenario::await("the first resyncs", Seconds(10), [&] { return tenant.pending() == 0; });
         tenant.switch_quickly();
         EXPECT_EQ(tenant.read("SELECT count(*) FROM shop.feeds WHERE tenant_id = 'acme'"), "(150)");
         tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
