@@ -130,7 +130,8 @@ TEST(Failover, NoAutomaticRepairDiscardsValuesAfterAFailoverWithoutTheJournal) {
 /// Polls until an automatic failover has paused its migrations, and `meanwhile` has run.
 Task<void> fail_over_automatically(World* w, std::function<void()> meanwhile) {
     w->coordinator->set_failover_policy({.after = Nanos(1)});
-    w->source.down = w->work.waits = true;
+    w->source.down = true;
+    w->work.waits = true;
     w->data_plane.on_next_pause = std::move(meanwhile);
     while (w->data_plane.on_next_pause) {
         co_await sleep(Millis(1));
@@ -169,7 +170,8 @@ TEST(Failover, AnAutomaticOneIsCalledOffIfThePrimaryReturnsMeanwhile) {
 Task<void> verdicts_change_during_the_pause(World& w) {
     co_await add_migration(&w, "a", Phase::shadow_sync);
     co_await add_migration(&w, "b", Phase::shadow_sync);
-    w.source.down = w.work.waits = true;
+    w.source.down = true;
+    w.work.waits = true;
     w.data_plane.on_next_pause = [&w] {
         w.coordinator->book().note(w.migration("a").id, event::WritesLost{"a loss"});
         w.coordinator->book().note(w.migration("b").id, event::ClusterRebuilt{Side::target});

@@ -151,7 +151,8 @@ TEST(ClockWatch, AStepAwayFromTheClustersIsReportedAndNotFollowed) {
 TEST(ClockWatch, AStepWithinTheAllowedSkewIsFollowedWithoutAQuestion) {
     Steered world;
     world.measure();
-    world.source.down = world.target.down = true;
+    world.source.down = true;
+    world.target.down = true;
     world.step_host(-300ms);
     world.look();
     EXPECT_EQ(world.moved(), -300ms);
@@ -173,7 +174,8 @@ TEST(ClockWatch, AStepTowardsTheClustersIsFollowed) {
 TEST(ClockWatch, TheStepAfterAPauseOfTheMachineRequiresOneFreshReading) {
     Steered world;
     world.measure();
-    world.source.down = world.target.down = true;
+    world.source.down = true;
+    world.target.down = true;
     world.step_all(20s);
     world.look();
     EXPECT_EQ(world.moved(), 0us);
@@ -185,7 +187,8 @@ TEST(ClockWatch, TheStepAfterAPauseOfTheMachineRequiresOneFreshReading) {
 
 TEST(ClockWatch, WithoutReadingsEveryStepIsFollowed) {
     Steered world;
-    world.source.down = world.target.down = true;
+    world.source.down = true;
+    world.target.down = true;
     world.measure();
     world.step_host(1h);
     world.look();
