@@ -189,11 +189,17 @@ std::vector<std::string> serving_of(const json::value& status) {
     if (const auto summary = text_or_empty(status, "serving/summary"); !summary.empty()) lines.push_back(summary);
     if (const auto exposure = text_or_empty(status, "serving/exposure"); !exposure.empty())
         lines.push_back("Warning: " + exposure);
+    bool is_shadow_away = false;
     for (const auto& shadow : list(status, "serving/shadows")) {
+        is_shadow_away |= text(status, fmt::format("clusters/{}/state", text(shadow, "failover/to"))) != "up";
         if (auto line = readiness_line(status, shadow); !line.empty()) lines.push_back(std::move(line));
     }
-    for (const auto& line : list(status, "serving/would_break"))
-        lines.push_back("If the primary died now: " + text(line, ""));
+    for (const auto& one : list(status, "serving/would_break")) {
+        const auto line = text(one, "");
+        // The table of clusters already says that the shadow is away.
+        if (is_shadow_away && line.find(": clusters_reachable: ") != std::string::npos) continue;
+        lines.push_back("If the primary died now: " + line);
+    }
     for (const auto& note : list(status, "serving/notes")) lines.push_back("Note: " + text(note, ""));
     if (const auto armed = text_or_empty(status, "serving/automatic_failover"); !armed.empty())
         lines.push_back("The automatic failover is " + armed);
