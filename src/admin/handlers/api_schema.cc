@@ -4,6 +4,7 @@
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
+#include "cql/names/renamed_text.h"
 
 namespace penumbra::admin {
 
@@ -76,7 +77,13 @@ Task<Result<http::Response>> Api::schema_copy(http::Request request) {
     }
     CO_TRY(const auto report, std::move(copied));
     json::array steps;
-    for (const auto& step : report.steps) steps.push_back(as_object(step));
+    // An operator may paste these, and the cluster may have somebody else's keyspace of the applications' name.
+    const auto map = coordinator_.surroundings().cluster(routing::other(report.from)).status().keyspace_map;
+    for (auto step : report.steps) {
+        step.statement = cql::for_operator(step.statement, map.get());
+        for (auto& sent : step.sent) sent = cql::for_operator(sent, map.get());
+        steps.push_back(as_object(step));
+    }
     json::object out;
     out["from"] = routing::to_string(report.from);
     out["to"] = routing::to_string(routing::other(report.from));

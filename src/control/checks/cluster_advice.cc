@@ -38,8 +38,7 @@ std::vector<std::string> node_advice(routing::Side side, const cluster::Topology
         if (!has_gateway) {
             advice.back() += fmt::format(
                 ". If they are up, give --{}-routes the way to them: ADDRESS=HOST:PORT for each node, any=HOST:PORT "
-                "for "
-                "a load balancer{}",
+                "for a load balancer{}",
                 name, topology.is_scylla ? ", or client-routes=CONNECTION_ID for Private Link" : "");
         }
     }
@@ -54,8 +53,8 @@ std::vector<std::string> node_advice(routing::Side side, const cluster::Topology
     if (has_gateway) {
         advice.push_back(
             fmt::format("the {} has a bundle, and Astra refuses writes at ANY, ONE and LOCAL_ONE. If applications use "
-                        "these levels, "
-                        "set --shadow-consistency local_quorum, and change them before Astra is the primary",
+                        "these levels, set --shadow-consistency local_quorum, and change them before Astra is the "
+                        "primary",
                         name));
     }
     return advice;

@@ -162,6 +162,15 @@ std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std
     const bool has_tables = !tables.empty();
     const auto change = change_of(next_primary, std::move(tables));
     Findings findings{new_rights(*current, *next, change), weaker_checks(*current, *next, next_primary)};
+    // The operator runs the remedy in the parentheses directly, so it needs that cluster's keyspace names.
+    const auto* probe = probes_[static_cast<std::size_t>(next_primary)];
+    for (auto& right : findings.gained) {
+        auto& text = right.problem;
+        if (const auto at = text.find(" (REVOKE "); at != std::string::npos && text.ends_with(')')) {
+            const auto size = text.size() - at - 3;
+            text.replace(at + 2, size, probe->for_operator(text.substr(at + 2, size)));
+        }
+    }
     // The cluster that checks the logins accepts its own passwords in every phase.
     if (has_tables && !change.is_login_cluster) add_old_passwords(next_primary, findings.gained);
     if (findings.advice.empty() && !(current->is_complete && next->is_complete)) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cluster/cluster.h"
+#include "cql/names/renamed_text.h"
 #include "cql/protocol/error_message.h"
 
 namespace penumbra::control {
@@ -57,11 +58,18 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
     auto plan = plan_roles(
         from, to, {clusters_[side]->options().pool.credentials.username, names_[side], request.overwrites_passwords});
     const auto session = clusters_[side]->session();
-    for (const auto& step : plan.steps) {
+    // An operator may paste the report's statements, so they get the destination's keyspace names.
+    const auto* map = clusters_[side]->options().pool.keyspace_map.get();
+    for (auto& step : plan.steps) {
+        if (step.shown.starts_with("GRANT ")) step.shown = cql::for_operator(step.shown, map);
         Status done = ok();
         if (!request.dry_run) done = co_await run_role_step(session.get(), &step);
         if (!done && done.error().code != Errc::server) co_return fail(done.error().in(step.shown));
         report.steps.push_back({step.shown, done ? std::string() : done.error().what});
+    }
+    for (auto& line : plan.manual) {
+        if (const auto at = line.find("REVOKE "); at != std::string::npos)
+            line = line.substr(0, at) + cql::for_operator(line.substr(at), map);
     }
     report.manual = std::move(plan.manual);
     report.notes = std::move(plan.notes);
