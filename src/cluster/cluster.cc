@@ -367,8 +367,13 @@ Task<Result<std::unique_ptr<Connection>>> Cluster::open_control(Node to, Topolog
 }
 
 Task<void> Cluster::greet(Cluster* self, Endpoint node) {
+    const auto nodes = self->topology();
+    const auto* known = nodes ? nodes->node_at(node) : nullptr;
+    if (known == nullptr) co_return;
     ConnectionOptions options;
     options.version = self->newest_version();
+    options.route = known->route;
+    options.resolver = &self->resolver_;
     options.tls = self->options_.pool.tls;
     const auto by = Deadline::in(self->control_.clock(), Seconds(2));
     auto greeted = co_await Connection::greet(node, std::move(options), by);
