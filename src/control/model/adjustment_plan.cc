@@ -121,8 +121,10 @@ class SidePlanner {
     /// A cluster with tablets shows which tables get conditional writes or serial reads. Any other does not.
     bool lacks_paxos(const cql::Table& table) const {
         if (!schema_.uses_tablets(table.keyspace) || schema_.refuses_conditions(table.keyspace)) return false;
+        // A table that only this cluster has belongs to somebody else.
+        if (other_ == nullptr || other_->table(table.keyspace, table.name) == nullptr) return false;
         const auto paxos = table.name + "$paxos";
-        return !table.is_counter && other_ != nullptr && schema_.table(table.keyspace, paxos) == nullptr &&
+        return !table.is_counter && schema_.table(table.keyspace, paxos) == nullptr &&
                (!other_->uses_tablets(table.keyspace) || other_->table(table.keyspace, paxos) != nullptr);
     }
 

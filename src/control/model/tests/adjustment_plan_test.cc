@@ -122,6 +122,9 @@ TEST_F(AdjustmentPlans, ACopiedShadowWithTabletsGetsThePaxosTablesThatItMayNeed)
     EXPECT_EQ(lacking(in(Phase::shadow_async, true)), 0U);
     EXPECT_EQ(lacking(in(Phase::shadow_async)), 1U);
     EXPECT_EQ(lacking(in(Phase::target_primary)), 0U) << "a cluster that serves is left alone";
+    target.name = "own";
+    EXPECT_EQ(lacking(in(Phase::shadow_async)), 0U) << "so is a table that the source lacks";
+    target.name = source.name;
     has_tablets[0] = true;
     EXPECT_EQ(lacking(in(Phase::shadow_sync)), 0U) << "the source shows that the table gets no conditional writes";
     has_paxos[0] = true;
