@@ -40,7 +40,8 @@ Step batch_step(const Item& item, const ItemFacts& facts) {
     if (!item.is_accepted) return {Action::abandon_batch};
     if (facts.is_too_old)
         return reject_because(
-            "the logged batch is older than gc_grace_seconds, so a replay could restore deleted data");
+            "the logged batch is older than gc_grace_seconds or tombstone_gc allows, so a replay could restore deleted "
+            "data");
     if (facts.is_overtaken) return {Action::abandon_batch};
     // Elements that a cluster applies late would stand beside those that are sent again.
     if (item.has_list_elements && facts.age < facts.late_window)
@@ -50,8 +51,8 @@ Step batch_step(const Item& item, const ItemFacts& facts) {
 
 // No retry can apply these writes.
 constexpr std::string_view kTooOld =
-    "the write is older than gc_grace_seconds, so a replay could restore deleted data; run its statement from "
-    "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`";
+    "the write is older than gc_grace_seconds or tombstone_gc allows, so a replay could restore deleted data; run its "
+    "statement from `penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`";
 constexpr std::string_view kOvertaken =
     "the write is older than a TRUNCATE or DROP, so a replay could undo that; run its statement from "
     "`penumbra rejected export` if it is still wanted, and then `penumbra rejected drop`";

@@ -189,7 +189,7 @@ std::string PromotionMode::age_doubt(const std::vector<Rows>& rows, std::int64_t
         const auto* table = schema ? schema->table(row.keyspace, row.table) : nullptr;
         if ((table != nullptr && age >= table->tombstone_life()) ||
             context_.evidence.observations->may_have_purged(row.keyspace, row.table, written_at))
-            return "applied after gc_grace_seconds: it may have restored deleted data";
+            return "applied later than gc_grace_seconds or tombstone_gc allows: it may have restored deleted data";
         if (context_.control.was_emptied_on(context_.side, row, written_at))
             return "applied after a TRUNCATE or DROP: it may have restored deleted data";
     }
