@@ -1,5 +1,6 @@
 #include "runtime/tcp_relay.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "runtime/stream.h"
@@ -56,7 +57,10 @@ Task<void> TcpRelay::relay(int accepted, Endpoint peer) {
     constexpr Nanos kConnectTimeout = Seconds(1);
     const auto connected = co_await connect(to_, Deadline::in(Shard::here().clock(), kConnectTimeout));
     if (!connected) {
-        ::close(accepted);  // the client sees the failure
+        // A reset, because the Python driver waits for its connect timeout after an orderly close.
+        const linger reset{.l_onoff = 1, .l_linger = 0};
+        ::setsockopt(accepted, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+        ::close(accepted);
         co_return;
     }
     const OneShot<Unit> closed;
