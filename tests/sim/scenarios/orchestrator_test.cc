@@ -23,16 +23,19 @@ void await_log(const Deployment::Proxy& proxy, const std::string& text) {
 }
 
 /// Takes the state into the directory of the first proxy.
-CommandResult move_out_of_etcd(Deployment& deployment) {
-    const auto directory = Deployment::directory_of(deployment.proxies().front());
-    return deployment.run({"state", "move", "--if-any", "--from", deployment.etcd_place(), "--to", directory},
-                          Seconds(30));
+Process move_out_of_etcd(Deployment& deployment) {
+    const auto& first = deployment.proxies().front();
+    auto moving = spawn_penumbra(
+        first.host, "move",
+        {"state", "move", "--if-any", "--from", deployment.etcd_place(), "--to", Deployment::directory_of(first)});
+    EXPECT_TRUE(moving.wait(Seconds(30)));
+    return moving;
 }
 
 void serve_alone(Deployment& deployment, const std::string& directory) {
     auto& first = deployment.proxies().front();
     deployment.launch(first, {"--fleet-address=", "--proxies=", "--data=", "--state", directory});
-    await_log(first, "serving");
+    await_log(first, "serving listen");
 }
 
 /// The first proxy stops last, and so gets every journal.
@@ -52,8 +55,8 @@ TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
         scenario.begin("acme", Phase::target_primary);
         scenario.write("acme");
         stop_from_the_end(scenario);
-        EXPECT_TRUE(move_out_of_etcd(deployment).succeeded());
-        EXPECT_THAT(move_out_of_etcd(deployment).output, testing::HasSubstr("nothing to move"));
+        EXPECT_THAT(move_out_of_etcd(deployment).output(), testing::HasSubstr("rows moved"));
+        EXPECT_THAT(move_out_of_etcd(deployment).output(), testing::HasSubstr("nothing to move"));
         serve_alone(deployment, directory);
 
         proxies[2].host.lose_disk();
@@ -69,7 +72,7 @@ TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
         EXPECT_TRUE(deployment.run({"state", "move", "--from", directory, "--to", deployment.etcd_place()}, Seconds(30))
                         .succeeded());
         deployment.launch(proxies[0]);
-        for (const auto& proxy : proxies) await_log(proxy, "\"serving\"");
+        for (const auto& proxy : proxies) await_log(proxy, "serving listen");
         scenario.leader();
         EXPECT_THAT(boost::json::serialize(scenario.get("/v1/fleet")), testing::HasSubstr(R"("host":"proxy3")"));
         scenario.write("acme");
@@ -84,7 +87,7 @@ TEST(Orchestrator, TheStateStaysInEtcdWhileAProxyRuns) {
         ASSERT_EQ(&scenario.leader(), proxies.data());
         // The others serve on, and have not taken over yet.
         deployment.kill(proxies[0]);
-        EXPECT_THAT(move_out_of_etcd(deployment).errors, testing::HasSubstr("still runs"));
+        EXPECT_THAT(move_out_of_etcd(deployment).errors(), testing::HasSubstr("still runs"));
     });
 }
 
@@ -112,7 +115,7 @@ TEST(Orchestrator, TheLiveConfigAppliesWithoutASignalAndAWrongOneStopsNoStart) {
         ASSERT_TRUE(deployment.stop(proxy));
         EXPECT_TRUE(has_logged(proxy, "SIGTERM"));
         deployment.launch(proxy, {"--live-config", file});
-        await_log(proxy, "serving");
+        await_log(proxy, "serving listen");
         EXPECT_FALSE(has_logged(proxy, "crashed"));
         EXPECT_TRUE(holds("\"1234\""));
         std::ofstream(file) << "copy.rows-per-second: 4321\n";
@@ -123,7 +126,7 @@ TEST(Orchestrator, TheLiveConfigAppliesWithoutASignalAndAWrongOneStopsNoStart) {
         EXPECT_TRUE(holds("\"4321\""));
         deployment.kill(proxy);
         deployment.launch(proxy, {"--live-config", file});
-        await_log(proxy, "serving");
+        await_log(proxy, "serving listen");
         EXPECT_TRUE(has_logged(proxy, "crashed or was killed"));
     });
 }
