@@ -1,6 +1,5 @@
 # docker build -t penumbra .
-# docker run --read-only --volume penumbra:/var/lib/penumbra --volume "$PWD/penumbra.yaml:/etc/penumbra/penumbra.yaml:ro" \
-#     --publish 9042:9042 penumbra
+# docs/install.md has the `docker run` line.
 FROM debian:12 AS build
 WORKDIR /src
 COPY tools/packages.txt tools/setup tools/
@@ -15,11 +14,14 @@ FROM scratch AS files
 COPY --from=build /src/build/ship/penumbra_*.deb /src/build/ship/penumbra-*.tar.gz /
 
 FROM debian:12-slim
-# The certificates verify an HTTPS rollout-webhook.
+# The certificates verify an HTTPS rollout-webhook. The user has a fixed number, which existing volumes and Kubernetes'
+# runAsNonRoot require. Any other user can read files that are mounted into /etc/penumbra.
 RUN --mount=type=bind,from=build,source=/src/build/ship,target=/package \
+    groupadd --system --gid 999 penumbra && \
+    useradd --system --uid 999 --gid 999 --home-dir /var/lib/penumbra --shell /usr/sbin/nologin penumbra && \
     apt-get update && apt-get install --yes --no-install-recommends ca-certificates /package/penumbra_*.deb && \
-    rm -rf /var/lib/apt/lists/*
-USER penumbra
+    chmod 0755 /etc/penumbra && rm -rf /var/lib/apt/lists/*
+USER 999:999
 VOLUME /var/lib/penumbra
 EXPOSE 9042 8080
 ENTRYPOINT ["/usr/bin/penumbra"]

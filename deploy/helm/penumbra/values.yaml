@@ -2,19 +2,26 @@
 
 replicas: 1                   # more than 1 requires `etcd`
 
+# Pods that only copy and verify. They require `etcd`, and have no claim.
+workers:
+  replicas: 0
+  resources: {}               # empty: `resources`
+
 image:
   repository: penumbra        # build it from the Dockerfile and push it to your registry
   tag: ""                     # empty: the chart's appVersion
+  digest: ""                  # sha256:...; replaces the tag
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
 ipFamily: IPv4                # the family of the pods' primary address: IPv4 or IPv6
+clusterDomain: cluster.local  # for the names in the certificate
 
 # The cluster that tenants move from.
 source:
   address: ""                 # required: HOST:PORT of its Service, such as shop-dc1-service.shop.svc:9042
-  # A Secret with `username` and `password`, such as the superuser Secret that cass-operator generates. The pod gets them
-  # as environment variables.
+  # A Secret with `username` and `password`, such as the superuser Secret that cass-operator generates. A new password
+  # applies without a restart. For another user, name another Secret.
   credentialsSecret: ""
   tls:
     caSecret: ""              # a Secret with ca.crt: enables TLS and verifies the nodes' certificates
@@ -36,15 +43,33 @@ etcd:
     # must not have a common name.
     clientSecret: ""
 
-# Other settings of `penumbra serve`, named as in `penumbra serve --help`.
+# Other settings of `penumbra serve`, named as in `penumbra serve --help`. A change of a live setting applies
+# within about a minute. Any other change restarts the pods.
 settings: {}
   # tenant-column: system_domain_id
   # journal.quota: 30GiB
 
 # The volume for the state and the journal. It holds pending writes, so it must outlive the pod.
 journal:
-  size: 40Gi                  # must exceed journal.quota
+  size: 40Gi                  # must exceed journal.quota, whose default is at most three quarters of it
   storageClassName: ""        # empty: the cluster's default
+
+# A CronJob that writes the state to a claim. `helm uninstall` keeps that claim.
+backup:
+  enabled: false
+  schedule: "0 * * * *"
+  keep: 168                   # the newest backups
+  size: 5Gi
+  storageClassName: ""        # empty: the journal's. Choose one that survives the loss of a node
+  existingClaim: ""
+
+# Stops the proxies, and starts an idle pod with the first one's claim and the backups. It is for `state restore`.
+maintenance: false
+
+# A Job checks the new image, settings, Secrets and etcd before each upgrade and rollback. If it fails, nothing changes.
+check:
+  enabled: true
+  timeoutSeconds: 240
 
 # The Service that applications connect to. Penumbra advertises its address to drivers, because it survives a pod restart.
 cql:
@@ -55,6 +80,8 @@ cql:
   service:                    # applies to the shared Service and, in a fleet, to each pod's Service
     type: ClusterIP
     annotations: {}
+    # The Services of this many pods exist in every revision, and keep their addresses over a rollback and a reinstall.
+    reserved: 3
   # Allowed clients, as the `from` list of a NetworkPolicy. Empty: no restriction.
   allowFrom: []
 
@@ -76,7 +103,8 @@ tls:
 admin:
   port: 8080
   # A Secret with the tokens. Empty: the first install generates one, and upgrades keep it. Set it if a tool renders the
-  # chart without cluster access (Argo CD, `helm template`), or each render generates new tokens. Its keys:
+  # chart without cluster access (Argo CD, `helm template`), or each render generates new tokens. Changes apply
+  # without a restart. Its keys:
   #   tokens.yaml   the admin-tokens file: NAME: {role: viewer or operator, token: SECRET}
   #   viewer        a viewer token, for the ServiceMonitor
   #   operator      an operator token, for `kubectl exec ... -- penumbra`; optional
@@ -94,7 +122,8 @@ networkPolicy:
   enabled: true
 
 metrics:
-  # Requires Prometheus Operator. Prometheus scrapes the admin port with the read-only viewer token.
+  # The ServiceMonitor and the rules are left out if the cluster has no Prometheus Operator.
+  # Prometheus scrapes the admin port with the read-only viewer token.
   serviceMonitor:
     enabled: false
     interval: 30s
@@ -126,14 +155,16 @@ resources:
 drain:
   delaySeconds: 5             # at least 1
   timeoutSeconds: 30
+  # The last pod of a fleet waits for the delay only, the middle ones this much longer, and the first one twice as much.
+  # So they hand over one after the other, also when the fleet shrinks.
+  staggerSeconds: 10
 
 # Applications lose their database while a single pod restarts, so the default blocks `kubectl drain` until you delete
 # the pod. Set 1 to allow evictions at any time.
 podDisruptionBudget:
   maxUnavailable: null        # null: 0 for one pod, 1 for several
 
-# Files that `settings` refers to, such as a login-map or a client certificate. Do not mount them under /etc/penumbra,
-# which the pod's user cannot read.
+# Files that `settings` refers to, such as a login-map or a client certificate.
 extraVolumes: []              # - {name: logins, secret: {secretName: penumbra-logins, defaultMode: 0440}}
 extraVolumeMounts: []         # - {name: logins, mountPath: /penumbra/logins, readOnly: true}
 
@@ -146,3 +177,19 @@ topologySpreadConstraints: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+
+extraEnv: []
+extraEnvFrom: []
+serviceAccount:               # Penumbra does not use the Kubernetes API
+  create: false
+  name: ""
+  annotations: {}
+# These override members of the chart's security contexts, which meet the level `restricted`. A null removes a member.
+# The user, group and fsGroup are 65532, except on OpenShift, which assigns them.
+podSecurityContext: {}
+securityContext: {}
+
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}

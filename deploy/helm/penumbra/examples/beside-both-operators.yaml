@@ -9,6 +9,7 @@ target:
   credentialsSecret: shop-superuser      # the roles Job creates the same user in ScyllaDB
 settings:
   tenant-column: system_domain_id
+backup: {enabled: true}
 metrics:
   serviceMonitor: {enabled: true}
   rules: {enabled: true}

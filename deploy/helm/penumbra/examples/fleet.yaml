@@ -15,6 +15,8 @@ tls:
   enabled: true
   certManager:
     issuerRef: {name: internal-ca, kind: ClusterIssuer}
+workers: {replicas: 2}
+backup: {enabled: true}
 metrics:
   serviceMonitor: {enabled: true}
   rules: {enabled: true}

@@ -4,9 +4,7 @@
 # The first install generates the tokens. Upgrades keep them.
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ $name }}
-  labels: {{- include "penumbra.labels" . | nindent 4 }}
+metadata: {{- include "penumbra.metadata" (dict "root" . "suffix" "admin") | nindent 2 }}
 type: Opaque
 data:
   {{- if $kept }}

@@ -1,8 +1,7 @@
+# The running pods apply changes of this file. All other settings are part of the pods' template.
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ include "penumbra.name" . }}
-  labels: {{- include "penumbra.labels" . | nindent 4 }}
+metadata: {{- include "penumbra.metadata" (dict "root" . "suffix" "live") | nindent 2 }}
 data:
   penumbra.yaml: |
-    {{- include "penumbra.settings" . | nindent 4 }}
+    {{- include "penumbra.liveSettings" . | nindent 4 }}

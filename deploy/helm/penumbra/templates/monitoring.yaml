@@ -1,13 +1,9 @@
-{{- $name := include "penumbra.name" . }}
+{{- $hasOperator := not (include "penumbra.lacksPrometheusOperator" .) }}
 {{- with .Values.metrics.serviceMonitor }}
-{{- if .enabled }}
+{{- if and .enabled $hasOperator }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "penumbra.labels" $ | nindent 4 }}
-    {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "penumbra.metadata" (dict "root" $ "labels" .labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -36,14 +32,10 @@ spec:
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.rules }}
-{{- if .enabled }}
+{{- if and .enabled $hasOperator }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "penumbra.labels" $ | nindent 4 }}
-    {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "penumbra.metadata" (dict "root" $ "labels" .labels) | nindent 2 }}
 spec:
   {{- $.Files.Get "files/rules.yaml" | nindent 2 }}
 ---
@@ -53,11 +45,7 @@ spec:
 {{- if .enabled }}
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ $name }}-dashboard
-  labels:
-    {{- include "penumbra.labels" $ | nindent 4 }}
-    {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "penumbra.metadata" (dict "root" $ "suffix" "dashboard" "labels" .labels) | nindent 2 }}
 data:
   penumbra.json: |
     {{- $.Files.Get "files/dashboard.json" | nindent 4 }}

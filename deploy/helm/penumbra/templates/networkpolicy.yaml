@@ -1,12 +1,12 @@
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "penumbra.name" . }}
-  labels: {{- include "penumbra.labels" . | nindent 4 }}
+metadata: {{- include "penumbra.metadata" (dict "root" .) | nindent 2 }}
 spec:
   podSelector:
-    matchLabels: {{- include "penumbra.selector" . | nindent 6 }}
+    matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}}
+    matchExpressions:
+      - {key: app.kubernetes.io/name, operator: In, values: [{{ .Chart.Name }}, {{ .Chart.Name }}-worker]}
   policyTypes: [Ingress]
   ingress:
     - ports:
@@ -27,6 +27,16 @@ spec:
         - podSelector:
             matchLabels: {{- include "penumbra.selector" . | nindent 14 }}
     {{- end }}
+    - ports:
+        - port: cql
+        - port: admin
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}}
+            matchExpressions:
+              - key: app.kubernetes.io/name
+                operator: In
+                values: [{{ .Chart.Name }}-worker, {{ .Chart.Name }}-check, {{ .Chart.Name }}-test]
     {{- with $operators }}
     - ports:
         - port: admin

@@ -1,8 +1,6 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "penumbra.name" . }}
-  labels: {{- include "penumbra.labels" . | nindent 4 }}
+metadata: {{- include "penumbra.metadata" (dict "root" .) | nindent 2 }}
 spec:
   {{- $given := .Values.podDisruptionBudget.maxUnavailable }}
   maxUnavailable: {{ kindIs "invalid" $given | ternary (ternary 1 0 (gt (int .Values.replicas) 1)) $given }}
