@@ -38,6 +38,18 @@ def render(values: Path | Manifest, namespace: str = "shop", name: str = "penumb
     return [document for document in yaml.safe_load_all(render_text(values, namespace, name)) if document]
 
 
+def only(objects: list[Manifest], kind: str) -> Manifest:
+    [found] = [one for one in objects if one["kind"] == kind]
+    return found
+
+
+def settings_of(objects: list[Manifest], kind: str = "StatefulSet") -> Manifest:
+    """The settings file of the proxies, or of the workers' Deployment."""
+    annotations = only(objects, kind)["spec"]["template"]["metadata"]["annotations"]
+    found: Manifest = yaml.safe_load(annotations["penumbra/settings"])
+    return found
+
+
 def manual_check() -> Any:
     """tests/manual/check as a module: it knows what anchors a page has."""
     loader = SourceFileLoader("manual_check", str(ROOT / "tests" / "manual" / "check"))

@@ -1,8 +1,7 @@
-"""The integration tests' clusters and the stock driver, for the chart's processes."""
+"""The integration tests' clusters, for the Compose file."""
 
 from __future__ import annotations
 
-import importlib
 import importlib.util
 import sys
 from pathlib import Path
@@ -14,7 +13,5 @@ assert _spec is not None and _spec.loader is not None
 _fixtures = importlib.util.module_from_spec(_spec)
 _spec.loader.exec_module(_fixtures)
 
-source, target, connect, keyspace, both = (_fixtures.source, _fixtures.target, _fixtures.connect, _fixtures.keyspace,
-                                           _fixtures.both)
-etcd = importlib.import_module("test_fleet").etcd
+source, target = _fixtures.source, _fixtures.target
 pytest_addoption = _fixtures.pytest_addoption

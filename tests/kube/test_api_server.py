@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from apiserver import start_api_server
-from chart import CHART, EXAMPLES, ROOT, render, render_text
+from chart import CHART, EXAMPLES, ROOT, only, render, render_text
 from definitions import all_definitions
 from support import NET, binary
 from test_chart import VALUES
@@ -25,7 +25,8 @@ EVERY_OPTION = {
     "extraVolumes": [{"name": "logins", "secret": {"secretName": "logins"}}],
     "extraVolumeMounts": [{"name": "logins", "mountPath": "/penumbra/logins"}],
     "nodeSelector": {"pool": "proxies"}, "tolerations": [{"key": "proxies", "operator": "Exists"}],
-    "podLabels": {"team": "db"}, "podAnnotations": {"owner": "db"},
+    "podLabels": {"team": "db"}, "podAnnotations": {"owner": "db"}, "commonLabels": {"shop": "yes"},
+    "workers": {"replicas": 1}, "backup": {"enabled": True}, "serviceAccount": {"create": True},
 }
 
 DATACENTER = """\
@@ -64,11 +65,6 @@ def namespace(api_server):
     return api_server.create_namespace()
 
 
-def only(objects, kind):
-    [found] = [one for one in objects if one["kind"] == kind]
-    return found
-
-
 def convert(text, *flags):
     done = subprocess.run([binary(), "convert", "-", *flags], input=text, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
@@ -76,8 +72,9 @@ def convert(text, *flags):
 
 
 def upgrade(api_server, namespace, values):
-    return api_server.run("helm", "upgrade", "--install", "penumbra", CHART, "--namespace", namespace, "--values", "-",
-                          text=json.dumps(values))
+    """No kubelet would run a hook."""
+    return api_server.run("helm", "upgrade", "--install", "penumbra", CHART, "--namespace", namespace, "--no-hooks",
+                          "--values", "-", text=json.dumps(values))
 
 
 def install(api_server, namespace, values):
@@ -86,8 +83,8 @@ def install(api_server, namespace, values):
     return done.stdout
 
 
-@pytest.mark.parametrize("values", [*EXAMPLES, VALUES, EVERY_OPTION],
-                         ids=[*(path.stem for path in EXAMPLES), "defaults", "every-option"])
+@pytest.mark.parametrize("values", [*EXAMPLES, VALUES, EVERY_OPTION, {**EVERY_OPTION, "maintenance": True}],
+                         ids=[*(path.stem for path in EXAMPLES), "defaults", "every-option", "maintenance"])
 def test_the_chart_and_its_pod_are_accepted(api_server, namespace, values):
     api_server.apply(render_text(values, namespace), "--namespace", namespace)
     api_server.admit_pod(namespace, api_server.get(namespace, "statefulset", "penumbra"))
@@ -105,16 +102,12 @@ def test_an_unknown_field_and_an_unrestricted_pod_are_rejected(api_server, names
         api_server.admit_pod(namespace, stateful_set)
 
 
-def test_one_pod_grows_to_a_fleet_and_keeps_its_tokens_and_state(api_server, namespace):
+def test_an_upgrade_keeps_the_tokens_and_explains_a_new_size(api_server, namespace):
     install(api_server, namespace, VALUES)
     tokens = api_server.get(namespace, "secret", "penumbra-admin")["data"]
-    fleet = {**ONE_ON_ETCD, "replicas": 3}
-    assert "Upgrade with replicas: 1 and etcd.address first" in upgrade(api_server, namespace, fleet).stderr
-    install(api_server, namespace, ONE_ON_ETCD)
-    assert "WARNING" not in install(api_server, namespace, fleet)
-    assert "every tenant would be routed to the source again" in upgrade(api_server, namespace, VALUES).stderr
-    assert api_server.get(namespace, "statefulset", "penumbra")["spec"]["replicas"] == 3
+    assert "WARNING" not in install(api_server, namespace, {**ONE_ON_ETCD, "replicas": 3})
     assert api_server.get(namespace, "secret", "penumbra-admin")["data"] == tokens
+    assert "--cascade=orphan" in upgrade(api_server, namespace, {**VALUES, "journal": {"size": "80Gi"}}).stderr
 
 
 def test_an_upgrade_keeps_the_immutable_start_policy(api_server, namespace):

@@ -1,4 +1,4 @@
-"""The Helm chart: its rendered objects, and its containers run as written, on real clusters."""
+"""The Helm chart's rendered objects. tests/pods runs them."""
 
 from __future__ import annotations
 
@@ -6,21 +6,13 @@ import base64
 import json
 import re
 import subprocess
-import urllib.error
-import urllib.request
-import uuid
-from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import load as loads
 import pytest
 import yaml
-from cassandra.cluster import Session
-from chart import CHART, EXAMPLES, ROOT, VERSION, manual_check, render, run
-from kubelet import Pod
-from load import Load
-from support import PENUMBRA_ADDRESS, CassandraCluster, binary, eventually
+from chart import CHART, EXAMPLES, ROOT, VERSION, manual_check, only, render, run, settings_of
+from support import binary
 
 VALUES: dict[str, Any] = {"source": {"address": "a:9042"}, "target": {"address": "b:9042"}}
 
@@ -39,6 +31,15 @@ def test_lint_takes_the_examples(values: Path) -> None:
     ({**VALUES, "settings": {"admin-tokens": "/mine"}}, "is managed by the chart"),
     ({**VALUES, "tls": {"enabled": True}}, "issuerRef is required"),
     ({**VALUES, "journal": {"size": "ten"}}, "size"),
+    ({**VALUES, "settings": {"hold-timeuot": "2s"}}, "hold-timeuot"),
+    ({**VALUES, "settings": {"journal": {"qouta": "2GiB"}}}, "qouta"),
+    ({**VALUES, "settings": {"hold-timeout": 2}}, "hold-timeout"),
+    ({**VALUES, "settings": {"hold-timeout": "61s"}}, "61s is more than 1m"),
+    ({**VALUES, "settings": {"max-frame": 1000}}, "1000 is less than 64KiB"),
+    ({**VALUES, "settings": {"durability": "always"}}, "durability"),
+    ({**VALUES, "settings": {"connections": 65}}, "connections"),
+    ({**VALUES, "settings": {"journal.quota": "41GiB"}}, "must exceed settings.journal.quota"),
+    ({**VALUES, "workers": {"replicas": 1}}, "requires etcd.address"),
 ])
 def test_wrong_values_are_refused_with_their_name(values: dict[str, Any], said: str) -> None:
     done = run("helm", "template", "penumbra", CHART, "--kube-version", VERSION, "--values", "-",
@@ -117,8 +118,12 @@ def test_tls_of_the_admin_port_holds_for_probes_and_prometheus_too() -> None:
     assert [probe["httpGet"]["scheme"] for probe in probes] == ["HTTPS"] * 3
     scrape = next(one for one in objects if one["kind"] == "ServiceMonitor")["spec"]["endpoints"][0]
     assert (scrape["scheme"], scrape["tlsConfig"]["serverName"]) == ("https", "penumbra-admin.shop.svc")
-    file = yaml.safe_load(next(one for one in objects if one["kind"] == "ConfigMap")["data"]["penumbra.yaml"])
-    assert file["admin-tls.cert"] == "/penumbra/admin-tls/tls.crt"
+    assert settings_of(objects)["admin-tls.cert"] == "/penumbra/admin-tls/tls.crt"
+
+
+def live_settings_of(objects: list[dict[str, Any]]) -> dict[str, Any]:
+    found: dict[str, Any] = yaml.safe_load(only(objects, "ConfigMap")["data"]["penumbra.yaml"])
+    return found
 
 
 def test_settings_reach_the_file_as_they_were_given() -> None:
@@ -127,7 +132,7 @@ def test_settings_reach_the_file_as_they_were_given() -> None:
     objects = render({**VALUES, "settings": given})
     file = next(one for one in objects if one["kind"] == "ConfigMap")["data"]["penumbra.yaml"]
     assert "copy.rows-per-second: 1000000\n" in file + "\n"
-    assert yaml.safe_load(file).items() >= given.items()
+    assert (settings_of(objects) | live_settings_of(objects)).items() >= given.items()
 
 
 @pytest.mark.parametrize(("more", "threads"), [
@@ -137,111 +142,63 @@ def test_settings_reach_the_file_as_they_were_given() -> None:
     ({"resources": {"limits": {"cpu": 4}}}, (None, None)),  # the process reads its CPU limit
     ({"resources": None}, (None, None)),
     ({"settings": {"shards": 6, "background.shards": 0}}, (6, 0)),
-    ({"settings": {"background": {"shards": 3}}}, (2, None)),
+    ({"settings": {"background": {"shards": 3}}}, (2, 3)),
 ])
 def test_the_threads_follow_the_cpu_request_not_the_worker(more: dict[str, Any], threads: tuple[Any, Any]) -> None:
-    config = next(one for one in render({**VALUES, **more}) if one["kind"] == "ConfigMap")
-    file = yaml.safe_load(config["data"]["penumbra.yaml"])
+    file = settings_of(render({**VALUES, **more}))
     assert (file.get("shards"), file.get("background.shards")) == threads
 
 
 @pytest.mark.parametrize("more", [{}, {"etcd": {"address": "etcd:2379"}}], ids=["single", "fleet"])
-@pytest.mark.parametrize(("family", "address", "admin"), [("IPv4", "192.0.2.7", "0.0.0.0"),
-                                                          ("IPv6", "2001:db8::7", "[::]")])
-def test_the_program_accepts_the_pods_address(more: dict[str, Any], family: str, address: str, admin: str,
-                                              tmp_path: Path) -> None:
+@pytest.mark.parametrize(("family", "everywhere"), [("IPv4", "0.0.0.0"), ("IPv6", "[::]")])
+def test_the_program_accepts_the_pods_file(more: dict[str, Any], family: str, everywhere: str, tmp_path: Path) -> None:
     """`config check` parses the addresses and opens no socket."""
-    rendered = Pod(render({**VALUES, **more, "ipFamily": family}), tmp_path, address)
-    assert f"--admin={admin}:8080" in rendered.container["args"]
-    flags = dict(word[2:].split("=", 1) for word in rendered.command()[2:])
-    file = yaml.safe_load(rendered.find("ConfigMap")["data"]["penumbra.yaml"])
-    file |= {name: flags[name] for name in ("listen", "advertise", "fleet-address") if name in flags}
-    assert file.get("fleet-address", file["listen"]) == file["listen"]
+    file = settings_of(render({**VALUES, **more, "ipFamily": family}))
+    assert (file["listen"], file["admin"]) == (f"{everywhere}:9042", f"{everywhere}:8080")
     (tmp_path / "penumbra.yaml").write_text(yaml.safe_dump(file))
-    done = subprocess.run([binary(), "config", "check", tmp_path / "penumbra.yaml"], capture_output=True, text=True,
-                          check=False)
+    done = subprocess.run([binary(), "config", "check", tmp_path / "penumbra.yaml", "--live-config=", "--admin-tokens",
+                           ROOT / "deploy/compose/admin-tokens.yaml"], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 
-@pytest.fixture
-def pod(source: CassandraCluster, target: CassandraCluster, tmp_path: Path) -> Iterator[Pod]:
-    """The chart's pod, between the two clusters."""
-    objects = render({"source": {"address": source.contact_point}, "target": {"address": target.contact_point},
-                      "drain": {"delaySeconds": 1, "timeoutSeconds": 20},
-                      "metrics": {"serviceMonitor": {"enabled": True}}})
-    made = Pod(objects, tmp_path, PENUMBRA_ADDRESS)
-    made.start()
-    yield made
-    if made.process is not None and made.process.poll() is None:
-        made.terminate()
+def test_the_schema_takes_every_setting_with_its_default() -> None:
+    shown = subprocess.run([binary(), "config", "show", "--all"], capture_output=True, text=True, check=False).stdout
+    managed = {*settings_of(render({**VALUES, "etcd": {"address": "etcd:2379"}})), "fleet-address", "worker"}
+    given = {name: value for name, value in yaml.safe_load(shown).items()
+             if name not in managed and not name.endswith(("-user", "-password"))}
+    assert len(given) > 80
+    objects = render({**VALUES, "settings": given})
+    assert (settings_of(objects) | live_settings_of(objects)).items() >= given.items()
 
 
-def switch(pod: Pod, phase: str) -> None:
-    """A step of the migration; its gate may want the last writes to be paid first."""
-    def done() -> bool:
-        told = json.loads(pod.execute("penumbra", "switch", "acme", "--to", phase, "--dry-run", "-o", "json"))
-        return all(gate["passed"] for gate in told["gates"])
-    eventually(lambda: _passes(done), f"the gates before {phase} open")
-    pod.execute("penumbra", "switch", "acme", "--to", phase, "-o", "json")
+def test_a_live_setting_changes_no_pod() -> None:
+    before, after = (render({**VALUES, "settings": {"hold-timeout": time}}) for time in ("1s", "1m"))
+    assert only(before, "StatefulSet") == only(after, "StatefulSet")
+    assert live_settings_of(after) == {"hold-timeout": "1m"}
 
 
-def _passes(check: Callable[[], bool]) -> bool:
-    try:
-        return check()
-    except AssertionError as refused:  # a closed gate ends the verb with 1
-        if "journal_drained" in str(refused):
-            return False
-        raise
+@pytest.mark.parametrize(("size", "quota"), [("40Gi", None), ("8Gi", "6144MiB"), ("1G", "715MiB")])
+def test_the_default_quota_fits_the_claim(size: str, quota: str | None) -> None:
+    assert settings_of(render({**VALUES, "journal": {"size": size}})).get("journal.quota") == quota
 
 
-def test_a_tenant_moves_and_the_pod_drains(pod: Pod, both: tuple[Session, Session], keyspace: str,
-                                           connect: Callable[..., Session]) -> None:
-    for session in both:
-        session.execute(loads.TABLE.replace("{ks}", keyspace), timeout=60)
-    tenant = uuid.uuid4()
-    front = connect(f"{pod.address}:9042")
-    with Load(front, keyspace, [tenant]) as load:
-        load.more(50)
-        pod.execute("penumbra", "migration", "create", "acme", "--tenant", str(tenant), "--table", f"{keyspace}.*")
-        switch(pod, "shadow_async")
-        pod.execute("penumbra", "copy", "acme")
-        switch(pod, "shadow_sync")
-        load.more(50)
-        pod.execute("penumbra", "verify", "acme")
-        switch(pod, "target_primary")
-        load.more(50)
-    assert not load.errors, load.errors
-    assert load.wrong_on(both[1], tenant) == []
-
-    # What is under way when the signal comes is answered, and not with an error. The load has no rows below 0.
-    insert = front.prepare(f"INSERT INTO {keyspace}.items (system_domain_id, id, a) VALUES (?, ?, ?)")
-    under_way: list[Any] = []
-    pod.terminate(just_before=lambda: under_way.extend(
-        front.execute_async(insert, (tenant, -1 - number, number)) for number in range(200)))
-    for answer in under_way:
-        answer.result()
-
-    # The next pod finds the claim as this one left it.
-    pod.start()
-    told = json.loads(pod.execute("penumbra", "migration", "show", "acme", "-o", "json"))
-    assert told["phase"] == "target_primary"
-    count = both[1].execute(f"SELECT count(*) FROM {keyspace}.items WHERE system_domain_id = {tenant} AND id < 0")
-    assert count.one()[0] == 200
+def test_the_usual_values_of_a_chart_reach_every_object() -> None:
+    digest = "sha256:" + 64 * "a"
+    objects = render({**VALUES, "fullnameOverride": "cql", "commonLabels": {"team": "db"}, "image": {"digest": digest},
+                      "serviceAccount": {"create": True}, "extraEnv": [{"name": "TZ", "value": "UTC"}],
+                      "podSecurityContext": {"runAsUser": None, "fsGroup": 7}, "backup": {"enabled": True},
+                      "securityContext": {"readOnlyRootFilesystem": False}})
+    for one in objects:
+        assert one["metadata"]["name"].startswith("cql") and one["metadata"]["labels"]["team"] == "db"
+    pod = only(objects, "StatefulSet")["spec"]["template"]["spec"]
+    [container] = pod["containers"]
+    assert (pod["serviceAccountName"], container["image"]) == ("cql", f"penumbra@{digest}")
+    assert "runAsUser" not in pod["securityContext"] and pod["securityContext"]["fsGroup"] == 7
+    assert {"name": "TZ", "value": "UTC"} in container["env"]
+    assert not container["securityContext"]["readOnlyRootFilesystem"]
 
 
-def test_prometheus_may_scrape_and_change_nothing(pod: Pod) -> None:
-    scrape = pod.find("ServiceMonitor")["spec"]["endpoints"][0]
-    credentials = scrape["authorization"]["credentials"]
-    token = pod.secret(credentials["name"])[credentials["key"]].decode()
-
-    def ask(path: str, method: str = "GET", **headers: str) -> int:
-        asked = urllib.request.Request(f"http://{pod.address}:8080{path}", method=method, headers=headers)
-        try:
-            with urllib.request.urlopen(asked, timeout=10) as answer:
-                return int(answer.status)
-        except urllib.error.HTTPError as refused:
-            return refused.code
-    bearer = f"Bearer {token}"
-    assert ask(scrape["path"], Authorization=bearer) == 200
-    assert ask("/v1/schema/copy", "POST", Authorization=bearer) == 403
-    assert ask(scrape["path"]) == 401
+def test_openshift_assigns_the_ids() -> None:
+    done = run("helm", "template", CHART, "--kube-version", VERSION, "--api-versions", "security.openshift.io/v1",
+               "--values", "-", text=json.dumps(VALUES))
+    assert "runAsNonRoot" in done.stdout and not re.search("runAsUser|runAsGroup|fsGroup:", done.stdout)

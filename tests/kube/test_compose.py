@@ -15,7 +15,6 @@ from typing import Any
 import yaml
 from chart import ROOT, run
 from container import IMAGE_USER, Mount, run_container
-from kubelet import on_address
 from support import PENUMBRA_ADDRESS, CassandraCluster, eventually
 
 COMPOSE = ROOT / "deploy" / "compose"
@@ -53,6 +52,11 @@ def entrypoint() -> list[str]:
     assert found is not None
     program, *arguments = json.loads(found[1])
     return [Path(program).name, *arguments]
+
+
+def on_address(text: str, address: str) -> str:
+    """All interfaces and the loopback of a container are its own. Here other programs listen on theirs."""
+    return re.sub(r"\b(0\.0\.0\.0|127\.0\.0\.1)(?=:\d)", address, text)
 
 
 def ask(path: str, token: str) -> bytes:
