@@ -97,13 +97,13 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     // The primary's keys show what the shadow lacks. A few of the shadow's show a primary that has lost its table.
     constexpr std::size_t kShadowStride = 8;
     const bool is_thinned = tenant_ == nullptr && side != routing::primary_of(routes_.others().phase);
-    memory->listed[at] = is_thinned ? 0 : SIZE_MAX;
     if (is_thinned) {
         const auto stride = std::clamp<std::size_t>(ranges.size() / 3, 1, kShadowStride);
         const auto all = std::exchange(ranges, {});
         for (std::size_t i = 0; i < all.size(); i += stride) ranges.push_back(all[i]);
     }
     const auto points = ranges.size();
+    if (is_thinned || memory->listed[at] <= points) memory->listed[at] = is_thinned ? 0 : SIZE_MAX;
     if (pass_.lost_token) ranges.push_back({TokenRange::of(*pass_.lost_token).start, cql::kMaxToken});
     // One read lists a small table. It fails if any range is unavailable, and the others are then read singly.
     if (min_partitions <= points) {
