@@ -237,23 +237,23 @@ LaterWrites later_writes(const cql::Table& table, const routing::TenantKey& tena
     return found;
 }
 
-Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                    routing::TenantColumns columns, Deadline by) {
-    const StampReader reader(table, by);
-    RowSample on_source, on_target;
-    AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &on_target));
-    if (on_target.partitions.empty()) co_return false;
-    AWAIT_VALUE(const auto horizon, reader.read_first(source, &on_source));
+namespace {
 
-    // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
-    const bool is_whole = target_horizon == std::numeric_limits<std::int64_t>::max() &&
-                          std::ranges::none_of(on_target.partitions, [](const auto& one) { return one.second.is_cut; });
-    std::vector<LaterWrites::Cell> newest;
-    if (!is_whole && !table.is_counter && !INJECT("control.look_at_first_rows_only")) {
-        const auto until = Deadline::in(Shard::here().clock(), kSearchTime);
-        AWAIT_VALUE(newest, reader.read_newest(target, until, &on_target));
-    }
+/// What has been read of one table.
+struct TableLook {
+    cluster::Session* source;
+    cluster::Session* target;
+    const StampReader& reader;
+    const cql::Table& table;
+    routing::TenantKey tenant;
+    RowSample on_source = {}, on_target = {};
+    std::int64_t horizon = 0;  ///< of the source: see StampReader::read_first()
+    std::vector<LaterWrites::Cell> newest = {};
+};
 
+/// Reads from the source what it needs to judge the rows of the target.
+Task<Result<bool>> shows_later_write(TableLook* look) {
+    auto& [source, target, reader, table, tenant, on_source, on_target, horizon, newest] = *look;
     std::multimap<std::int64_t, RowSample::Key, std::greater<>> open;  // the last written first
     for (const auto& [key, partition] : on_target.partitions) {
         const bool is_known = partition.token < horizon && !on_source.partitions[key].is_cut;
@@ -271,7 +271,7 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
         if (on_source.partitions.contains(row.partition)) lookups.push_back(reader.read_row(source, &row, &on_source));
     }
     AWAIT_OK(sync::all_succeed(std::move(lookups)));
-    const auto found = later_writes(table, columns.of(table), on_source, on_target);
+    const auto found = later_writes(table, tenant, on_source, on_target);
     if (found.is_certain) co_return true;
     // One at a time, because a value may be large.
     auto cell = found.rewritten.begin();
@@ -285,6 +285,28 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
         if (values[0].value() != values[1].value()) co_return true;
     }
     co_return false;
+}
+
+}  // namespace
+
+Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
+                                    routing::TenantColumns columns, Deadline by) {
+    const StampReader reader(table, by);
+    TableLook look{source, target, reader, table, columns.of(table)};
+    AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &look.on_target));
+    if (look.on_target.partitions.empty()) co_return false;
+    const bool is_whole =
+        target_horizon == std::numeric_limits<std::int64_t>::max() &&
+        std::ranges::none_of(look.on_target.partitions, [](const auto& one) { return one.second.is_cut; });
+    AWAIT_VALUE(look.horizon, reader.read_first(source, &look.on_source));
+    auto found = co_await shows_later_write(&look);
+    if (!found || found.value() || is_whole || table.is_counter || INJECT("control.look_at_first_rows_only"))
+        co_return found;
+    // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
+    const auto until = Deadline::in(Shard::here().clock(), kSearchTime);
+    AWAIT_VALUE(look.newest, reader.read_newest(target, until, &look.on_target));
+    found = co_await shows_later_write(&look);
+    co_return found;
 }
 
 }  // namespace penumbra::control

@@ -181,11 +181,14 @@ TEST(EmptyState, OneChangedRowAmongThousandsIsSeen) {
         auto& world = scenario.world();
         for (const auto side : routing::kSides) {
             world.site(side).execute(kLedger);
-            for (int id = 0; id < 6000; ++id) world.site(side).execute(ledger_entry("acme", id) + " USING TIMESTAMP 5");
+            for (int row = 0; row < 50 * 120; ++row) {
+                const auto tenant = row < 120 ? "acme" : fmt::format("t{}", row / 120);
+                world.site(side).execute(ledger_entry(tenant, row % 120) + " USING TIMESTAMP 5");
+            }
         }
         lose_the_state(world);
         EXPECT_EQ(answer_to(world, ledger_of("acme") + " AND id = 1"), "(1)");
-        world.site(Side::target).execute("UPDATE shop.ledger SET n = 2 WHERE tenant_id = 'acme' AND id = 5500");
+        world.site(Side::target).execute("UPDATE shop.ledger SET n = 2 WHERE tenant_id = 'acme' AND id = 60");
         lose_the_state(world);
         EXPECT_THAT(answer_to(world, ledger_of("acme") + " AND id = 1"), HasSubstr("empty state"));
     });
