@@ -37,7 +37,7 @@ void BackgroundChecker::observe(const Read& read) {
     const bool is_sample = is_of_sample(read);
     // The rest of a wide partition is read by its key, so it counts as the range that found it.
     if (read.is_range && !is_sample) is_looking_up_ = read.is_one_token;
-    // After a restart Penumbra looks up the last 256 partitions that it has written, and the cold table has fewer.
+    // After a restart Penumbra looks up the last partitions that it has written, which may be the cold table's.
     const bool is_witness = !is_sample && is_looking_up_ && cold_is_synced_at_ != Nanos::zero();
     if (!may_scan_ && !is_witness) (is_sample ? cold_rows_sampled_ : cold_rows_read_) += read.rows;
 }
