@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
 #include "base/inject.h"
@@ -227,6 +228,22 @@ bool OwedSchema::awaits_column_drop(routing::Side to, const SchemaObject& table,
         return change.at >= since && cql::ddl::removes_names(statement) && cql::ddl::removes_data(statement) &&
                object_of(statement, change.keyspace).meets(table);
     });
+}
+
+OwedSchema::TtlChange OwedSchema::default_ttl_change(routing::Side to, std::string_view keyspace,
+                                                     std::string_view table) const {
+    auto found = TtlChange::none;
+    if (count_ == 0) return found;
+    const std::lock_guard lock(mutex_);
+    for (const auto& change : changes_) {
+        if (change.to != to || change.state == State::refused ||
+            !boost::algorithm::icontains(change.statement, "default_time_to_live"))
+            continue;
+        const auto object = object_behind(change);
+        if (object.keyspace == keyspace && object.name == table)
+            found = std::max(found, change.in_flight ? TtlChange::in_flight : TtlChange::pending);
+    }
+    return found;
 }
 
 bool OwedSchema::has_role_change(routing::Side to) const {

@@ -123,6 +123,9 @@ class OwedSchema {
     bool awaits_change(routing::Side to, const SchemaObject& table, std::int64_t before) const;
     /// Whether `to` has yet to drop a column of the table that the primary dropped at or after that time.
     bool awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const;
+    enum class TtlChange : std::uint8_t { none, pending, in_flight };
+    /// Whether `to` is about to get another default TTL for the table. It takes no lock unless a change is listed.
+    TtlChange default_ttl_change(routing::Side to, std::string_view keyspace, std::string_view table) const;
     bool has_role_change(routing::Side to) const;
     /// Notified when a change or an Announcement has ended, or a change has a new state.
     const Notifier& changed() const { return changed_; }

@@ -11,7 +11,8 @@ from twins import ExtraRight, LastingError, WrongRead, comes_true
 
 
 def test_the_default_ttl_changes_while_writes_are_pending(begin) -> None:
-    it = begin("--replay.writes-per-second", "20")  # A slow replay stands for a long backlog.
+    # A slow replay stands for a long backlog. Cassandra 4.1 hides the TTL of a set's elements.
+    it = begin("--replay.writes-per-second", "20", "--collection-ttl", "*.items=row")
     it.deploy("ALTER TABLE {keyspace}.items WITH default_time_to_live = 86400")
 
     def rows_that_live_long(application) -> int:

@@ -16,6 +16,23 @@
 
 namespace penumbra::proxy {
 
+namespace {
+
+using TtlChange = schema::OwedSchema::TtlChange;
+
+/// The shadow would give the write its former default TTL. A replay names the TTL.
+TtlChange default_ttl_change(const ClientRequest& request, const ShardServices& shard) {
+    const auto shadow = routing::other(routing::primary_of(request.phase));
+    auto found = TtlChange::none;
+    for (const auto& piece : request.pieces) {
+        for (const auto& part : piece.plan->parts)
+            found = std::max(found, shard.context().owed_schema->default_ttl_change(shadow, part.keyspace, part.table));
+    }
+    return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
+}
+
+}  // namespace
+
 ShadowWrite::ShadowWrite(ShardServices& shard, ClientRequest& request, const Leg& primary, Owner& owner)
     : shard_(shard),
       request_(request),
@@ -40,6 +57,9 @@ void ShadowWrite::begin() {
     if (request_.traits.binds_json && mirroring != Mirroring::resync && json_differs(request_, ServerKinds::of(shard_)))
         mirroring = Mirroring::resync;
     if (is_known_to_differ(request_, *shard_.context().write_samples)) [[unlikely]]
+        mirroring = Mirroring::resync;
+    // Only the primary's row shows which default TTL its node had.
+    if (default_ttl_change(request_, shard_) == TtlChange::in_flight) [[unlikely]]
         mirroring = Mirroring::resync;
     // A backdated write takes the way of a list append: the shadow gets it, and then its rows are compared.
     request_.flags.is_backdated = is_backdated(request_, shard_);
@@ -148,7 +168,7 @@ void ShadowWrite::send() {
         return copy_row();
     const auto side = routing::other(primary_.side());
     if (shard_.context().cluster(side).is_down() || is_deferred(side) ||
-        !shard_.breaker(side).allows(Shard::here().now())) {
+        default_ttl_change(request_, shard_) != TtlChange::none || !shard_.breaker(side).allows(Shard::here().now())) {
         // The write becomes pending as soon as the primary has it.
         leg_.adopt({side, LegOutcome::refused});
         ++shard_.counters().shadow_not_sent;
