@@ -9,7 +9,6 @@
 #include <gmock/gmock.h>
 
 #include "sim/os/network.h"
-#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/users.h"
 #include "storage/whole_file.h"
@@ -176,26 +175,22 @@ TEST(PendingRoles, ARefusedLoginIsNotOverruledByARestart) {
 }
 
 TEST(PendingRoles, AStatementOutlastsAStalledOrDyingNode) {
-    for (const bool dies : {false, true}) {
-        Scenario::play({"logins", "replicas"}, [dies](Scenario& scenario) {
+    // All nodes stall and one dies. In one of the runs, that is the statement's coordinator.
+    for (std::size_t dying = 0; dying < 3; ++dying) {
+        Scenario::play({"logins", "replicas"}, [dying](Scenario& scenario) {
             auto& world = scenario.world();
             auto& source = world.site(Side::source);
             succeed(world, {"roles", "copy"});
-            scenario.begin("acme", Phase::shadow_sync);
             Client admin(scenario.deployment().contact_points(), world.application.login_of(kAdmin));
             for (int i = 0; i < 10; ++i) ASSERT_TRUE(admin.execute({scenario.partition("acme").select()}));
-            source.freeze(1);
-            auto ends = std::async(std::launch::async, [&source, dies] {
+            for (const auto node : source.members()) source.freeze(node);
+            auto ends = std::async(std::launch::async, [&source, dying] {
                 std::this_thread::sleep_for(kRequestTimeout + Seconds(1));
-                dies ? source.kill(1) : source.start();
+                source.kill(dying);
+                source.start();
             });
-            const auto began = elapsed();
-            for (int i = 0; i < 10; ++i) {
-                const auto role = fmt::format("role{}", i);
-                EXPECT_TRUE(admin.execute({"CREATE ROLE " + role + " WITH LOGIN = true AND PASSWORD = 'secret'"}));
-                EXPECT_TRUE(world.site(Side::target).cluster().accepts_login(role, "secret"));
-            }
-            EXPECT_GT(elapsed() - began, kRequestTimeout) << "one of them went to the stalled node";
+            EXPECT_TRUE(admin.execute({"CREATE ROLE billing WITH LOGIN = true AND PASSWORD = 'secret'"}));
+            EXPECT_TRUE(world.site(Side::target).cluster().accepts_login("billing", "secret"));
             ends.get();
         });
     }

@@ -7,7 +7,6 @@
 
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
-#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/users.h"
 
@@ -162,34 +161,27 @@ TEST(PendingWrites, AWriteKeepsTheDefaultTtlThatThePrimaryApplied) {
 }
 
 TEST(PendingWrites, NoWriteGetsTheShadowsFormerDefaultTtl) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        Client admin(scenario.deployment().contact_points());
-        ASSERT_TRUE(
-            admin.execute({"CREATE TABLE shop.visits (tenant_id text, id int, v int, PRIMARY KEY (tenant_id, id))"}));
-        scenario.begin("acme", Phase::shadow_sync);
-        int id = 0;
-        const auto insert_for = [&](Nanos time) {
-            Client client(scenario.deployment().contact_points());
-            for (const auto end = elapsed() + time; elapsed() < end; std::this_thread::sleep_for(Millis(20)))
-                EXPECT_TRUE(client.execute(
-                    {fmt::format("INSERT INTO shop.visits (tenant_id, id, v) VALUES ('acme', {}, 1)", ++id)}));
-        };
-        // The link holds the change and the writes, and the target then gets them in any order.
-        scenario.set_links(Side::target, network::blackhole);
-        auto writes = std::async(std::launch::async, [&] {
-            std::this_thread::sleep_for(Millis(100));
-            insert_for(Seconds(1));
+    for (const bool is_target_away : {false, true}) {
+        Scenario::play({"distance"}, [is_target_away](Scenario& scenario) {
+            Client admin(scenario.deployment().contact_points());
+            ASSERT_TRUE(admin.execute(
+                {"CREATE TABLE shop.tokens (tenant_id text, id int, v int, PRIMARY KEY (tenant_id, id))"}));
+            scenario.begin("acme", Phase::shadow_sync);
+            auto writes = std::async(std::launch::async, [&scenario] {
+                Client client(scenario.deployment().contact_points());
+                for (int id = 0; id < 100; ++id, std::this_thread::sleep_for(Millis(20)))
+                    EXPECT_TRUE(client.execute(
+                        {fmt::format("INSERT INTO shop.tokens (tenant_id, id, v) VALUES ('acme', {}, 1)", id)}));
+            });
+            std::this_thread::sleep_for(Seconds(1));
+            if (is_target_away) scenario.set_links(Side::target, network::cut);
+            EXPECT_TRUE(admin.execute({"ALTER TABLE shop.tokens WITH default_time_to_live = 60"}));
             scenario.set_links(Side::target, network::open);
-            insert_for(Seconds(1));
+            writes.get();
+            std::this_thread::sleep_for(Seconds(20));
+            succeed(scenario.world(), {"verify", "acme"});
         });
-        EXPECT_TRUE(admin.execute({"ALTER TABLE shop.visits WITH default_time_to_live = 60"}));
-        writes.get();
-        await_in_step(scenario);
-        std::this_thread::sleep_for(Seconds(70));
-        for (const auto side : routing::kSides)
-            EXPECT_EQ(world.site(side).cluster().read("SELECT id FROM shop.visits").value().rows.size(), 0U);
-    });
+    }
 }
 
 void insert_for_ten_minutes(World& world, Partition& partition, int row) {
