@@ -3,7 +3,7 @@
     bench/copy                                   everything, about half an hour
     bench/copy --part cpu --rows 500000          CPU alone, between two null servers
     bench/copy --part fleet --rows 2000000       the same with a leader and one to eight workers; needs etcd
-    bench/copy --part clusters                   beside cqlsh and DSBulk, between two Cassandra nodes
+    bench/copy --part clusters                   beside cqlsh and DSBulk, between two clusters of three nodes
     bench/copy --part felt                       what an application notices of copies of lists, sets and counters
     bench/copy --json out/copy.json --update docs/performance.md
 
@@ -30,6 +30,7 @@ from typing import Any
 
 import felt
 import fleet_copy
+from cassandra.cluster import Session
 from copy_shapes import SHAPES, Shape
 from peers import Cqlsh, Dsbulk, run
 from stand import ROOT, CannotMeasure, Penumbra, Pinning, Processes, program
@@ -44,12 +45,14 @@ GOALS = {
     "cpu_growth_to_eight": ("CPU for a row with eight workers, over that with one", "<=", 1.2),
     **{f"ratio_{shape.name}": (f"speed over the best peer: {shape.title}", ">=", 3.0 if shape.tenant is None else 2.0)
        for shape in SHAPES},
+    **{f"source_cpu_to_scan_{shape.name}": (f"the source's CPU over that of a plain scan: {shape.title}", "<=", 1.2)
+       for shape in SHAPES if shape.tenant is None},
+    "partition_reads_per_row": ("the source's reads of single partitions, for each row of a copy and a verify", "<=", 0.1),
     **{f"{percentile}_beside_{kind}": (f"{percentile} during a copy of {kind}, over that of plain cells", "<=", 1.2)
        for kind in FELT_KINDS for percentile in ("p50", "p99")},
     "longest_hold_ms": ("longest wait for a row under repair, ms", "<=", 50.0),
 }
 BEGIN, END = "<!-- bench/copy -->\n", "<!-- end of bench/copy -->\n"
-KEYSPACE = "CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -60,6 +63,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--rows-in-partition", type=int, default=1, help="of those (default 1)")
     parser.add_argument("--cluster-rows", type=int, default=1_000_000, help="of each table between the clusters")
     parser.add_argument("--shape", action="append", choices=[shape.name for shape in SHAPES], help="only these tables")
+    parser.add_argument("--nodes", type=int, default=3, choices=[1, 2, 3],
+                        help="of each cluster in the part clusters; each has a replica (default 3)")
     parser.add_argument("--runs", type=int, default=3, help="of everything; figures are medians")
     parser.add_argument("--version", default="4.1", choices=["4.1", "5.0"], help="of both clusters")
     parser.add_argument("--network", default="127.0.99", help="three numbers of the loopback addresses to use")
@@ -87,15 +92,28 @@ class Figures:
     # Rows a second in each round, by shape and tool.
     rates: dict[str, dict[str, list[float]]] = field(default_factory=dict)
     source_cpu: dict[str, dict[str, list[float]]] = field(default_factory=dict)  # The same, in µs for each row.
+    # The same: the replicas' reads of single partitions for each row, and of ranges for 1,000 rows.
+    partition_reads: dict[str, dict[str, list[float]]] = field(default_factory=dict)
+    range_reads: dict[str, dict[str, list[float]]] = field(default_factory=dict)
     under_load: list[felt.Copied] = field(default_factory=list)
     longest_hold_ms: float | None = None
 
     def ratio(self, shape: str) -> float | None:
         """Penumbra's rate over that of the fastest peer in the same round."""
-        peers = dict(self.rates.get(shape, {}))
+        peers = {tool: rounds for tool, rounds in self.rates.get(shape, {}).items() if tool != "verify"}
         rounds = zip(peers.pop("penumbra", []), *peers.values(), strict=True)
         ratios = [ours / max(theirs) for ours, *theirs in rounds]
         return statistics.median(ratios) if ratios else None
+
+    def of_source(self) -> dict[str, float | None]:
+        """For whole tables. DSBulk's unload is the plain scan."""
+        whole = [shape.name for shape in SHAPES if shape.tenant is None]
+        cpu = {name: statistics.median(tools["penumbra"]) / statistics.median(tools["dsbulk"])
+               for name, tools in self.source_cpu.items()}
+        reads = [statistics.median(tools["penumbra"]) + statistics.median(tools["verify"])
+                 for name, tools in self.partition_reads.items() if name in whole]
+        return {**{f"source_cpu_to_scan_{name}": cpu.get(name) for name in whole},
+                "partition_reads_per_row": max(reads, default=None)}
 
     def latency_ms(self, kind: str, percentile: str) -> float | None:
         found = [copied.latency_ms[percentile] for copied in self.under_load if copied.kind == kind]
@@ -120,6 +138,7 @@ class Figures:
         copy = statistics.median(job.cpu_us_per_row for job in self.copies) if self.copies else None
         verify = statistics.median(job.cpu_us_per_row for job in self.verifies) / 2 if self.verifies else None
         return {"copy_cpu_us_per_row": copy, "verify_cpu_us_per_row_side": verify, **self.of_fleet(),
+                **self.of_source(),
                 **{f"ratio_{shape.name}": self.ratio(shape.name) for shape in SHAPES},
                 **{f"{percentile}_beside_{kind}": self.beside_plain(kind, percentile)
                    for kind in FELT_KINDS for percentile in ("p50", "p99")},
@@ -210,78 +229,97 @@ def measure_cpu(args: argparse.Namespace, directory: Path, figures: Figures) -> 
 
 
 class Cluster:
-    """A node of tools/cluster, for as long as this runs."""
+    """A cluster of tools/cluster, for as long as this runs."""
 
-    def __init__(self, name: str, version: str, address: str) -> None:
-        self.name, self.address = name, address
-        run([str(ROOT / "tools" / "cluster"), "up", name, "--version", version, "--nodes", "1", "--address", address,
-             "--fresh"], f"tools/cluster up {name}")
+    def __init__(self, name: str, args: argparse.Namespace, first: int, nodes: int) -> None:
+        self.name = name
+        self.addresses = [f"{args.network}.{first + number}" for number in range(nodes)]
+        self.address = self.addresses[0]
+        self.version = args.version
+
+    def up(self) -> None:
+        nodes = len(self.addresses)
+        run([str(ROOT / "tools" / "cluster"), "up", self.name, "--version", self.version, "--nodes", str(nodes),
+             "--address", self.address, "--fresh"], f"tools/cluster up {self.name}")
+        Cqlsh().ask(self.address, "CREATE KEYSPACE bench WITH replication = "
+                                  f"{{'class': 'SimpleStrategy', 'replication_factor': {nodes}}}")
 
     def down(self) -> None:
         subprocess.run([str(ROOT / "tools" / "cluster"), "down", self.name], check=False, capture_output=True)
 
 
 @contextlib.contextmanager
-def two_clusters(args: argparse.Namespace, directory: Path) -> Iterator[tuple[Processes, str, str]]:
-    """Of one node each, and what is started before them."""
-    clusters: list[Cluster] = []
+def two_clusters(args: argparse.Namespace, directory: Path, nodes: int) -> Iterator[tuple[Processes, Cluster, Cluster]]:
+    """With the keyspace, and what is started before them."""
+    source, target = Cluster("copy-source", args, 1, nodes), Cluster("copy-target", args, 4, nodes)
     processes = Processes(Pinning(), directory)
     try:
-        for number, name in enumerate(("copy-source", "copy-target"), 1):
-            clusters.append(Cluster(name, args.version, f"{args.network}.{number}"))
-        source, target = (cluster.address for cluster in clusters)
+        source.up()
+        target.up()
         yield processes, source, target
     finally:
         processes.stop()
-        for cluster in clusters:
-            cluster.down()
+        source.down()
+        target.down()
+
+
+def source_work(sessions: list[Session], table: str) -> tuple[float, float, float]:
+    """Of all nodes so far: seconds of CPU, and the replicas' reads of single partitions and of ranges."""
+    counted = "SELECT count FROM system_views.local_{}_latency WHERE keyspace_name = %s AND table_name = %s"
+    partitions, ranges = (sum(session.execute(counted.format(kind), table.split(".")).one()[0] for session in sessions)
+                          for kind in ("read", "scan"))
+    return sum(server_cpu_seconds(session.cluster.contact_points[0]) for session in sessions), partitions, ranges
 
 
 def measure_clusters(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
     cqlsh, dsbulk = Cqlsh(), Dsbulk()
-    with two_clusters(args, directory) as (processes, source, target):
+    shapes = [shape for shape in SHAPES if shape.name in (args.shape or [shape.name])]
+    with two_clusters(args, directory, args.nodes) as (processes, old, new), contextlib.ExitStack() as stack:
+        source, target = old.address, new.address
         for address in (source, target):
-            cqlsh.ask(address, "; ".join([KEYSPACE, *(shape.create() for shape in SHAPES)]))
+            cqlsh.ask(address, "; ".join(shape.create() for shape in shapes))
+        sessions = [felt.connect(address)[1] for address in old.addresses]
+        for session in sessions:
+            stack.callback(session.cluster.shutdown)
         stand = Stand(args, processes, "clusters", f"{source}:9042", f"{target}:9042", "--tenant-column", "tenant")
 
-        def copy_with_each(shape: Shape) -> dict[str, tuple[float, float]]:
-            """By tool: rows a second, and the source's CPU for a row."""
+        def copy_with_each(shape: Shape) -> dict[str, tuple[float, ...]]:
+            """By tool: rows a second, the source's CPU and partition reads for a row, and its range reads for 1,000."""
             rows = shape.moved(args.cluster_rows)
 
-            def measured(copy: Callable[[], float]) -> tuple[float, float]:
-                before = server_cpu_seconds(source)
+            def measured(copy: Callable[[], float]) -> tuple[float, ...]:
+                before = source_work(sessions, shape.table)
                 seconds = copy()
-                return rows / seconds, 1e6 * (server_cpu_seconds(source) - before) / rows
+                work = zip(source_work(sessions, shape.table), before, (1e6, 1, 1000), strict=True)
+                return rows / seconds, *(unit * (now - then) / rows for now, then, unit in work)
 
             cqlsh.ask(target, f"TRUNCATE {shape.table}")
             stand.shadow(shape.table, shape.tenant)
             found = {"penumbra": measured(lambda: stand.job("copy", rows).seconds)}
-            stand.job("verify", rows)  # A copy with a difference ends the benchmark.
+            found["verify"] = measured(lambda: stand.job("verify", rows).seconds)  # A difference ends the benchmark.
             stand.remove()
             for peer in (dsbulk, cqlsh):
                 if peer.can_copy(shape):
                     cqlsh.ask(target, f"TRUNCATE {shape.table}")
                     found[peer.name] = measured(partial(peer.copy, source, target, shape, directory))
-            say(f"{shape.title}: " + ", ".join(f"{tool} {rate:,.0f} rows/s" for tool, (rate, _) in found.items()))
+            say(f"{shape.title}: " + ", ".join(f"{tool} {one[0]:,.0f} rows/s" for tool, one in found.items()))
             return found
 
-        shapes = [shape for shape in SHAPES if shape.name in (args.shape or [shape.name])]
         for shape in SHAPES:
             if shape.tenant is None and any(one.table == shape.table for one in shapes):
                 dsbulk.fill(source, shape, args.cluster_rows, directory)
         copy_with_each(shapes[0])  # Does not count: the servers' JVMs compile each tool's requests.
+        kinds = (figures.rates, figures.source_cpu, figures.partition_reads, figures.range_reads)
         for _ in range(args.runs):
             for shape in shapes:
-                for tool, (rate, cpu) in copy_with_each(shape).items():
-                    figures.rates.setdefault(shape.name, {}).setdefault(tool, []).append(rate)
-                    figures.source_cpu.setdefault(shape.name, {}).setdefault(tool, []).append(cpu)
+                for tool, found in copy_with_each(shape).items():
+                    for by_shape, figure in zip(kinds, found, strict=True):
+                        by_shape.setdefault(shape.name, {}).setdefault(tool, []).append(figure)
 
 
 def measure_felt(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
-    with two_clusters(args, directory) as (processes, source, target):
-        cqlsh = Cqlsh()
-        for address in (source, target):
-            cqlsh.ask(address, KEYSPACE)
+    with two_clusters(args, directory, 1) as (processes, old, new):
+        source, target = old.address, new.address
         penumbra = Stand(args, processes, "felt", f"{source}:9042", f"{target}:9042").penumbra
         for copied in felt.measure(penumbra, processes, source, target, args.runs):
             figures.under_load.append(copied)
@@ -306,12 +344,15 @@ def markdown_of(figures: Figures, document: dict[str, Any]) -> str:
             verdict = "**missed**" if name in falls_short(document) else "met"
             goal = f"{'≤' if relation == '<=' else '≥'} {bound:g}"
             lines.append(f"| {words} | {goal} | {document[name]:.2f} | {verdict} |")
-    for title, by_shape in (("rows a second", figures.rates), ("the source's CPU for a row, µs", figures.source_cpu)):
+    for title, by_shape, digits in (("rows a second", figures.rates, 0),
+                                    ("the source's CPU for a row, µs", figures.source_cpu, 0),
+                                    ("its reads of single partitions for a row", figures.partition_reads, 3),
+                                    ("its range reads for 1,000 rows", figures.range_reads, 1)):
         if by_shape:
-            lines += ["", f"| {title} | Penumbra | DSBulk | cqlsh |", "|---|---|---|---|"]
+            lines += ["", f"| {title} | Penumbra | its verify | DSBulk | cqlsh |", "|---|---|---|---|---|"]
         for shape in (shape for shape in SHAPES if shape.name in by_shape):
-            tools = (by_shape[shape.name].get(tool) for tool in ("penumbra", "dsbulk", "cqlsh"))
-            cells = (f"{statistics.median(rounds):,.0f}" if rounds else "" for rounds in tools)
+            tools = (by_shape[shape.name].get(tool) for tool in ("penumbra", "verify", "dsbulk", "cqlsh"))
+            cells = (f"{statistics.median(rounds):,.{digits}f}" if rounds else "" for rounds in tools)
             lines.append(f"| {shape.title} | {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
@@ -346,6 +387,7 @@ def main() -> int:
             "copies": [vars(job) for job in figures.copies], "verifies": [vars(job) for job in figures.verifies],
             "fleet": [vars(job) for job in figures.shared],
             "rows_per_second": figures.rates, "source_cpu_us_per_row": figures.source_cpu,
+            "nodes": args.nodes, "partition_reads": figures.partition_reads, "range_reads": figures.range_reads,
             "under_load": [vars(copied) for copied in figures.under_load],
         }, indent=1) + "\n")
     if args.update:

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from copy_shapes import CELLS, KEY, Shape
+from copy_shapes import KEY, Shape
 from stand import ROOT, CannotMeasure
 
 sys.path.insert(0, str(ROOT / "tools"))
@@ -22,6 +22,7 @@ DSBULK_RELEASE = "1.10.0"  # of later ones Maven Central lacks parts
 DSBULK_PARTS = [f"com.datastax.oss:dsbulk-{part}"
                 for part in ("runner", "workflow-load", "workflow-unload", "connectors-csv", "executor-reactor",
                              "batcher-reactor")]
+LEVEL = "LOCAL_QUORUM"  # Penumbra reads and writes at this one.
 DSBULK_MAIN = "com.datastax.oss.dsbulk.runner.DataStaxBulkLoader"
 
 
@@ -61,8 +62,10 @@ class Cqlsh:
 
     def copy(self, source: str, target: str, shape: Shape, directory: Path) -> float:
         file = directory / "cqlsh.csv"
-        out = seconds_in(self.ask(source, f"COPY {shape.table} TO '{file}'"), r"rows exported to \d+ files?")
-        into = seconds_in(self.ask(target, f"COPY {shape.table} FROM '{file}'"), r"rows imported from \d+ files?")
+        out = seconds_in(self.ask(source, f"CONSISTENCY {LEVEL}; COPY {shape.table} TO '{file}'"),
+                         r"rows exported to \d+ files?")
+        into = seconds_in(self.ask(target, f"CONSISTENCY {LEVEL}; COPY {shape.table} FROM '{file}'"),
+                          r"rows imported from \d+ files?")
         file.unlink()
         return out + into
 
@@ -83,6 +86,7 @@ class Dsbulk:
         options = {
             "-h": address,
             "-dc": "datacenter1",
+            "-cl": LEVEL,
             "--log.directory": str(directory / f"dsbulk-{verb}"),
             "--log.checkpoint.enabled": "false",
             "--log.maxQueryWarnings": "0",
@@ -112,9 +116,9 @@ class Dsbulk:
         """DSBulk's own way to keep timestamps writes each cell alone, so only rows that require it get it."""
         if shape.has_one_timestamp:
             where = "" if shape.tenant is None else f" WHERE tenant = {shape.tenant} ALLOW FILTERING"
-            columns = f"{', '.join((*KEY, *CELLS))}, writetime(total) AS written, ttl(total) AS life"
+            columns = f"{', '.join((*KEY, *shape.cells))}, writetime(total) AS written, ttl(total) AS life"
             read = {"-query": f"SELECT {columns} FROM {shape.table}{where}"}
-            write = {"-query": _insert(shape, CELLS, "TIMESTAMP :written AND TTL :life")}
+            write = {"-query": _insert(shape, shape.cells, "TIMESTAMP :written AND TTL :life")}
         else:
             keyspace, _, name = shape.table.partition(".")
             read = write = {"-k": keyspace, "-t": name, "-timestamp": "true", "-ttl": "true"}

@@ -5,10 +5,12 @@ import os
 import signal
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import support
 from cassandra import InvalidRequest
+from cassandra.concurrent import execute_concurrent_with_args
 from support import CassandraCluster, CommandFailed, eventually
 from tenants import closed_gates
 
@@ -49,9 +51,9 @@ def cassandra(spare_cluster, keyspace, connect):
     connect(spare_cluster).execute(f"DROP KEYSPACE IF EXISTS {keyspace}", timeout=60)
 
 
-def create_keyspace(session, keyspace, strategy="NetworkTopologyStrategy"):
+def create_keyspace(session, keyspace, strategy="NetworkTopologyStrategy", more=""):
     replication = f"{{'class': '{strategy}', 'replication_factor': 1}}"
-    session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication}", timeout=60)
+    session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {replication} {more}", timeout=60)
 
 
 def options(session, keyspace, table):
@@ -98,8 +100,9 @@ def test_a_move_to_it_restores_what_it_suspends(source, target, keyspace, scylla
     process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*")
     process.cli("switch", "acme", "--to", "shadow_async")
     during = options(new, keyspace, "a")["extensions"]
-    assert b"timeout" in during["tombstone_gc"] and b"true" not in during["cdc"]
+    assert during["tombstone_gc"] == before["extensions"]["tombstone_gc"] and b"true" not in during["cdc"]
     assert indexes(new, keyspace) == []
+    assert "by_v" not in process.cli("schema", "diff")
     process.kill9()
     process.start()
     assert f"the index by_v of {keyspace}.a on the target" in findings(process)["suspended"]["detail"]
@@ -144,8 +147,10 @@ def test_a_move_from_it_with_cdc_and_back(source, target, keyspace, scylla, penu
     process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
     gates = process.cli("switch", "acme", "--to", "shadow_async", "--dry-run", "-o", "json")["gates"]
     assert [gate for gate in gates if f"CDC is on in {table}" in gate["detail"] and "readers" in gate["detail"]]
+    process.cli("switch", "acme", "--to", "shadow_async")
+    assert not [line for line in process.cli("schema", "diff", "-o", "json")["not_carried"] if keyspace in line]
     process.cli("run", "acme")
-    assert b"timeout" in options(old, keyspace, "a")["extensions"]["tombstone_gc"]
+    assert options(old, keyspace, "a") == options(new, keyspace, "a") == before
 
     # A deletion just after the first write removes exactly the elements that were copied with that timestamp.
     for behind in (connect(source.inside), connect(target.inside)):
@@ -381,3 +386,165 @@ def test_a_list_arrives_in_order_with_the_ttl_of_each_element(cassandra, target,
     process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*")
     process.cli("run", "acme")
     assert on_target(TENANT) == [("a", 9000), ("b", 5000), ("c", 9000)]
+
+
+@pytest.fixture
+def pair(source, target, keyspace, scylla, connect):
+    """Two ScyllaDB clusters as arguments for `penumbra`, and a session with each."""
+    clusters = {"source": scylla(target), "target": scylla(source)}
+    return clusters, connect(clusters["source"]), connect(clusters["target"])
+
+
+def paxos_tables(session, keyspace):
+    rows = session.execute("SELECT * FROM system_schema.tables WHERE keyspace_name = %s", (keyspace,))
+    return {row.table_name for row in rows if row.table_name.endswith("$paxos")}
+
+
+def test_a_keyspace_moves_from_vnodes_to_tablets(pair, keyspace, penumbra, connect):
+    clusters, old, new = pair
+    create_keyspace(old, keyspace, more="AND tablets = {'enabled': false}")
+    row = f"system_domain_id = {TENANT} AND k = 1"
+    for statement in (
+        f"CREATE TABLE {keyspace}.a ({KEY}, v int, {PRIMARY_KEY})",
+        f"CREATE TABLE {keyspace}.hits ({KEY}, n counter, {PRIMARY_KEY})",
+        f"CREATE INDEX of_v ON {keyspace}.a (v)",
+        f"CREATE MATERIALIZED VIEW {keyspace}.by_v AS SELECT * FROM {keyspace}.a WHERE system_domain_id IS NOT NULL AND "
+        "k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (system_domain_id, v, k)",
+        f"INSERT INTO {keyspace}.a (system_domain_id, k, v) VALUES ({TENANT}, 1, 1) IF NOT EXISTS",
+        f"UPDATE {keyspace}.hits SET n = n + 5 WHERE {row}",
+    ):
+        old.execute(statement, timeout=60)
+    process = penumbra(**clusters)
+    assert "refuses the mode repair on a view" in process.cli("schema", "copy")
+    assert keyspace in [one.keyspace_name for one in new.execute("SELECT * FROM system_schema.scylla_keyspaces")]
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    process.cli("run", "acme", "--wait")
+    assert paxos_tables(new, keyspace) == {"a$paxos"} and not paxos_tables(old, keyspace)
+
+    application = connect(process)
+    assert application.execute(f"UPDATE {keyspace}.a SET v = 2 WHERE {row} IF v = 1").was_applied
+    application.execute(f"UPDATE {keyspace}.hits SET n = n + 1 WHERE {row}")
+    process.settled()
+    for session in (application, old):
+        assert session.execute(f"SELECT n FROM {keyspace}.hits").all() == [(6,)]
+        assert session.execute(f"SELECT k FROM {keyspace}.a WHERE v = 2").all() == [(1,)]
+        eventually(lambda on=session: on.execute(f"SELECT v FROM {keyspace}.by_v").all() == [(2,)], "the view follows")
+
+
+@pytest.mark.slow
+def test_a_standby_gets_the_paxos_tables_that_its_primary_has(pair, keyspace, penumbra, connect):
+    clusters, old, new = pair
+    create_keyspace(old, keyspace)
+    old.execute(f"CREATE TABLE {keyspace}.plain ({KEY}, {PRIMARY_KEY})", timeout=60)
+    key = "a timeuuid, b decimal, c frozen<list<int>>, d tuple<smallint, text>, e inet, f date, g time, h varint"
+    old.execute(f"CREATE TABLE {keyspace}.locks ({key}, PRIMARY KEY ((a, b, c, d, e, f, g, h)))", timeout=60)
+    process = penumbra(**clusters)
+    process.cli("schema", "copy")
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    process.cli("run", "acme", "--until", "shadow_sync")
+    assert not paxos_tables(new, keyspace)
+    values = f"{uuid.uuid1()}, 1, [1], (1, 'a'), '10.0.0.1', '2026-01-01', '10:00:00', 1"
+    connect(process).execute(f"INSERT INTO {keyspace}.locks (a, b, c, d, e, f, g, h) VALUES ({values}) IF NOT EXISTS")
+    eventually(lambda: paxos_tables(new, keyspace) == {"locks$paxos"}, "the standby has the Paxos table")
+    assert "suspended" not in findings(process)
+
+
+@pytest.mark.slow
+def test_an_alter_during_the_copy_wins(pair, keyspace, penumbra, connect):
+    clusters, old, new = pair
+    create_keyspace(old, keyspace)
+    old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, {PRIMARY_KEY})", timeout=60)
+    process = penumbra(**clusters)
+    process.cli("schema", "copy")
+    new.execute(f"ALTER TABLE {keyspace}.a WITH cdc = {{'enabled': true}}", timeout=60)
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    process.cli("switch", "acme", "--to", "shadow_async")
+    change = "cdc = {'enabled': false} AND tombstone_gc = {'mode': 'timeout'}"
+    connect(process).execute(f"ALTER TABLE {keyspace}.a WITH {change}", timeout=60)
+    process.cli("run", "acme")
+    process.cli("complete", "acme")
+    kept = options(new, keyspace, "a")["extensions"]
+    assert b"timeout" in kept["tombstone_gc"] and b"true" not in kept["cdc"]
+
+
+@MOVES_WITH_CASSANDRA
+@pytest.mark.slow
+def test_a_grace_that_repair_has_ignored_closes_the_gate(source, target, keyspace, scylla, penumbra, connect):
+    shown = scylla(target)
+    create_keyspace(connect(shown), keyspace)
+    connect(shown).execute(f"CREATE TABLE {keyspace}.a ({KEY}, {PRIMARY_KEY}) WITH gc_grace_seconds = 0", timeout=60)
+    process = penumbra(source=shown, target=source)
+    process.cli("schema", "copy")
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    assert "target: gc_grace_seconds = 0" in closed_gates(process, "run", "acme")["tombstones_kept"]
+
+
+@pytest.mark.slow
+def test_per_row_ttl_and_strong_consistency_close_the_gate(pair, keyspace, penumbra, connect):
+    clusters, old, new = pair
+    create_keyspace(old, keyspace)
+    old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, ends timestamp, {PRIMARY_KEY})", timeout=60)
+    old.execute(f"ALTER TABLE {keyspace}.a TTL ends", timeout=60)
+    process = penumbra(**clusters)
+    process.cli("schema", "copy")
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    assert f"{keyspace}.a has a per-row TTL" in closed_gates(process, "run", "acme")["schemas_agree"]
+    connect(process).execute(f"ALTER TABLE {keyspace}.a TTL NULL", timeout=60)
+    process.cli("switch", "acme", "--to", "shadow_async")
+    process.cli("cancel", "acme")
+
+    new.execute(f"DROP KEYSPACE {keyspace}", timeout=60)
+    create_keyspace(new, keyspace, more="AND consistency = 'global'")
+    assert f"keyspace {keyspace} is strongly consistent" in closed_gates(process, "run", "acme")["schemas_agree"]
+
+
+def requests_for(session, keyspace, table):
+    """Cassandra's count of SELECTs."""
+    counted = "SELECT count FROM system_views.coordinator_{}_latency WHERE keyspace_name = %s AND table_name = %s"
+    return sum(session.execute(counted.format(kind), (keyspace, table)).one()[0] for kind in ("read", "scan"))
+
+
+@pytest.mark.parametrize("probes", ["on", pytest.param("off", marks=pytest.mark.slow)])
+def test_collections_are_copied_by_the_page(source, target, keyspace, scylla, penumbra, connect, probes):
+    shown = scylla(target)
+    old, behind = connect(shown), connect(target.inside)
+    create_keyspace(old, keyspace)
+    columns = {"plain": "s frozen<set<int>>", "sets": "s set<int>", "lists": "s list<int>"}
+    for name, column in columns.items():
+        old.execute(f"CREATE TABLE {keyspace}.{name} ({KEY}, {column}, {PRIMARY_KEY})", timeout=60)
+        insert = f"INSERT INTO {keyspace}.{name} (system_domain_id, k, s) VALUES (?, 1, ?) USING TIMESTAMP {LAST_YEAR}"
+        rows = [(uuid.UUID(int=n), [n, 1000 + n, 2000 + n]) for n in range(600)]
+        execute_concurrent_with_args(behind, behind.prepare(insert), rows)
+    process = penumbra(f"--probe-ttls={probes}", source=shown, target=source)
+    process.cli("schema", "copy")
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    process.cli("switch", "acme", "--to", "shadow_async")
+    result = process.cli("copy", "acme", "-o", "json")["result"]
+    plain, sets, lists = (requests_for(behind, keyspace, name) for name in columns)
+    assert result["collections_without_times"] == (0 if probes == "on" else 600)
+    assert sets <= (3 if probes == "on" else 1.5) * plain and lists < 300, (plain, sets, lists)
+    process.cli("verify", "acme")
+
+
+@pytest.mark.slow
+def test_a_copy_leaves_the_rate_limit_to_the_application(source, target, keyspace, scylla, penumbra, connect):
+    shown = scylla(target)
+    old, behind = connect(shown), connect(target.inside)
+    create_keyspace(old, keyspace)
+    limit = "per_partition_rate_limit = {'max_reads_per_second': 20}"
+    old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, s set<int>, {PRIMARY_KEY}) WITH {limit}", timeout=60)
+    insert = behind.prepare(f"INSERT INTO {keyspace}.a (system_domain_id, k, s) VALUES ({TENANT}, ?, ?)")
+    execute_concurrent_with_args(behind, insert, [(k, {k}) for k in range(1000)])
+    process = penumbra(source=shown, target=source)
+    process.cli("schema", "copy")
+    process.cli("migration", "create", "acme", "--tenant", str(TENANT), "--table", f"{keyspace}.*")
+    process.cli("switch", "acme", "--to", "shadow_async")
+    read = old.prepare(f"SELECT k FROM {keyspace}.a WHERE system_domain_id = ? AND k = 1")
+    with ThreadPoolExecutor() as pool:
+        copy = pool.submit(process.cli, "copy", "acme", "-o", "json")
+        while not copy.done():
+            old.execute(read, (TENANT,))
+            time.sleep(0.1)  # The application uses half of the limit.
+    assert copy.result()["result"]["rows"] == 1000
+    with pytest.raises(Exception, match="rate limit"):
+        execute_concurrent_with_args(old, read, [(TENANT,)] * 200)

@@ -1,4 +1,4 @@
-"""SELECT WRITETIME(c[?]), TTL(c[?]), c[?] of ScyllaDB 2026.2 (cql3/Cql.g: subscriptExpr), for one set or map.
+"""SELECT WRITETIME(c[?]), TTL(c[?]), c[?] of ScyllaDB 2026.2 (cql3/Cql.g: subscriptExpr), beside other selectors.
 
 Cassandra 5.0 takes no marker there. It shows the times of the whole collection, from which the answer is made.
 """
@@ -11,6 +11,7 @@ from .cql import Statement
 from .wire import Column, In, Rows, type_code
 
 _MAP = b"\x00\x21"
+_PARTS = ("value", "writetime", "ttl")
 
 
 def elements_of(collection: bytes | None, per_element: int = 1) -> list[bytes | None]:
@@ -24,38 +25,60 @@ def elements_of(collection: bytes | None, per_element: int = 1) -> list[bytes | 
 @dataclass
 class ElementSelect:
     text: str  # for Cassandra
-    parts: list[str]  # of each selector: "writetime", "ttl" or "value"
+    # Of each selector: its column there, and one of _PARTS if it names an element of that column.
+    sources: list[tuple[int, str]]
     columns: list[Column] = field(default_factory=list)
-    is_map: bool = False
+    is_map: dict[int, bool] = field(default_factory=dict)
     keys: list[bytes | int | None] = field(default_factory=list)  # of one EXECUTE
 
     @staticmethod
     def of(statement: Statement) -> ElementSelect | None:
-        texts = [[token.text for token in selector] for selector in statement.selectors]
-        if not texts or not all("[" in text and text[text.index("[") + 1] == "?" for text in texts):
+        behind: list[str] = []
+        sources: list[tuple[int, str]] = []
+        collections: dict[str, int] = {}
+        for selector in statement.selectors:
+            texts = [token.text for token in selector]
+            if "[" not in texts or texts[texts.index("[") + 1] != "?":
+                sources.append((len(behind), ""))
+                behind.append(" ".join(texts))
+                continue
+            name = texts[texts.index("[") - 1]
+            if name not in collections:
+                collections[name] = len(behind)
+                behind += [name, f"WRITETIME({name})", f"TTL({name})"]
+            sources.append((collections[name], texts[0].lower() if texts[1] == "(" else "value"))
+        if not collections:
             return None
-        (column,) = {text[text.index("[") - 1] for text in texts}
-        parts = [text[0].lower() if text[1] == "(" else "value" for text in texts]
-        rest = statement.text[statement.tail :]
-        return ElementSelect(f"SELECT {column}, WRITETIME({column}), TTL({column}) {rest}", parts)
+        return ElementSelect(f"SELECT {', '.join(behind)} {statement.behind()[statement.tail :]}", sources)
 
-    def markers(self, collection: Column) -> list[Column]:
-        """The bind markers of the selectors. Takes the types from the collection, whose key must be a simple type."""
-        self.is_map = collection.type.startswith(_MAP)
-        types = {"writetime": type_code("bigint"), "ttl": type_code("int"), "value": collection.type[4:]}
-        self.columns = [Column(collection.keyspace, collection.table, part, types[part]) for part in self.parts]
-        return [Column(collection.keyspace, collection.table, "key", collection.type[2:4]) for _ in self.parts]
+    @property
+    def marker_count(self) -> int:
+        return sum(bool(part) for _, part in self.sources)
+
+    def markers(self, behind: list[Column]) -> list[Column]:
+        """The bind markers of the selectors. Takes the types from the collections, whose keys must be simple types."""
+        markers = []
+        for at, part in self.sources:
+            column = behind[at]
+            if part:
+                self.is_map[at] = column.type.startswith(_MAP)
+                markers.append(Column(column.keyspace, column.table, "key", column.type[2:4]))
+                types = {"writetime": type_code("bigint"), "ttl": type_code("int"), "value": column.type[4:]}
+                column = Column(column.keyspace, column.table, part, types[part])
+            self.columns.append(column)
+        return markers
 
     def show(self, rows: Rows, _addresses: dict[str, str]) -> Rows:
         out = []
-        for collection, times, ttls in rows.decoded():
-            items = elements_of(collection, 2 if self.is_map else 1)
-            keys, values = (items[::2], items[1::2]) if self.is_map else (items, items)
-            lists = {"writetime": elements_of(times), "ttl": elements_of(ttls), "value": values}
-            by_key: dict[str, dict[object, bytes | None]] = {
-                part: dict(zip(keys, cells, strict=False)) for part, cells in lists.items()
-            }
-            out.append([by_key[part].get(key) for part, key in zip(self.parts, self.keys, strict=True)])
-        shown = Rows(self.columns, len(self.columns), None, b"")
+        for row in rows.decoded():
+            cells: dict[tuple[int, str, object], bytes | None] = {}
+            for at, is_map in self.is_map.items():
+                items = elements_of(row[at], 2 if is_map else 1)
+                keys, values = (items[::2], items[1::2]) if is_map else (items, items)
+                for part, found in zip(_PARTS, (values, elements_of(row[at + 1]), elements_of(row[at + 2])), strict=True):
+                    cells |= {(at, part, key): cell for key, cell in zip(keys, found, strict=False)}
+            wanted = iter(self.keys)
+            out.append([cells.get((at, part, next(wanted))) if part else row[at] for at, part in self.sources])
+        shown = Rows(self.columns, len(self.columns), rows.paging_state, b"")
         shown.fill(out)
         return shown

@@ -21,8 +21,8 @@ from .wire import INVALID, Column, In, Options, Refused, Rows, type_code
 
 _BOUND = r"\(mutation_source, partition_region[^)]*\) [<>]= SCYLLA_CLUSTERING_BOUND \('.', ([12])[^)]*\)"
 _SELECT = re.compile(
-    rf"SELECT partition_region(.*), metadata FROM MUTATION_FRAGMENTS\((\w+)\.(\w+)\) (WHERE .*) AND {_BOUND} AND "
-    rf"{_BOUND} LIMIT (\d+)"
+    rf"SELECT partition_region(.*), metadata, .* FROM MUTATION_FRAGMENTS\((\w+)\.(\w+)\) (WHERE .*) "
+    rf"AND {_BOUND} AND {_BOUND} LIMIT (\d+)"
 )
 _STATIC_REGION = "1"
 _TINYINT = b"\0\x14"
@@ -61,7 +61,7 @@ def _cells(column: TableColumn, shown: Row, age: int) -> dict[str, object]:
 
 
 def _between(rows: list[Row], bounds: Row) -> list[Row]:
-    """A bound whose row is gone is ignored."""
+    """Of one partition. A bound whose row is gone is ignored."""
     size = len(bounds) // 2
     keys = [row[:size] for row in rows]
     first, last = bounds[:size], bounds[size:]
@@ -73,30 +73,36 @@ async def select(backend: Backend, catalog: Catalog, text: str, values: list[byt
     table = await catalog.table(backend, found[2], found[3]) if found else None
     if found is None or table is None:
         raise Refused(INVALID, "the shim does not know this form of MUTATION_FRAGMENTS")
+    if "token(" in found[4]:  # test/cqlpy/test_select_from_mutation_fragments.py
+        raise Refused(INVALID, "token() does not work with MUTATION_FRAGMENTS")
     is_static = found[5] == _STATIC_REGION
     clustering = table.of_kind("clustering")
     collections = [one for one in table.of_kind("static" if is_static else "regular") if one.multi_cell]
-    selectors = [quoted(one.name) for one in clustering]
+    partition = table.of_kind("partition_key")
+    selectors = [quoted(one.name) for one in clustering + partition]
     selectors += ["{0}, WRITETIME({0}), TTL({0})".format(quoted(one.name)) for one in collections]
-    key_size = len(table.of_kind("partition_key"))
+    key_size = found[4].count("?")
     answer = await backend.query(
-        f"SELECT {', '.join(selectors)} FROM {found[2]}.{found[3]} {found[4]}", Options(values=values[:key_size])
+        f"SELECT {', '.join(selectors)} FROM {found[2]}.{found[3]} {found[4]}"
+        + (" PER PARTITION LIMIT 1" if is_static else ""),
+        Options(values=values[:key_size]),
     )
     if answer.kind != wire.ROWS:
         return answer
-    bounds: Row = [value if isinstance(value, bytes) else None for value in values[key_size:]]
-    rows = _between(Rows.read(answer.message).decoded(), bounds)
+    rows = Rows.read(answer.message).decoded()
+    if key_size == len(partition):
+        rows = _between(rows, [value if isinstance(value, bytes) else None for value in values[key_size:]])
     fragments: list[Row] = []
     for age in (0, 1000):
         for row in rows:
-            shown = row[len(clustering) :]
+            own_partition, shown = row[len(clustering) :][: len(partition)], row[len(clustering) + len(partition) :]
             columns = {one.name: _cells(one, shown[3 * i : 3 * i + 3], age) for i, one in enumerate(collections)}
             metadata = json.dumps(columns if is_static else {"columns": columns}).encode()
             key: Row = [b""] * len(clustering) if is_static else row[: len(clustering)]
-            fragments.append([bytes([int(found[5])]), *key, metadata])
+            fragments.append([bytes([int(found[5])]), *key, metadata, *own_partition])
     name = table.name + "_$mutation_fragments"
     types = {"partition_region": _TINYINT, **{one.name: one.column.type for one in clustering}}
-    types["metadata"] = type_code("text")
+    types |= {"metadata": type_code("text")} | {one.name: one.column.type for one in partition}
     result = Rows([Column(table.keyspace, name, *one) for one in types.items()], len(types), None, b"")
     result.fill(fragments[: int(found[7])])
     return Answer(0, wire.RESULT, result.write())

@@ -10,12 +10,13 @@ import json
 import re
 import struct
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from . import ddl, wire
 from .backend import Backend, Catalog
 from .columns import TABLES
 from .cql import Statement, Token, quoted
+from .rate_limit import RateLimiter
 from .wire import CONFIG_ERROR, INVALID, SERVER_ERROR, Column, Options, Refused, Rows, type_code
 
 Cells = dict[str, bytes | None]
@@ -58,6 +59,7 @@ _STAND_INS = {
     "system.versions": "system.batches",
     "system.clients": "system_views.clients",
 }
+_REPLICAS = b"\0\x20\0\x31\0\2" + type_code("uuid") + type_code("int")  # list<tuple<uuid, int>>
 _MARK = " scylla:"
 # connect/012, connect/049: the tables whose columns differ from those of 5.2
 COLUMNS = {
@@ -89,6 +91,7 @@ class _Own:
     comment: str = ""
     extensions: Extensions = field(default_factory=dict)
     cdc_since: int = 0
+    has_paxos: bool = False
 
     @staticmethod
     def read(stored: str) -> _Own:
@@ -96,7 +99,7 @@ class _Own:
         return _Own(comment, *json.loads(rest)) if rest else _Own(comment)
 
     def option(self) -> str:
-        stored = self.comment + _MARK + json.dumps([self.extensions, self.cdc_since])
+        stored = self.comment + _MARK + json.dumps([self.extensions, self.cdc_since, self.has_paxos])
         return "comment = '" + stored.replace("'", "''") + "'"
 
     @property
@@ -156,6 +159,9 @@ class Profile2026:
         self.features = FEATURES - disabled
         self._catalog = catalog
         self._tablets: set[str] = set()
+        self._consistency: dict[str, str] = {}  # of strongly consistent keyspaces
+        self._host_id = b""
+        self._limiter = RateLimiter()
         self._rack_lists: dict[str, dict[str, list[str]]] = {}  # by keyspace and data centre
         self._vector_indexes: dict[tuple[str, str], tuple[str, int]] = {}  # by keyspace and name: table, start of CDC
         self._tables: dict[tuple[str, str], _Own] = {}
@@ -182,6 +188,8 @@ class Profile2026:
             return await self._create_keyspace(backend, statement)
         if statement.verb == "create custom" and "'vector_index'" in statement.text:
             return await self._create_vector_index(backend, statement, keyspace)
+        if statement.verb == "create materialized":
+            return await self._create_view(backend, statement, keyspace)
         if statement.verb == "drop index":
             self._vector_indexes.pop(_object_name(statement.tokens, keyspace)[:2], None)
         if statement.verb not in ("create table", "alter table"):
@@ -194,7 +202,8 @@ class Profile2026:
         if creates:  # tombstone_gc.cc: get_default_tombstone_gc_mode
             own.extensions["tombstone_gc"] = {**_EXTENSION_DEFAULTS["tombstone_gc"], "mode": "repair"}
         if action == "ttl":  # cql3/statements/alter_table_statement.cc, alternator/ttl_tag.hh
-            own.extensions["scylla_tags"] = {"system:ttl_attribute": statement.tokens[after + 1].name}
+            column = statement.tokens[after + 1]
+            own.extensions["scylla_tags"] = {} if column.word == "null" else {"system:ttl_attribute": column.name}
             return f"ALTER TABLE {quoted(where)}.{quoted(table)} WITH {own.option()}"
         head, options = ddl.split_options(statement)
         _check_compaction(options)
@@ -211,6 +220,42 @@ class Profile2026:
             own.cdc_since = int(time.time() * 1e6) - _CDC_LEEWAY
             await _create_log(backend, where, table)
         return f"{head} WITH " + " AND ".join([*ddl.table_options(options), own.option()])
+
+    async def _create_view(self, backend: Backend, statement: Statement, keyspace: str | None) -> str:
+        """cql3/statements/create_view_statement.cc: a view with its table's partition key shares its tablets."""
+        words = [token.word for token in statement.tokens]
+        where, _, _ = _object_name(statement.tokens[1:], keyspace)
+        base = await self._catalog.table(backend, *_object_name(statement.tokens[words.index("from") - 1 :], where)[:2])
+        key = statement.tokens[words.index("primary") + 3 :]
+        names = key[1 : [token.text for token in key].index(")") : 2] if key[0].text == "(" else key[:1]
+        base_key = [column.name for column in base.of_kind("partition_key")] if base else []
+        is_colocated = where in self._tablets and [token.name for token in names] == base_key
+        head, options = ddl.split_options(statement)
+        gc = ddl.text_map(options.pop("tombstone_gc", [])) or {"mode": "timeout" if is_colocated else "repair"}
+        if is_colocated and gc["mode"] == "repair":
+            raise Refused(INVALID, "The 'repair' mode for tombstone_gc is not allowed on co-located materialized view")
+        comment = ddl.literal(options.pop("comment")[0]) if "comment" in options else ""
+        options.pop("default_time_to_live", None)
+        own = _Own(comment, {"tombstone_gc": _EXTENSION_DEFAULTS["tombstone_gc"] | gc})
+        return f"{head} WITH " + " AND ".join([*ddl.table_options(options), own.option()])
+
+    async def use_paxos(self, backend: Backend, keyspace: str, table: str) -> None:
+        """service/storage_proxy.cc: with tablets, the first conditional write or serial read creates TABLE$paxos."""
+        if keyspace in self._tablets and not (own := await self._own(backend, keyspace, table)).has_paxos:
+            await backend.query(
+                f"ALTER TABLE {quoted(keyspace)}.{quoted(table)} WITH {replace(own, has_paxos=True).option()}"
+            )
+            self._catalog.forget()
+
+    async def check_read(self, backend: Backend, keyspace: str, statement: Statement, key: tuple[object, ...]) -> None:
+        """`key` is empty unless markers name one partition."""
+        if statement.scan and keyspace in self._consistency:  # cql3/statements/strong_consistency/select_statement.cc
+            raise Refused(INVALID, "Strongly consistent queries can only target a single partition")
+        if not key or keyspace.startswith("system"):
+            return
+        limits = (await self._own(backend, keyspace, statement.table)).extensions.get("per_partition_rate_limit", {})
+        if "max_reads_per_second" in limits:
+            self._limiter.count((keyspace, statement.table, key), int(limits["max_reads_per_second"]))
 
     def _vector_index_since(self, keyspace: str, table: str) -> int | None:
         indexes = self._vector_indexes.items()
@@ -236,6 +281,9 @@ class Profile2026:
         head, options = ddl.split_options(statement)
         chosen = (ddl.text_map(options.pop("tablets", [])) or {}).get("enabled")
         has_tablets = chosen == "true" if chosen else self._tablets_mode != "disabled"
+        self._consistency.pop(name, None)
+        if (level := options.pop("consistency", None)) and ddl.literal(level[0]) != "eventual":
+            self._consistency[name] = ddl.literal(level[0])
         replication = " ".join(token.text for token in options["replication"])
         if self._tablets_mode == "enforced" and not has_tablets:
             raise Refused(CONFIG_ERROR, "Cannot disable tablets for keyspace since tablets are enforced")
@@ -245,7 +293,8 @@ class Profile2026:
         lists = {datacenter: re.findall("'([^']*)'", racks) for datacenter, racks in _RACK_LIST.findall(replication)}
         if lists and not has_tablets:
             raise Refused(CONFIG_ERROR, "Using rack list is not allowed because the keyspace is not using tablets")
-        ((rack,),) = Rows.read((await backend.query("SELECT rack FROM system.local")).message).decoded()
+        ((rack, host),) = Rows.read((await backend.query("SELECT rack, host_id FROM system.local")).message).decoded()
+        self._host_id = host or b""
         if unknown := {one for racks in lists.values() for one in racks if one.encode() != rack}:
             raise Refused(CONFIG_ERROR, f"Unrecognized rack name '{unknown.pop()}'")
         self._rack_lists[name] = lists
@@ -282,13 +331,23 @@ class Profile2026:
         if name == "system.truncated":
             text = f"SELECT cf_id FROM {_STAND_INS[name]} WHERE cf_id = ? LIMIT 1 ALLOW FILTERING"
             return fixed(text, {"truncated_at": "timestamp"}, [])
+        if name == "system.tablets":  # replica/tablets.cc. Each table has one tablet here.
+            text = "SELECT cf_id FROM system.paxos WHERE cf_id = ? AND token(row_key) >= ? LIMIT 1 ALLOW FILTERING"
+            replicas = struct.pack(">i", 1) + wire.value(wire.value(self._host_id) + wire.value(struct.pack(">i", 0)))
+            tablets = fixed(text, {"last_token": "bigint"}, [[struct.pack(">q", 2**63 - 1), replicas]])
+            tablets.columns.append(Column(keyspace, statement.table, "replicas", _REPLICAS))
+            return tablets
         if name == "system_schema.scylla_keyspaces":
-            rows: list[list[bytes | None]] = [[one.encode(), struct.pack(">i", 0)] for one in sorted(self._tablets)]
-            return fixed("SELECT key FROM system.local", {"keyspace_name": "text", "initial_tablets": "int"}, rows)
+            rows: list[list[bytes | None]] = [
+                [one.encode(), struct.pack(">i", 0), self._consistency.get(one, "").encode() or None]
+                for one in sorted(self._tablets)
+            ]
+            columns = {"keyspace_name": "text", "initial_tablets": "int", "consistency": "text"}
+            return fixed("SELECT key FROM system.local", columns, rows)
         return None
 
-    def show_row(self, table: str, cells: Cells) -> None:
-        """Edits a row of a system table that Cassandra has."""
+    def show_row(self, table: str, cells: Cells) -> list[Cells]:
+        """Edits a row of a system table that Cassandra has, and returns the rows that stand for it."""
         if "supported_features" in cells:
             cells["supported_features"] = ",".join(sorted(self.features)).encode()
         keyspace = (cells.get("keyspace_name") or b"").decode()
@@ -299,7 +358,7 @@ class Profile2026:
         if (keyspace, (cells.get("index_name") or b"").decode()) in self._vector_indexes and "options" in cells:
             own_options = {"class_name": "vector_index", "index_version": "1"}
             cells["options"] = wire.text_map(wire.read_text_map(cells["options"] or b"") | own_options)
-        if table == "system_schema.tables" and "comment" in cells:
+        if table in ("system_schema.tables", "system_schema.views") and "comment" in cells:
             own = _Own.read((cells["comment"] or b"").decode())
             cells["comment"] = own.comment.encode()
             if "extensions" in cells:
@@ -307,6 +366,9 @@ class Profile2026:
                 cells["extensions"] = struct.pack(">i", len(pairs)) + b"".join(
                     wire.value(part) for pair in pairs for part in pair
                 )
+            if own.has_paxos and (name := cells.get("table_name")):
+                return [cells, cells | {"table_name": name + b"$paxos", "id": bytes(16), "extensions": bytes(4)}]
+        return [cells]
 
 
 def with_stand_ins(statement: Statement) -> str:

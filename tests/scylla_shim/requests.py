@@ -23,7 +23,7 @@ Shown = system.SystemSelect | profile_2026.FixedSelect | ElementSelect
 _THREE_DAYS = 3 * 24 * 3600 * 1_000_000   # microseconds
 _MOST_RESTRICTIONS = 100
 _LONGEST_KEY = 65533
-_EACH_QUORUM, _SERIAL = 7, 8
+_EACH_QUORUM, _SERIAL, _LOCAL_SERIAL = 7, 8, 9
 _FUTURE = ("Cannot provide a timestamp more than 3 days into the future. If this was not intended, make sure the "
            "timestamp is in microseconds. You can also disable this check by setting the restrict_future_timestamp "
            "configuration option to false.")
@@ -230,6 +230,14 @@ class Session:
         for one in statement.mutations:
             await self._shim.profile.check_timestamp(self._backend, one.keyspace or keyspace or "", one.table, timestamp)
 
+    async def _check_read(self, statement: Statement, keyspace: str | None, key: tuple[object, ...],
+                          options: Options) -> None:
+        if profile := self._shim.profile:
+            where = statement.keyspace or keyspace or ""
+            await profile.check_read(self._backend, where, statement, key)
+            if options.consistency in (_SERIAL, _LOCAL_SERIAL):
+                await profile.use_paxos(self._backend, where, statement.table)
+
     async def _schema_change(self, statement: Statement) -> str:
         if self._shim.profile is None:
             return ddl.behind(statement)
@@ -286,6 +294,7 @@ class Session:
         if statement.verb == "select":
             if options.consistency == _EACH_QUORUM:
                 raise Refused(INVALID, "EACH_QUORUM ConsistencyLevel is only supported for writes")
+            await self._check_read(statement, keyspace, (), options)
             shown = await self._system_plan(statement, keyspace)
             if shown is not None:
                 behind = shown.text
@@ -358,6 +367,8 @@ class Session:
     # --- conditional writes ---
 
     async def _conditional(self, plan: lwt.Plan, values: list[bytes | int | None], options: Options, ask: object) -> Answer:
+        if self._shim.profile:
+            await self._shim.profile.use_paxos(self._backend, plan.table.keyspace, plan.table.name)
         first = plan.reads[0]
         text, markers = first.by_partition or first.by_row  # type: ignore[misc]
         key = (text, *(values[m] if m < len(values) else None for m in markers))
@@ -418,8 +429,8 @@ class Session:
         id_behind = got.id
         binds = list(got.binds)
         if isinstance(shown, ElementSelect) and got.result:
-            binds = shown.markers(got.result[0]) + binds
-            got.keys = [key + len(shown.parts) for key in got.keys]
+            binds = shown.markers(got.result) + binds
+            got.keys = [key + shown.marker_count for key in got.keys]
         for marker in shards:
             binds[marker] = Column(binds[marker].keyspace, binds[marker].table, binds[marker].name, counters.SHARD_LIST)
         if statement.timeout_marker is not None:
@@ -480,14 +491,15 @@ class Session:
             options.values = self._shim.list_cells.without_repeats(one.statement, one.answer.binds, options.values, timestamp)
         shown = one.system
         if isinstance(shown, ElementSelect):
-            shown = replace(shown, keys=options.values[:len(shown.parts)])
-            options.values = options.values[len(shown.parts):]
+            shown = replace(shown, keys=options.values[:shown.marker_count])
+            options.values = options.values[shown.marker_count:]
         fresh: set[counters.Shard] = set()
         if one.shards:
             options.values, fresh = counters.increments(one.statement.text, one.shards, options.values, self._shim.shards)
         if one.statement.verb == "select":
             if options.consistency == _EACH_QUORUM:
                 raise Refused(INVALID, "EACH_QUORUM ConsistencyLevel is only supported for writes")
+            await self._check_read(one.statement, one.keyspace, tuple(values[k] for k in one.answer.keys), options)
             if one.answer.result is not None and any(values[k] is None for k in one.answer.keys):
                 rows = Rows(one.answer.result, len(one.answer.result), None, b"\0\0\0\0")
                 return Answer(0, RESULT, rows.write(skip_metadata=bool(options.flags & wire.SKIP_METADATA)))

@@ -49,19 +49,18 @@ class SystemSelect:
     sources: list[int | None]      # each one's place in the answer from behind
     names: list[str]               # the column of the table each one is, without alias
     whole: bool = False            # of the whole table
-    edit: Callable[[str, dict[str, bytes | None]], None] | None = None  # of a later release: changes each row
+    # Of a later release: the rows that stand for each row.
+    edit: Callable[[str, dict[str, bytes | None]], list[dict[str, bytes | None]]] | None = None
 
     def show(self, rows: Rows, addresses: dict[str, str]) -> Rows:
         out = []
         for row in rows.decoded():
             cells = [self._cell(name, row[at] if at is not None else None, addresses)
                      for name, at in zip(self.names, self.sources)]
-            if self.edit is not None:
-                named = dict(zip(self.names, cells))
-                self.edit(self.table, named)
-                cells = [named[name] for name in self.names]
-            if not self._is_of_another_system(cells):
-                out.append(cells)
+            edited = self.edit(self.table, dict(zip(self.names, cells))) if self.edit is not None else None
+            for one in [[named[name] for name in self.names] for named in edited] if edited else [cells]:
+                if not self._is_of_another_system(one):
+                    out.append(one)
         if self.table == "system_schema.columns" and self.whole and rows.paging_state is None:
             out += [[cell.get(name) for name in self.names] for cell in _OWN_COLUMNS]
         if self.table == "system_schema.tables" and self.whole and rows.paging_state is None:
