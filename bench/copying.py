@@ -47,7 +47,7 @@ GOALS = {
        for shape in SHAPES},
     **{f"source_cpu_to_scan_{shape.name}": (f"the source's CPU over that of a plain scan: {shape.title}", "<=", 1.2)
        for shape in SHAPES if shape.tenant is None},
-    "partition_reads_per_row": ("the source's reads of single partitions, for each row of a copy and a verify", "<=", 0.1),
+    "partition_reads_per_row": ("the source's partition reads for a copied and verified row", "<=", 0.1),
     **{f"{percentile}_beside_{kind}": (f"{percentile} during a copy of {kind}, over that of plain cells", "<=", 1.2)
        for kind in FELT_KINDS for percentile in ("p50", "p99")},
     "longest_hold_ms": ("longest wait for a row under repair, ms", "<=", 50.0),

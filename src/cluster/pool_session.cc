@@ -297,8 +297,11 @@ class PoolSession final : public Session {
         const auto* table = tables ? tables->table(route.keyspace(), route.table()) : nullptr;
         if (table == nullptr || table->max_reads_per_second <= 0) return Nanos(0);
         const auto now = Shard::here().clock().now();
-        const auto wait = statements_.pace().reserve(*table, token, now, is_urgent ? Nanos::max() : (by.at - now) / 2);
-        if (wait) return is_urgent ? Nanos(0) : *wait;
+        // Urgent reads leave a debt, but none that would keep the others out.
+        constexpr Nanos kMaxDebt = Seconds(2);
+        const auto wait = statements_.pace().reserve(*table, token, now, is_urgent ? kMaxDebt : (by.at - now) / 2);
+        if (is_urgent) return Nanos(0);
+        if (wait) return *wait;
         return fail(Errc::overloaded, fmt::format("Penumbra has used its share of the per_partition_rate_limit of {}",
                                                   table->cql_name()));
     }

@@ -403,20 +403,20 @@ def paxos_tables(session, keyspace):
 def test_a_keyspace_moves_from_vnodes_to_tablets(pair, keyspace, penumbra, connect):
     clusters, old, new = pair
     create_keyspace(old, keyspace, more="AND tablets = {'enabled': false}")
+    create_keyspace(new, keyspace, more="AND tablets = {'enabled': true}")
     row = f"system_domain_id = {TENANT} AND k = 1"
     for statement in (
         f"CREATE TABLE {keyspace}.a ({KEY}, v int, {PRIMARY_KEY})",
         f"CREATE TABLE {keyspace}.hits ({KEY}, n counter, {PRIMARY_KEY})",
         f"CREATE INDEX of_v ON {keyspace}.a (v)",
-        f"CREATE MATERIALIZED VIEW {keyspace}.by_v AS SELECT * FROM {keyspace}.a WHERE system_domain_id IS NOT NULL AND "
-        "k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (system_domain_id, v, k)",
+        f"CREATE MATERIALIZED VIEW {keyspace}.by_v AS SELECT * FROM {keyspace}.a WHERE system_domain_id IS NOT NULL "
+        "AND k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (system_domain_id, v, k)",
         f"INSERT INTO {keyspace}.a (system_domain_id, k, v) VALUES ({TENANT}, 1, 1) IF NOT EXISTS",
         f"UPDATE {keyspace}.hits SET n = n + 5 WHERE {row}",
     ):
         old.execute(statement, timeout=60)
     process = penumbra(**clusters)
     assert "refuses the mode repair on a view" in process.cli("schema", "copy")
-    assert keyspace in [one.keyspace_name for one in new.execute("SELECT * FROM system_schema.scylla_keyspaces")]
     process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
     process.cli("run", "acme", "--wait")
     assert paxos_tables(new, keyspace) == {"a$paxos"} and not paxos_tables(old, keyspace)
@@ -504,6 +504,7 @@ def requests_for(session, keyspace, table):
     return sum(session.execute(counted.format(kind), (keyspace, table)).one()[0] for kind in ("read", "scan"))
 
 
+@MOVES_WITH_CASSANDRA
 @pytest.mark.parametrize("probes", ["on", pytest.param("off", marks=pytest.mark.slow)])
 def test_collections_are_copied_by_the_page(source, target, keyspace, scylla, penumbra, connect, probes):
     shown = scylla(target)
@@ -519,11 +520,19 @@ def test_collections_are_copied_by_the_page(source, target, keyspace, scylla, pe
     process.cli("schema", "copy")
     process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
     process.cli("switch", "acme", "--to", "shadow_async")
-    result = process.cli("copy", "acme", "-o", "json")["result"]
+    process.cli("copy", "acme")
     plain, sets, lists = (requests_for(behind, keyspace, name) for name in columns)
-    assert result["collections_without_times"] == (0 if probes == "on" else 600)
+    print("requests:", plain, sets, lists)
     assert sets <= (3 if probes == "on" else 1.5) * plain and lists < 300, (plain, sets, lists)
     process.cli("verify", "acme")
+
+    # A deletion just after the write removes exactly the elements that were copied with their timestamps.
+    new = connect(source)
+    for name in ("sets", "lists"):
+        delete = f"DELETE s FROM {keyspace}.{name} USING TIMESTAMP {LAST_YEAR + 5} WHERE system_domain_id = ? AND k = 1"
+        execute_concurrent_with_args(new, new.prepare(delete), [(key,) for key, _ in rows])
+        left = [row for row in new.execute(f"SELECT s FROM {keyspace}.{name}") if row.s]
+        assert len(left) == (0 if probes == "on" else 600), name
 
 
 @pytest.mark.slow

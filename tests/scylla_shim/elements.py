@@ -75,7 +75,8 @@ class ElementSelect:
             for at, is_map in self.is_map.items():
                 items = elements_of(row[at], 2 if is_map else 1)
                 keys, values = (items[::2], items[1::2]) if is_map else (items, items)
-                for part, found in zip(_PARTS, (values, elements_of(row[at + 1]), elements_of(row[at + 2])), strict=True):
+                lists = (values, elements_of(row[at + 1]), elements_of(row[at + 2]))
+                for part, found in zip(_PARTS, lists, strict=True):
                     cells |= {(at, part, key): cell for key, cell in zip(keys, found, strict=False)}
             wanted = iter(self.keys)
             out.append([cells.get((at, part, next(wanted))) if part else row[at] for at, part in self.sources])

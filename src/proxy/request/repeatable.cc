@@ -8,14 +8,15 @@ namespace penumbra::proxy {
 
 namespace {
 
-/// A trigger or a change log sees each execution. Accord ignores the client's timestamp.
-bool counts_executions(const cql::Table& table) {
+/// A trigger or a change log sees each execution. Accord and a strongly consistent keyspace ignore the client's
+/// timestamp.
+bool counts_executions(const cql::Schema& schema, const cql::Table& table) {
     const auto is_set = [&table](const std::string& option, std::string_view off) {
         const auto found = table.options.find(option);
         return found != table.options.end() && found->second.find(off) == std::string::npos;
     };
     return !table.triggers.empty() || table.has_cdc_log || is_set("cdc", "false") ||
-           is_set("transactional_mode", "off");
+           is_set("transactional_mode", "off") || schema.keyspace_options(table.keyspace).contains("consistency");
 }
 
 /// A TTL runs from the execution, so a late copy of a short-lived write could bring back a row that has expired.
@@ -46,7 +47,7 @@ bool is_repeatable_write(const Piece& piece, const cql::Schema& schema, Nanos la
     const ValueFinder finder(whole, plan.repeated_names.get());
     for (std::size_t i = 0; i < statements.size(); ++i) {
         const auto* table = schema.table(plan.parts[i].keyspace, plan.parts[i].table);
-        if (!table || counts_executions(*table) ||
+        if (!table || counts_executions(schema, *table) ||
             may_expire_within(late_window, statements[i], *table, finder, piece.values))
             return false;
     }

@@ -146,13 +146,13 @@ Task<Status> FragmentReader::read_patiently(FragmentRun run) {
     co_return ok();
 }
 
-/// A run has rows on the same replicas, and at least half of the partitions that the server looks up are wanted.
+/// A run has rows on the same replicas, and as many partitions as one statement can name.
 std::size_t FragmentReader::run_length(FragmentRun rows) const {
     constexpr std::size_t kMaxPartitions = 100;  // the default of max_partition_key_restrictions_per_query
     const auto& first = rows.front();
     std::vector<std::set<cql::Cell>> values(shape_->partition_key().size());
     std::size_t length = 0;
-    for (std::size_t partitions = 0; length < rows.size(); ++length) {
+    for (; length < rows.size(); ++length) {
         const auto& key = *rows[length].row.key;
         if (key.is_static != first.row.key->is_static) break;
         if (length > 0 && key.partition == rows[length - 1].row.key->partition) continue;
@@ -162,9 +162,7 @@ std::size_t FragmentReader::run_length(FragmentRun rows) const {
             column->insert(std::move(value));
             combinations *= (column++)->size();
         }
-        if (combinations > std::min(2 * ++partitions, kMaxPartitions) ||
-            rows[length].replicas.nodes != first.replicas.nodes)
-            break;
+        if (combinations > kMaxPartitions || rows[length].replicas.nodes != first.replicas.nodes) break;
     }
     return length;
 }
