@@ -11,6 +11,7 @@
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
 #include "schema/column_drop.h"
+#include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
 
 namespace penumbra::schema {
@@ -311,8 +312,15 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(Side to, std::string text, std:
     if (to == Side::target) why = co_await removal_refusal(context_.check_removal, &*statement, keyspace);
     MadeThere made;
     if (why && why.value().empty()) {
+        constexpr Nanos kAgreementTimeout = Seconds(5);
+        std::optional<Endpoint> node;
         made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text), keyspace,
-                                   context_.schema_timeout);
+                                   context_.schema_timeout, &node);
+        // Writes go to every node once the change has ended, and one that lacks it would apply the former default TTL.
+        const auto object = object_of(*statement, keyspace);
+        if (made.is_made() && node &&
+            context_.owed_schema->default_ttl_change(to, object.keyspace, object.name) != OwedSchema::TtlChange::none)
+            co_await await_agreement(&session(to), *node, Deadline::in(Shard::here().clock(), kAgreementTimeout));
         co_return made;
     }
     made.not_taken = !why;
