@@ -5,7 +5,7 @@
     bench/copy --part fleet --rows 2000000       the same with a leader and one to eight workers; needs etcd
     bench/copy --part clusters                   beside cqlsh and DSBulk, between two clusters of three nodes
     bench/copy --part felt                       what an application notices of copies of lists, sets and counters
-    bench/copy --json out/copy.json --update docs/performance.md
+    bench/copy --json out/copy.json
 
 Needs `tools/build release penumbra bench_null_server`, and for the clusters what tools/cluster needs. What the figures
 mean is in bench/README.md. Exit status: 0 all goals met; 1 some missed; 2 cannot measure.
@@ -16,7 +16,6 @@ import argparse
 import contextlib
 import json
 import os
-import platform
 import statistics
 import subprocess
 import sys
@@ -52,7 +51,6 @@ GOALS = {
        for kind in FELT_KINDS for percentile in ("p50", "p99")},
     "longest_hold_ms": ("longest wait for a row under repair, ms", "<=", 50.0),
 }
-BEGIN, END = "<!-- bench/copy -->\n", "<!-- end of bench/copy -->\n"
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -69,7 +67,6 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--version", default="4.1", choices=["4.1", "5.0"], help="of both clusters")
     parser.add_argument("--network", default="127.0.99", help="three numbers of the loopback addresses to use")
     parser.add_argument("--json", type=Path, metavar="FILE", help="everything measured")
-    parser.add_argument("--update", type=Path, metavar="FILE", help="puts the table into this page, between its marks")
     parser.add_argument("--serve", action="append", default=[], metavar="FLAG=VALUE",
                         help="a setting of penumbra serve")
     return parser.parse_args()
@@ -390,19 +387,7 @@ def main() -> int:
             "nodes": args.nodes, "partition_reads": figures.partition_reads, "range_reads": figures.range_reads,
             "under_load": [vars(copied) for copied in figures.under_load],
         }, indent=1) + "\n")
-    if args.update:
-        kernel = ".".join(platform.release().split(".")[:2])
-        update(args.update, f"`{command}`, {time.strftime('%Y-%m-%d')}: {os.cpu_count()} cores, Linux {kernel}, load "
-               f"average {load_before:.1f} before; medians of {args.runs} runs.\n\n{tables}")
     return 1 if short else 0
-
-
-def update(page: Path, markdown: str) -> None:
-    before, mark, rest = page.read_text().partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not mark or not end:
-        raise SystemExit(f"bench/copy: {page} has no place for figures between {BEGIN.strip()} and {END.strip()}")
-    page.write_text(before + BEGIN + markdown + END + after)
 
 
 if __name__ == "__main__":

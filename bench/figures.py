@@ -2,7 +2,6 @@
 import statistics
 import sys
 from dataclasses import asdict, dataclass
-from pathlib import Path
 
 
 @dataclass(frozen=True)
@@ -163,7 +162,7 @@ def row_of(limit: dict) -> str:
 
 
 def markdown_of(document: dict) -> str:
-    """The tables of docs/performance.md, of what --json wrote."""
+    """The tables of --markdown, from what --json wrote."""
     machine = document["machine"]
     lines = [f"`{' '.join(document['command'])}` at commit {document['commit']}, {document['date']}: {machine['cores']} cores, "
              f"Linux {machine['kernel']}, {machine['pinning']}, load average {machine['load_average_before']:.1f} before; medians "
@@ -187,16 +186,3 @@ def markdown_of(document: dict) -> str:
     # The limits above stand for the other notes.
     lines += ["", *(f"- {note}" for note in document["notes"] if note.startswith(("memory:", "durability:")))]
     return "\n".join(lines).rstrip() + "\n"
-
-
-BEGIN, END = "<!-- bench/run -->\n", "<!-- end of bench/run -->\n"
-
-
-def update(path: Path, markdown: str) -> None:
-    """Puts the tables between the two marks of the file."""
-    text = path.read_text()
-    before, mark, rest = text.partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not mark or not end:
-        raise SystemExit(f"bench/run: {path} has no place for figures between {BEGIN.strip()} and {END.strip()}")
-    path.write_text(before + BEGIN + markdown + END + after)
