@@ -1,4 +1,4 @@
-"""The namespace `shop` as docs/kubernetes.md uses it: an operator's shell, and an application."""
+"""The namespace `shop` as docs/guide/kubernetes.md uses it: an operator's shell, and an application."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ SMALL = {"resources": {"requests": {"cpu": "50m", "memory": "64Mi"}},
          "drain": {"delaySeconds": 1, "staggerSeconds": 5}}
 
 
-def guide(words: str, page: str = "kubernetes.md") -> str:
-    """The only block of commands with these words."""
-    text = (ROOT / "docs" / page).read_text()
+def guide(words: str, *pages: str) -> str:
+    """The only block of commands with these words, by default in the two pages about Kubernetes."""
+    text = "\n".join((ROOT / "docs" / page).read_text() for page in pages or ("guide/kubernetes.md", "kubernetes.md"))
     blocks = re.findall(r"(?:^    .*\n)+|(?<=^```sh\n)(?s:.*?)(?=^```)", text, re.MULTILINE)
     [block] = [block for block in blocks if words in block]
     return str(block).replace("REGISTRY", "localhost").replace("COLUMN", "system_domain_id")

@@ -1,4 +1,4 @@
-# Penumbra runs between the applications and both clusters. docs/kubernetes.md describes the whole migration.
+# Penumbra runs between the applications and both clusters. docs/guide/kubernetes.md describes the whole migration.
 
 replicas: 1                   # more than 1 requires `etcd`
 
