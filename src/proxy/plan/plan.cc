@@ -428,18 +428,20 @@ std::optional<cql::Token> token_of(const PlanPart& part, const cql::ValuesView& 
     return cql::murmur3_token(BytesView(scratch).first(used));
 }
 
-PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch) {
+namespace {
+
+/// Returns false if the request does not say which partitions it writes.
+bool append_listed_tokens(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch,
+                          PartitionTokens& tokens) {
     constexpr std::size_t kMostPartitions = 4096;
-    if (part.key_lists.empty()) return {token_of(part, values, scratch)};
     using Components = boost::container::small_vector<BytesView, 8>;
     boost::container::small_vector<Components, 4> choices(part.key_lists.size());
     std::size_t count = 1;
     for (std::size_t i = 0; i < choices.size(); ++i) {
-        if (!part.key_lists[i].append_to(values, choices[i])) return PartitionTokens(1);
+        if (!part.key_lists[i].append_to(values, choices[i])) return false;
         count *= choices[i].size();
-        if (count > kMostPartitions) return PartitionTokens(1);
+        if (count > kMostPartitions) return false;
     }
-    PartitionTokens tokens;
     for (std::size_t number = 0; number < count; ++number) {
         Components key;
         for (auto rest = number; const auto& column : choices) {
@@ -447,8 +449,21 @@ PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, B
             rest /= column.size();
         }
         scratch.clear();
-        if (!cql::append_partition_key({key.data(), key.size()}, scratch)) return PartitionTokens(1);
+        if (!cql::append_partition_key({key.data(), key.size()}, scratch)) return false;
         tokens.emplace_back(cql::murmur3_token(scratch));
+    }
+    return true;
+}
+
+}  // namespace
+
+PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch) {
+    PartitionTokens tokens;
+    if (part.key_lists.empty()) {
+        tokens.push_back(token_of(part, values, scratch));
+    } else if (!append_listed_tokens(part, values, scratch, tokens)) {
+        tokens.clear();
+        tokens.emplace_back();
     }
     return tokens;
 }
