@@ -368,8 +368,8 @@ struct Settings {
         {.live = true}};
     config::Setting<bool> tablets_off{
         registry, "tablets-off",
-        "Create keyspaces on ScyllaDB (6.0 or later) without tablets, which lack counters and lightweight "
-        "transactions.",
+        "Create keyspaces on ScyllaDB (6.0 or later) without tablets. Before 2026.1, tablets lack counters or "
+        "lightweight transactions.",
         false};
     config::Setting<std::string> phase{
         registry,
@@ -385,8 +385,8 @@ struct Settings {
                                         {.min = 1ms, .max = 60s, .live = true}};
     config::Setting<Nanos> failover_after{registry,
                                           "failover.after",
-                                          "Fail over the migrations that are in step once their primary has been down "
-                                          "this long, at least 5s. 0s turns it off.",
+                                          "Fail over each migration whose verdict is safe or pending once its primary "
+                                          "has been down this long, at least 5s. 0s turns it off.",
                                           0s,
                                           {.live = true}};
     config::Setting<bool> failover_accept_reordering{
@@ -479,7 +479,7 @@ struct Settings {
     config::Setting<Nanos> sample_period{
         registry,
         "verify.sample-period",
-        "Look for lost rows in a small sample of each proven table once in this time. 0s "
+        "Look for lost rows in a small sample of each verified table once in this time. 0s "
         "turns that off, and also the samples before a switch or failover.",
         20s,
         {.live = true}};
