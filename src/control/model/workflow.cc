@@ -233,8 +233,8 @@ GateResult check_verify(const Facts& facts) {
             if (facts.health.has_newer_values) return newer_values(MoveGate::verified, facts);
             if (facts.health.has_repair_failed) return failed_repair(MoveGate::verified, facts);
             return result(MoveGate::verified, false,
-                          fmt::format("{} differences found at {}; `penumbra verify --repair` fixes them",
-                                      verify.differences, when),
+                          fmt::format("{} difference{} found at {}; `penumbra verify --repair` fixes them",
+                                      verify.differences, verify.differences == 1 ? "" : "s", when),
                           Remedy::repair);
         case VerifyState::clean:
             if (facts.health.is_verified)

@@ -441,7 +441,7 @@ TEST(Coordinator, PreflightNamesTheRightsThatAreMissing) {
         w.target.may.given.add("CREATE", "<keyspace shop>");
         looked = co_await w.coordinator->preflight();
         EXPECT_EQ(rights(looked).verdict, Verdict::advice);
-        EXPECT_THAT(rights(looked).detail, HasSubstr("keyspaces and `rehearse`, the user svc needs: GRANT SELECT ON"));
+        EXPECT_THAT(rights(looked).detail, HasSubstr("and stale peers, the user svc needs: GRANT SELECT ON"));
     });
 }
 

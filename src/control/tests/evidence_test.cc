@@ -54,7 +54,7 @@ TEST_F(EvidenceTest, ARepairWithUnreadRowsIsNotClean) {
 TEST_F(EvidenceTest, CompleteComparesTheSourceAfterTheSwitch) {
     take_to(Phase::target_primary);
     world.work.differences = 1;
-    EXPECT_THAT(refusal_of(Phase::target_only), ::testing::HasSubstr("1 differences found"));
+    EXPECT_THAT(refusal_of(Phase::target_only), ::testing::HasSubstr("1 difference found"));
     run(JobKind::verify, true);
     EXPECT_EQ(refusal_of(Phase::target_only), "");
 }
