@@ -345,7 +345,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #defer-indexes: off
 
-# Create keyspaces on ScyllaDB (6.0 or later) without tablets, which lack counters and lightweight transactions.
+# Create keyspaces on ScyllaDB (6.0 or later) without tablets. Before 2026.1, tablets lack counters or
+# lightweight transactions.
 #tablets-off: off
 
 # Phase of all tenants and tables outside migrations. It is stored, and stays if a restart does not set it.
@@ -357,8 +358,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #hold-timeout: 2s
 
-# Fail over the migrations that are in step once their primary has been down this long, at least 5s. 0s turns it
-# off.
+# Fail over each migration whose verdict is safe or pending once its primary has been down this long, at least
+# 5s. 0s turns it off.
 # A reload applies a change.
 #failover.after: 0s
 
@@ -432,7 +433,7 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #background.idle-rows-per-second: 5000
 
-# Look for lost rows in a small sample of each proven table once in this time. 0s turns that off, and also the
+# Look for lost rows in a small sample of each verified table once in this time. 0s turns that off, and also the
 # samples before a switch or failover.
 # A reload applies a change.
 #verify.sample-period: 20s
