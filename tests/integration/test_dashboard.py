@@ -258,7 +258,8 @@ def test_failover_of_all_when_the_primary_is_lost(page: Page, served: Penumbra, 
     page.goto(f"http://{served.admin}/")
     target.do("pause", "--node", "1")
     try:
-        expect(page.get_by_role("heading", name="The target is down: 1 migration has no database")).to_be_visible(timeout=60_000)
+        heading = page.get_by_role("heading", name="The target is down: 1 migration has no database")
+        expect(heading).to_be_visible(timeout=60_000)
         expect(page.locator("tr[data-severity=down]")).to_contain_text("acme")
         accessible(page)
         fail_over(page, "Fail over all", "source")
