@@ -381,13 +381,22 @@ TEST(Repair, ACopyKeepsTheMarkerOfAnInsertPastTheQuota) {
 TEST(Repair, ASwitchStopsIfTheProofEndsAfterItsGates) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
+        // The overloaded source would fail the sample, and so close a gate.
+        auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        scenario.deployment().launch(proxy, {"--verify.sample-period", "0s"});
+        scenario.deployment().start_all();
         scenario.begin("acme", Phase::target_primary);
         world.disturbances.mark();
         world.site(Side::source).cluster().refuse_writes(Seconds(5));
         world.site(Side::source).cluster().overload(0, Millis(200));
         fill(world, scenario.partition("acme"));
         // The writes are pending at the gates, and are rejected while the reverse waits for them.
-        std::thread reverse([&world] { EXPECT_FALSE(world.command({"reverse", "acme"}).succeeded()); });
+        std::thread reverse([&world] {
+            const auto refused = world.command({"reverse", "acme"});
+            EXPECT_FALSE(refused.succeeded());
+            EXPECT_THAT(refused.errors + refused.output, ::testing::HasSubstr("became unknown during the switch"));
+        });
         std::this_thread::sleep_for(Millis(1500));
         world.explain_differences();
         succeed(world, {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
