@@ -227,7 +227,7 @@ TEST(VerifiedNow, ARepairIsReadAgain) {
         auto repaired = co_await w.finish_job("acme", JobKind::verify, true);
         EXPECT_EQ(repaired.value().record.report.repaired, 0u) << "a second look found them again";
         auto report = co_await w.switch_to("acme", Phase::target_primary);
-        EXPECT_THAT(verified_gate(report).detail, HasSubstr("2 differences found"));
+        EXPECT_THAT(verified_gate(report).detail, HasSubstr("the last verify found 2 differences"));
         w.work.differences_stay = false;
         repaired = co_await w.finish_job("acme", JobKind::verify, true);
         EXPECT_EQ(repaired.value().record.report.repaired, 2u);
