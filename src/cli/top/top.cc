@@ -90,7 +90,7 @@ Lines clusters(const TopData& data, std::size_t width) {
         const auto start = fmt::format("{:<8}{:>8}", side, fmt::format("{}/{}", up, nodes));
         if (up == 0) {
             const auto why = down.empty() ? "" : ": " + text(down.front(), "why");
-            add_wrapped(lines, start + "  DOWN" + why, width, Tone::trouble);
+            add_wrapped(lines, fmt::format("{}  DOWN{}", start, why), width, Tone::trouble);
             continue;
         }
         auto server = server_of(*cluster);

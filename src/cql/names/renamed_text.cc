@@ -39,14 +39,13 @@ class TokenWindow {
     std::size_t newest_ = 0;
 };
 
-bool has_cast_at(const Term& term, const char* place) {
-    if (term.is(TermKind::cast) && term.text.data() <= place && place < term.text.data() + term.text.size())
-        return true;
+bool has_cast_at(const Term& term, std::string_view place) {
+    if (term.is(TermKind::cast) && term.text.begin() <= place.begin() && place.end() <= term.text.end()) return true;
     return std::ranges::any_of(term.elements, [place](const Term& inner) { return has_cast_at(inner, place); });
 }
 
 /// Whether this place of the text is in the type of a cast.
-bool has_cast_at(const Statement& statement, const char* place) {
+bool has_cast_at(const Statement& statement, std::string_view place) {
     bool found = false;
     const auto look = [&](const auto&... terms) { found = found || (has_cast_at(terms, place) || ...); };
     for (const auto& part : statement.parts()) {
@@ -140,8 +139,7 @@ Result<std::string> renamed_statement(const Statement& statement, const Renaming
         if (role == WordRole::other) continue;
         const auto written = at[0].range.in(statement.text);
         const auto name = is_duration ? lowercase_of(written) : std::string(decoder.decode(at[0]));
-        if (!names.changes(name) || (role == WordRole::field_or_type && !has_cast_at(statement, written.data())))
-            continue;
+        if (!names.changes(name) || (role == WordRole::field_or_type && !has_cast_at(statement, written))) continue;
         if (role == WordRole::unclear) {
             return fail(Errc::malformed, fmt::format("Penumbra cannot parse this statement, so it cannot tell whether "
                                                      "{} is a keyspace of map-keyspace. Check the syntax",
