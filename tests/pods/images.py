@@ -42,7 +42,7 @@ def _base(work: Path, cache: Path, name: str) -> None:
     """Gives a minimal Debian 12 that name, since no registry is at hand."""
     system = cache / "bookworm.tar"
     if not system.exists():
-        _run("mmdebstrap", "--variant=minbase", "bookworm", work / "bookworm.tar", "http://deb.debian.org/debian")
+        _run("mmdebstrap", "--variant=minbase", "bookworm", work / "bookworm.tar")
         (work / "bookworm.tar").rename(system)
     container = _buildah(work, "from", "scratch")
     _buildah(work, "add", container, system, "/")

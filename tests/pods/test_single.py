@@ -107,7 +107,7 @@ def test_a_lost_claim_is_restored_from_the_backup(shop: Shop, application: Calla
 
 
 def test_the_docker_line_serves_the_files_of_init(shop: Shop) -> None:
-    """containerd runs the image with the line's options, for a user who is not the image's."""
+    """A pod stands in for the documented `docker run` line. Its user id differs from that of the image."""
     folder = "/var/lib/operator"
     shop.sh(f"install -d -m 0700 -o 1234 -g 1234 {folder}")
     line = guide("docker run", "install.md").partition("\n")[2].replace("\\\n", "")
