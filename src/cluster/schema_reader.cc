@@ -1,10 +1,11 @@
+#include "cluster/schema_reader.h"
+
 #include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "cluster/cluster.h"
 #include "cluster/schema_options.h"
 
 namespace penumbra::cluster {

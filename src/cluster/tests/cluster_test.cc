@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/schema_reader.h"
 #include "cluster/tests/support/loop.h"
 #include "cluster/tests/support/lying_server.h"
 

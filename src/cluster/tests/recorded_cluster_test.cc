@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster/cluster.h"
+#include "cluster/schema_reader.h"
 #include "cluster/tests/support/loop.h"
 #include "cluster/tests/support/lying_server.h"
 #include "cluster/tests/support/recorded.h"

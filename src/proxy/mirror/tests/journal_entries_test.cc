@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/schema_reader.h"
 #include "proxy/tests/support/planned_request.h"
 
 namespace penumbra::proxy::testing {

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "cluster/schema_reader.h"
 #include "proxy/request/client_request.h"
 #include "proxy/tests/support/world.h"
 

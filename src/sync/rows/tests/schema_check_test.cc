@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "cluster/cluster.h"
+#include "cluster/schema_reader.h"
 #include "cluster/tests/support/lying_server.h"
 
 namespace penumbra::sync {

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <string>
+
+#include "cluster/masks.h"
+#include "cluster/session.h"
+#include "cql/schema/schema.h"
+
+namespace penumbra::cluster {
+
+/// Rows of system_schema that not every server has.
+struct FurtherSchemaRows {
+    cql::Rows indexes, functions, aggregates, dropped_columns;
+    cql::Rows triggers, column_masks;
+    cql::Rows scylla_keyspaces, scylla_tables;
+    cql::Features features;
+    MaskedColumns masked;  ///< for the user `reader`
+    std::string reader;
+};
+/// Puts a Schema together from the rows of system_schema.
+Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,
+                                    const cql::Rows& types, const cql::Rows& views,
+                                    const FurtherSchemaRows& further = {});
+
+}  // namespace penumbra::cluster
