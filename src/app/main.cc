@@ -43,7 +43,7 @@ int serve(const std::vector<std::string>& args, std::ostream& out, std::ostream&
 int run(const std::vector<std::string>& args) {
     cli::Surroundings around;
     around.version = app::version_with_commit();
-    around.other_verbs = app::other_verbs(serve<app::Purpose::serve>, serve<app::Purpose::replay>);
+    around.other_verbs = app::other_verbs(around, serve<app::Purpose::serve>, serve<app::Purpose::replay>);
     around.terminal = cli::Terminal::detect();
     around.input = &std::cin;
     around.rehearse = app::make_rehearsed_tenant;

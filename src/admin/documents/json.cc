@@ -352,6 +352,7 @@ json::object to_json(const control::ClusterStatus& cluster) {
             {"release_version", cluster.release_version},
             {"scylla_version", text_or_null(cluster.scylla_version)},
             {"down", std::move(down)},
+            {"host_ids", json::array(cluster.hosts.begin(), cluster.hosts.end())},
             {"nodes", cluster.nodes},
             {"nodes_up", cluster.nodes_up}};
 }

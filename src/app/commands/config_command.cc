@@ -4,8 +4,10 @@
 #include <ostream>
 #include <thread>
 
+#include <boost/algorithm/string/split.hpp>
 #include <fmt/format.h>
 
+#include "app/commands/replacement_check.h"
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/combinations.h"
@@ -16,6 +18,7 @@
 #include "app/settings/settings_page.h"
 #include "app/settings/settings_schema.h"
 #include "app/settings/tls_legs.h"
+#include "base/log.h"
 #include "config/describe.h"
 #include "config/settings_file.h"
 #include "cql/ddl/datacenter_names.h"
@@ -33,7 +36,9 @@ constexpr const char* kHelp =
     "    penumbra config example                        print a commented file with every setting\n"
     "    penumbra config reference                      print every setting as Markdown\n"
     "    penumbra config schema                         print every setting as JSON Schema\n\n"
-    "No cluster is contacted. Exit status: 0 valid; 1 errors, each as FILE:LINE:COLUMN; 2 wrong usage.\n";
+    "No cluster is contacted, except by `check --replaces ADMIN[,ADMIN]...`. It also fails if a restart with FILE\n"
+    "would end the service of the proxies at these admin addresses. The first one stays if the fleet shrinks.\n\n"
+    "Exit status: 0 valid; 1 errors, each as FILE:LINE:COLUMN; 2 wrong usage.\n";
 
 /// FILE [--flag VALUE]... as the flags of `penumbra serve`.
 std::vector<std::string> serve_flags(std::vector<std::string> words) {
@@ -56,7 +61,18 @@ std::string placed(const config::AnySetting* setting, const std::string& what) {
     return what;
 }
 
-int check(const std::vector<std::string>& words, std::ostream& out, std::ostream& err) {
+/// Removes `--replaces A,B` from the words, and returns its addresses.
+std::vector<std::string> take_replaced(std::vector<std::string>& words) {
+    std::vector<std::string> admins;
+    const auto flag = std::ranges::find(words, "--replaces");
+    if (words.end() - flag < 2) return admins;
+    boost::split(admins, flag[1], [](char one) { return one == ','; });
+    words.erase(flag, flag + 2);
+    return admins;
+}
+
+int check(std::vector<std::string> words, const cli::Surroundings& around, std::ostream& out, std::ostream& err) {
+    const auto admins = take_replaced(words);
     if (words.empty()) {
         err << "penumbra config check: FILE is required\n";
         return 2;
@@ -64,6 +80,12 @@ int check(const std::vector<std::string>& words, std::ostream& out, std::ostream
     Settings settings;
     auto right = settings.registry.load(serve_flags(words));
     if (right) right = check_settings(settings);
+    if (right && !admins.empty()) {
+        Log::set_level(LogLevel::error);  // the log would repeat a cluster's failure at every retry
+        const auto compared = check_replacement(settings, admins, around);
+        if (!compared) right = fail(compared.error());
+        if (compared && !compared.value()) out << "no proxy responds, so only the file was checked\n";
+    }
     if (!right) {
         err << right.error().what << "\n";
         return 1;
@@ -145,14 +167,15 @@ Status check_settings(const Settings& settings) {
     return fail(Errc::invalid_argument, problems);
 }
 
-int run_config(const std::vector<std::string>& args, std::ostream& out, std::ostream& err) {
+int run_config(const cli::Surroundings& around, const std::vector<std::string>& args, std::ostream& out,
+               std::ostream& err) {
     const auto asks = [](const std::string& word) { return word == "--help" || word == "-h"; };
     if (args.empty() || std::ranges::any_of(args, asks)) {
         (args.empty() ? err : out) << kHelp;
         return args.empty() ? 2 : 0;
     }
     const std::vector<std::string> words(args.begin() + 1, args.end());
-    if (args[0] == "check") return check(words, out, err);
+    if (args[0] == "check") return check(words, around, out, err);
     if (args[0] == "show") return show(words, out, err);
     if (args[0] == "explain") return explain(words, out, err);
     if (args[0] == "reference" || args[0] == "example" || args[0] == "schema") {

@@ -1,5 +1,6 @@
 #include "app/commands/other_verbs.h"
 
+#include <functional>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -44,7 +45,7 @@ int plan_capacity(const Words& words, std::ostream& out, std::ostream& err) {
 
 }  // namespace
 
-std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay) {
+std::vector<cli::OtherVerb> other_verbs(const cli::Surroundings& around, VerbHandler serve, VerbHandler replay) {
     const auto journal = [replay = std::move(replay)](const Words& words, std::ostream& out, std::ostream& err) {
         const bool is_replay = !words.empty() && words[0] == "replay" && !wants_help(words);
         return is_replay ? replay({words.begin() + 1, words.end()}, out, err) : run_journal(words, out, err);
@@ -56,6 +57,8 @@ std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay) {
     auto init_flags = flags;
     init_flags.front() = {{"--output"}, "FILE", {}, "The settings file to write."};  // in place of --config
     init_flags.push_back({{"--overwrite"}, "", {}, "Replace existing files."});
+    auto check_flags = flags;
+    check_flags.push_back({{"--replaces"}, "ADMIN,...", {}, "Fail if a restart would end these proxies' service."});
     return {
         {"init",
          "read both clusters and write a settings file",
@@ -67,13 +70,13 @@ std::vector<cli::OtherVerb> other_verbs(VerbHandler serve, VerbHandler replay) {
          std::move(serve)},
         {"config",
          "validate, show and explain settings",
-         {{"config check", "FILE", "Validate names, values, files and addresses", "", flags, kFiles},
+         {{"config check", "FILE", "Validate names, values, files and addresses", "", check_flags, kFiles},
           {"config show", "[FILE]", "Print values with their origin", "", flags, kFiles},
           {"config explain", "KEY", "Describe one setting", "", {}},
           {"config example", "", "Print a commented file with every setting", "", {}},
           {"config reference", "", "Print every setting as Markdown", "", {}},
           {"config schema", "", "Print every setting as JSON Schema", "", {}}},
-         run_config},
+         std::bind_front(run_config, std::cref(around))},
         {"journal",
          "verify, dump and replay the journal of a stopped server",
          {{"journal verify", "", "Verify the checksums of the journal", "", state},

@@ -7,12 +7,15 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
 
 namespace penumbra::sim::rounds {
 namespace {
 
 using routing::Phase;
+using routing::Side;
+using testing::HasSubstr;
 
 bool has_logged(const Deployment::Proxy& proxy, std::string_view text) {
     return proxy.process->errors().find(text) != std::string::npos;
@@ -47,6 +50,33 @@ void stop_from_the_end(Scenario& scenario) {
     }
 }
 
+/// What the check before an upgrade refuses. Without `changes`, the settings are those of a single proxy.
+std::string refusal(Scenario& scenario, const Words& changes) {
+    auto& world = scenario.world();
+    Words words{"config",
+                "check",
+                "--listen=10.0.0.1",
+                "--state=" + Deployment::directory_of(world.deployment.proxies()[0]),
+                "--tenant-column=" + std::string(kTenantColumn),
+                "--replaces",
+                "10.0.0.1,10.0.0.2,10.0.0.3"};
+    for (const auto side : routing::kSides) {
+        words.push_back(fmt::format("--{}={}", to_string(side), world.site(side).contact_points()));
+        if (!world.features.has(Feature::logins)) continue;
+        words.push_back(fmt::format("--{}-user={}", to_string(side), kOwnUser));
+        words.push_back(fmt::format("--{}-password={}", to_string(side), kFirstPassword));
+    }
+    words.insert(words.end(), changes.begin(), changes.end());
+    const auto check = spawn_penumbra(Host::current(), "check", words);
+    EXPECT_EQ(check.wait(Seconds(90)).value().code, check.errors().empty() ? 0 : 1) << check.errors();
+    return check.errors();
+}
+
+Words as_fleet(Scenario& scenario, const std::string& proxies = "10.0.0.1,10.0.0.2,10.0.0.3") {
+    return {"--state=" + scenario.deployment().etcd_place(), "--data=/data", "--fleet-address=10.0.0.1",
+            "--proxies=" + proxies};
+}
+
 TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& deployment = scenario.deployment();
@@ -55,8 +85,8 @@ TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
         scenario.begin("acme", Phase::target_primary);
         scenario.write("acme");
         stop_from_the_end(scenario);
-        EXPECT_THAT(move_out_of_etcd(deployment).output(), testing::HasSubstr("rows moved"));
-        EXPECT_THAT(move_out_of_etcd(deployment).output(), testing::HasSubstr("nothing to move"));
+        EXPECT_THAT(move_out_of_etcd(deployment).output(), HasSubstr("rows moved"));
+        EXPECT_THAT(move_out_of_etcd(deployment).output(), HasSubstr("nothing to move"));
         serve_alone(deployment, directory);
 
         proxies[2].host.lose_disk();
@@ -74,7 +104,7 @@ TEST(Orchestrator, NewProxiesPassClientsToASingleProcessUntilItFoundsTheFleet) {
         deployment.launch(proxies[0]);
         for (const auto& proxy : proxies) await_log(proxy, "serving listen");
         scenario.leader();
-        EXPECT_THAT(boost::json::serialize(scenario.get("/v1/fleet")), testing::HasSubstr(R"("host":"proxy3")"));
+        EXPECT_THAT(boost::json::serialize(scenario.get("/v1/fleet")), HasSubstr(R"("host":"proxy3")"));
         scenario.write("acme");
         scenario.expect_nothing_lost("acme");
     });
@@ -87,7 +117,7 @@ TEST(Orchestrator, TheStateStaysInEtcdWhileAProxyRuns) {
         ASSERT_EQ(&scenario.leader(), proxies.data());
         // The others serve on, and have not taken over yet.
         deployment.kill(proxies[0]);
-        EXPECT_THAT(move_out_of_etcd(deployment).errors(), testing::HasSubstr("still runs"));
+        EXPECT_THAT(move_out_of_etcd(deployment).errors(), HasSubstr("still runs"));
     });
 }
 
@@ -98,8 +128,72 @@ TEST(Orchestrator, ANewProxyJoinsNoFleetThatTheFirstOneHasLeftBehind) {
         stop_from_the_end(scenario);
         for (auto& proxy : deployment.proxies()) proxy.host.lose_disk();
         serve_alone(deployment, Deployment::directory_of(deployment.proxies().front()));
+        EXPECT_THAT(refusal(scenario, as_fleet(scenario)), HasSubstr("the running proxy has another one"));
         deployment.launch(added);
         await_log(added, "has the state of a stopped fleet");
+    });
+}
+
+TEST(Orchestrator, TheCheckRefusesWhatWouldEndTheService) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        const auto target = scenario.world().site(Side::target).contact_points();
+        EXPECT_EQ(refusal(scenario, {}), "");
+        EXPECT_EQ(refusal(scenario, as_fleet(scenario)), "");
+        EXPECT_EQ(refusal(scenario, {"--tenant-column=other"}), "");
+        EXPECT_THAT(refusal(scenario, {"--source=10.0.3.1:9042"}), HasSubstr("--source: "));
+        EXPECT_THAT(refusal(scenario, {"--source=" + target}), HasSubstr("is not the cluster"));
+        EXPECT_THAT(refusal(scenario, {"--target-password=wrong"}), HasSubstr("--target: "));
+        EXPECT_THAT(refusal(scenario, {"--advertise=nowhere.example"}), HasSubstr("--advertise: "));
+        EXPECT_THAT(refusal(scenario, {"--state=etcd://10.0.3.1:1/shop", "--data=/data"}), HasSubstr("--state: "));
+        EXPECT_THAT(refusal(scenario, {"--phase=target_only"}), HasSubstr("--phase changes"));
+        scenario.begin("acme", Phase::shadow_async);
+        EXPECT_THAT(refusal(scenario, {"--tenant-column=other"}), HasSubstr("--tenant-column changes"));
+        EXPECT_THAT(refusal(scenario, {"--map-keyspace=shop=other"}), HasSubstr("--map-keyspace changes"));
+        EXPECT_EQ(refusal(scenario, {"--shards=2"}), "");
+
+        ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies()[0]));
+        EXPECT_EQ(refusal(scenario, {"--target-password=wrong"}), "") << "no service is left to end";
+    });
+}
+
+TEST(Orchestrator, AClusterThatIsDownBlocksOnlyAChangeOfItsSettings) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.world().site(Side::target).kill_all();
+        Scenario::await("the target is down", Seconds(20),
+                        [&] { return scenario.get("/v1/status").at_pointer("/clusters/target/state") == "down"; });
+        EXPECT_EQ(refusal(scenario, {"--shards=2"}), "");
+        EXPECT_THAT(refusal(scenario, {"--target=10.0.3.1:9042"}), HasSubstr("--target: "));
+    });
+}
+
+TEST(Orchestrator, TheCheckLetsAFleetShrinkOnlyToAProxyThatCanTakeOver) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxies = deployment.proxies();
+        scenario.begin("acme", Phase::shadow_async);
+        EXPECT_EQ(refusal(scenario, {}), "");
+        auto other_etcd = as_fleet(scenario);
+        other_etcd.push_back("--state=" + deployment.etcd().url("other"));
+        EXPECT_THAT(refusal(scenario, other_etcd), HasSubstr("lacks the state"));
+
+        ASSERT_TRUE(deployment.stop(proxies[0]));
+        EXPECT_THAT(refusal(scenario, {}), HasSubstr("its first proxy is down"));
+        EXPECT_THAT(refusal(scenario, as_fleet(scenario, "10.0.0.1,10.0.0.2")), HasSubstr("its first proxy is down"));
+        EXPECT_EQ(refusal(scenario, as_fleet(scenario)), "");
+        deployment.start_all();
+        std::this_thread::sleep_for(kFleetStart);
+        EXPECT_EQ(refusal(scenario, {}), "");
+
+        auto& leader = scenario.leader();
+        ASSERT_NE(&leader, proxies.data());
+        scenario.set_links(Side::target, network::cut);
+        scenario.write("acme");
+        deployment.kill(leader);
+        scenario.leader();
+        EXPECT_THAT(refusal(scenario, {}), HasSubstr("a journal is missing"));
+        deployment.etcd().process().kill();
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_THAT(refusal(scenario, {}), HasSubstr("etcd is not usable"));
     });
 }
 

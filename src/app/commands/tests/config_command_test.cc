@@ -23,7 +23,7 @@ struct Said {
 };
 Said config(const std::vector<std::string>& args) {
     std::ostringstream out, err;
-    const int status = run_config(args, out, err);
+    const int status = run_config({}, args, out, err);
     return {status, out.str(), err.str()};
 }
 
