@@ -125,6 +125,7 @@ void Round::play_new_step(const Step& step) {
 void Round::play_step(const DrawnStep& drawn) {
     Dice dice(drawn.seed);
     Dice traffic_dice(dice.next());
+    world_.deployment.change_live_config(Dice(drawn.seed));
     const auto epochs = [this] {
         std::vector<std::uint64_t> all;
         all.reserve(world_.view.migrations.size());

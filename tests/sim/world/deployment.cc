@@ -27,6 +27,10 @@ std::string password_file(routing::Side side) {
     return Host::current().directory() / fmt::format("{}.password", to_string(side));
 }
 
+std::string live_config_file() {
+    return Host::current().directory() / "live-config.yaml";
+}
+
 std::string admin_of(const Deployment::Proxy& proxy) {
     return proxy.host.address() + ":8080";
 }
@@ -55,12 +59,15 @@ Deployment::Deployment(const Features& features, Words flags)
     : flags_(std::move(flags)),
       etcd_(Host::add("etcd", "10.0.3.1")),
       worker_{Host::add("worker", "10.0.0.9")},
-      is_in_etcd_(features.has(Feature::fleet) || features.has(Feature::etcd_state)) {
+      is_in_etcd_(features.has(Feature::fleet) || features.has(Feature::etcd_state)),
+      has_live_config_(features.has(Feature::live_config)) {
     for (int number = 1; number <= (features.has(Feature::fleet) ? 3 : 1); ++number)
         proxies_.push_back({Host::add(fmt::format("proxy{}", number), fmt::format("10.0.0.{}", number))});
     std::ofstream(tokens_file()) << fmt::format("operator: {{role: operator, token: {}}}\n", kToken);
     ::setenv("PENUMBRA_TOKEN", kToken, 1);  // NOLINT(concurrency-mt-unsafe): the simulation has one real thread
     etcd_.start();
+    if (has_live_config_) flags_.insert(flags_.end(), {"--live-config", live_config_file()});
+    change_live_config(Dice(0));
     if (!features.has(Feature::logins)) return;
     for (const auto side : routing::kSides) {
         set_password(side, kFirstPassword);
@@ -71,10 +78,19 @@ Deployment::Deployment(const Features& features, Words flags)
 
 void Deployment::set_password(routing::Side side, const std::string& password) {
     std::ofstream(password_file(side)) << password;
+    if (has_live_config_) return;
     for (const auto& proxy : proxies_) {
         if (proxy.is_running()) proxy.process->signal(SIGHUP);
     }
     if (worker_.is_running()) worker_.process->signal(SIGHUP);
+}
+
+void Deployment::change_live_config(Dice dice) const {
+    if (!has_live_config_) return;
+    std::ofstream file(live_config_file());
+    file << "copy.parallelism: " << dice.pick({"0", "1", "7"}) << '\n';
+    if (dice.percent(50)) file << "copy.rows-per-second: 5000\n";
+    if (dice.percent(50)) file << "background.allowed-p99: 1s\n";
 }
 
 std::vector<Endpoint> Deployment::contact_points() const {

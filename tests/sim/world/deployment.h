@@ -73,8 +73,10 @@ class Deployment {
     /// --state, and --data if the state is in etcd.
     Words state_flags(const Proxy& proxy) const;
 
-    /// Writes the password of Penumbra's own user into its file, and tells the processes that run.
+    /// Writes the password of Penumbra's own user into its file. The processes get SIGHUP, unless they watch it.
     void set_password(routing::Side side, const std::string& password);
+    /// With Feature::live_config, writes settings that must not change any response.
+    void change_live_config(Dice dice) const;
 
     /// Returns at once.
     void launch(Proxy& proxy, const Words& more_flags = {});
@@ -102,6 +104,7 @@ class Deployment {
     EtcdServer etcd_;
     Proxy worker_;
     bool is_in_etcd_;
+    bool has_live_config_;
     std::size_t preferred_ = 0;
 };
 

@@ -59,6 +59,7 @@ enum class Feature : std::uint8_t {
     routes,
     open_target,
     renamed_keyspaces,
+    live_config,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.
