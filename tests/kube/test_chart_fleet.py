@@ -77,3 +77,10 @@ def test_a_worker_gives_its_cpus_to_the_copy_and_is_in_no_service() -> None:
     assert (file["shards"], file["background.shards"]) == (1, 8)
     labels = spec_of(objects, "Deployment")["template"]["metadata"]["labels"].items()
     assert not [one for one in objects if one["kind"] == "Service" and one["spec"]["selector"].items() <= labels]
+
+
+def test_the_check_asks_the_first_pod_before_the_others() -> None:
+    objects = render({**FLEET, "admin": {"port": 8443, "tls": {"secretName": "ours", "serverName": "admin"}}})
+    [container] = spec_of(objects, "Job")["template"]["spec"]["containers"]
+    pods = f"{spec_of(objects, 'StatefulSet')['serviceName']}.shop.svc:8443"
+    assert container["args"][:3] == ["check", "--replaces", f"https://penumbra-0.{pods},https://{pods}"]

@@ -66,7 +66,8 @@ backup:
 # Stops the proxies, and starts an idle pod with the first one's claim and the backups. It is for `state restore`.
 maintenance: false
 
-# A Job checks the new image, settings, Secrets and etcd before each upgrade and rollback. If it fails, nothing changes.
+# A Job checks the new image, settings, Secrets, clusters and etcd before each upgrade and rollback. If it fails, nothing
+# changes. `helm --no-hooks` skips it once.
 check:
   enabled: true
   timeoutSeconds: 240
@@ -106,7 +107,7 @@ admin:
   # chart without cluster access (Argo CD, `helm template`), or each render generates new tokens. Changes apply
   # without a restart. Its keys:
   #   tokens.yaml   the admin-tokens file: NAME: {role: viewer or operator, token: SECRET}
-  #   viewer        a viewer token, for the ServiceMonitor
+  #   viewer        a viewer token, for the ServiceMonitor and the check
   #   operator      an operator token, for `kubectl exec ... -- penumbra`; optional
   tokensSecret: ""
   # TLS for the admin port: a kubernetes.io/tls Secret, and a DNS name in its certificate.

@@ -1,8 +1,12 @@
 {{- if and (dig "check" "enabled" true .Values.AsMap) (not .Values.maintenance) }}
-{{- $args := ternary (list "check" "--fleet-address=[$(POD_IP)]") (list "check") (ne .Values.etcd.address "") }}
+{{- $name := include "penumbra.name" . }}
+{{- $scheme := ternary "https://" "" (ne .Values.admin.tls.secretName "") }}
+{{- $pods := printf "%s-pods.%s.svc:%v" $name .Release.Namespace .Values.admin.port }}
+{{- $args := list "check" "--replaces" (printf "%s%s-0.%s,%s%s" $scheme $name $pods $scheme $pods) }}
+{{- if .Values.etcd.address }}{{ $args = append $args "--fleet-address=[$(POD_IP)]" }}{{ end }}
 {{- $pod := include "penumbra.pod" (dict "root" . "role" "check" "args" $args "spec" (dict "restartPolicy" "Never")) }}
-# The new image checks the new settings, files and etcd before anything changes. A Job is immutable, so its name follows
-# its pod.
+# The new image checks the new settings against the clusters, etcd and the running pods before anything changes. A Job
+# is immutable, so its name follows its pod.
 apiVersion: batch/v1
 kind: Job
 metadata:

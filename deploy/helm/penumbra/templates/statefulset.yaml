@@ -10,9 +10,6 @@
 {{- end -}}
 
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec -}}
-{{- if and (not $fleet) (dig "template" "metadata" "annotations" "penumbra/fleet" "" .) -}}
-{{- fail "etcd.address is empty, but the pods of the earlier chart cannot take their state out of etcd. Upgrade with the previous etcd.address first" -}}
-{{- end -}}
 {{- /* The API server would refuse this too, but name no remedy. */ -}}
 {{- $size := (first .volumeClaimTemplates).spec.resources.requests.storage -}}
 {{- if ne (include "penumbra.amount" $size) (include "penumbra.amount" $.Values.journal.size) -}}
