@@ -13,7 +13,7 @@ from pathlib import Path
 from penumbra_tools.common import cache_dir
 
 ROOT = Path(__file__).resolve().parents[2]
-PAUSE = "localhost/pause:1"
+PAUSE, BASE = "localhost/pause:1", "localhost/debian:12"
 REPOSITORY = "localhost/penumbra"
 TAG, RELEASED_TAG = "0.1.0", "released"
 
@@ -38,15 +38,15 @@ def _build(work: Path, dockerfile: str, name: str, archive: Path) -> None:
     (work / "image.tar").rename(archive)
 
 
-def _base(work: Path, cache: Path, name: str) -> None:
-    """Gives a minimal Debian 12 that name, since no registry is at hand."""
+def _base(work: Path, cache: Path) -> None:
+    """A minimal Debian 12 stands in for the Dockerfile's base image, since no registry is at hand."""
     system = cache / "bookworm.tar"
     if not system.exists():
         _run("mmdebstrap", "--variant=minbase", "bookworm", work / "bookworm.tar")
         (work / "bookworm.tar").rename(system)
     container = _buildah(work, "from", "scratch")
     _buildah(work, "add", container, system, "/")
-    _buildah(work, "commit", "--rm", container, f"docker.io/library/{name}")
+    _buildah(work, "commit", "--rm", container, BASE)
 
 
 def _package_of(program: Path, tree: Path, package: Path) -> None:
@@ -79,8 +79,10 @@ def _penumbra(work: Path, cache: Path, content: Path, tag: str) -> Path:
         shutil.copy(content, package)
     else:
         _package_of(content, work / tag, package)
-    _base(work, cache, stage.split()[1])
-    dockerfile = f"FROM scratch AS build\nCOPY {package.name} /src/build/ship/\n{stage}"
+    _base(work, cache)
+    steps = stage.removeprefix("FROM debian:12-slim\n")
+    assert steps != stage, "the Dockerfile has another base image than Debian 12"
+    dockerfile = f"FROM scratch AS build\nCOPY {package.name} /src/build/ship/\nFROM {BASE}\n{steps}"
     _build(work, dockerfile, f"{REPOSITORY}:{tag}", archive)
     return archive
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
+import signal
 import subprocess
 import time
 import uuid
@@ -23,6 +25,7 @@ from support import eventually
 LOGIN = PlainTextAuthProvider("cassandra", "cassandra")
 CHART = "deploy/helm/penumbra"
 UPGRADE = f"helm upgrade penumbra {CHART} -n shop --reset-then-reuse-values"
+CHECK = "app.kubernetes.io/name=penumbra-check"
 # What a node of two cores requires, and shorter waits.
 SMALL = {"resources": {"requests": {"cpu": "50m", "memory": "64Mi"}},
          "drain": {"delaySeconds": 1, "staggerSeconds": 5}}
@@ -59,6 +62,17 @@ class Shop:
         done = self.run(script)
         assert done.returncode != 0, f"{script}\n{done.stdout}"
         return done.stderr
+
+    def refused_by_check(self, script: str) -> str:
+        """What the hook has logged."""
+        assert re.search("job penumbra-check-.* failed", self.refused(script))
+        return self.sh(f"kubectl -n shop logs -l {CHECK}; kubectl -n shop delete pods -l {CHECK}")
+
+    def kill(self, pod: str) -> None:
+        container = self.get(f"pod {pod}")["status"]["containerStatuses"][0]["containerID"].rpartition("/")[2]
+        tasks = self.sh("ctr -n k8s.io tasks ls").splitlines()
+        [pid] = [line.split()[1] for line in tasks if line.startswith(container)]
+        os.kill(int(pid), signal.SIGKILL)
 
     def values(self, name: str, values: dict[str, Any]) -> str:
         (self.home / f"{name}.json").write_text(json.dumps(values))

@@ -24,6 +24,22 @@ def await_members(shop: Shop, count: int) -> None:
         return sorted(one["host"] for one in shop.ask("fleet")["proxies"] if one["role"] != "lost")
     shop.await_pods(count)
     eventually(lambda: members() == [f"penumbra-{pod}" for pod in range(count)], "the pods are members", 60, 1)
+    eventually(lambda: shop.ask("fleet")["journals"] == [], "the journals are handed over", 60, 1)
+
+
+def lose_the_leader(shop: Shop, app: Application) -> None:
+    """The other pods serve, and cannot be rolled back to the lost one."""
+    assert [one["host"] for one in shop.ask("fleet")["proxies"] if one["role"] == "leader"] == ["penumbra-0"]
+    with app.outage():
+        shop.sh(f"kubectl -n shop set image pod/penumbra-0 penumbra={REPOSITORY}:missing")  # keeps it down
+        shop.kill("penumbra-0")
+    pods = shop.proxies()
+    assert "its first proxy is down" in shop.refused_by_check("helm rollback penumbra 1 -n shop")
+    assert "deleted" in shop.sh(guide("pending-rollback"))
+    app.load.more(30)
+    assert shop.proxies() == pods and not app.load.errors
+    shop.sh("kubectl -n shop delete pod penumbra-0")
+    await_members(shop, 3)
 
 
 def test_helm_grows_shrinks_and_rolls_back(shop: Shop, application: Callable[..., Application]) -> None:
@@ -39,6 +55,7 @@ def test_helm_grows_shrinks_and_rolls_back(shop: Shop, application: Callable[...
     eventually(lambda: "(penumbra-worker-" in shop.sh("penumbra fleet"), "the worker has joined", 60, 1)
     shop.sh(guide("--from=cronjob"))
     shop.sh("kubectl -n shop wait --for=condition=Complete job/penumbra-backup-now --timeout=2m")
+    lose_the_leader(shop, app)
 
     shop.sh(f"{UPGRADE} --set replicas=2")
     await_members(shop, 2)
@@ -67,9 +84,23 @@ def start_guarded_etcd(shop: Shop, authority: Authority) -> None:
                     "role grant-permission fleet readwrite /penumbra/shop-penumbra/ --prefix=true",
                     "user grant-role penumbra fleet", "auth enable"):
         shop.sh(f"{etcdctl} {command}")
-    certificate, key = authority.issue("pod", subject="/O=shop")
-    shop.sh(f"kubectl -n shop create secret generic etcd --from-file=ca.crt={authority.ca} --from-file=tls.key={key} "
-            f"--from-file=tls.crt={certificate} --from-literal=username=penumbra --from-literal=password=s3cret")
+    for name, subject in (("etcd", "/O=shop"), ("etcd-named", "/CN=penumbra")):
+        certificate, key = authority.issue(f"client-{name}", subject=subject)
+        shop.sh(f"kubectl -n shop create secret generic {name} --from-file=ca.crt={authority.ca} "
+                f"--from-file=tls.key={key} --from-file=tls.crt={certificate} "
+                "--from-literal=username=penumbra --from-literal=password=s3cret")
+
+
+def sync(shop: Shop, template: str) -> str:
+    """As Argo CD does: the hook first, and the other objects only if it succeeds. Returns the log of a failed hook."""
+    job = shop.sh(f"{template} --show-only templates/check.yaml | kubectl -n shop create -o name --filename -").strip()
+    eventually(lambda: {"succeeded", "failed"} & shop.get(job)["status"].keys(), "the hook has ended", 120, 0.5)
+    has_failed = "failed" in shop.get(job)["status"]
+    log = shop.sh(f"kubectl -n shop logs {job}; kubectl -n shop delete {job} > /dev/null")
+    if has_failed:
+        return f"refused: {log}"
+    shop.sh(f"{template} --no-hooks | kubectl -n shop apply --server-side --filename -")
+    return ""
 
 
 def issue_certificate(shop: Shop, authority: Authority, template: str) -> None:
@@ -82,24 +113,25 @@ def issue_certificate(shop: Shop, authority: Authority, template: str) -> None:
 
 
 def test_manifests_converge_with_tls_and_any_user(shop: Shop, application: Callable[..., Application]) -> None:
-    """Without Helm's hooks and `lookup`, and with new tokens in each render."""
+    """Without `lookup`, and with new tokens in each render."""
     authority = Authority(shop.home / "ca", "The shop's issuer")
     start_guarded_etcd(shop, authority)
     single = {**SMALL, "tls": {"enabled": True, "secretName": "penumbra-tls"}, "backup": {"enabled": False},
               "podSecurityContext": {"runAsUser": 1000670000, "runAsGroup": 0, "fsGroup": 1000670000}}
     fleet = {"replicas": 3, "etcd": {"address": "guarded-etcd.shop:2379", "credentialsSecret": "etcd",
                                      "tls": {"caSecret": "etcd", "clientSecret": "etcd"}}}
-    template = (f"helm template penumbra {CHART} -n shop --no-hooks --api-versions apps/v1/StatefulSet {EXAMPLE} "
+    template = (f"helm template penumbra {CHART} -n shop --api-versions apps/v1/StatefulSet {EXAMPLE} "
                 + shop.values("single", single))
-    apply = "kubectl -n shop apply --server-side --filename -"
+    grown = f"{template} {shop.values('fleet', fleet)}"
     issue_certificate(shop, authority, template)
     try:
-        shop.sh(f"{template} | {apply}")
+        assert sync(shop, template) == ""
         shop.await_pods(1)
         app = application(ssl_context=trusting(authority.ca, names=False))
         app.move()
+        assert "common name" in sync(shop, f"{grown} --set etcd.tls.clientSecret=etcd-named")
         with app.outage() as failures:
-            shop.sh(f"{template} {shop.values('fleet', fleet)} | {apply}")
+            assert sync(shop, grown) == ""
             await_members(shop, 3)
         shop.sh("kubectl -n shop exec penumbra-0 -- /penumbra/settings/pod query penumbra.shop.svc")
         program = Path(__file__).with_name("EveryPod.java")
@@ -107,14 +139,14 @@ def test_manifests_converge_with_tls_and_any_user(shop: Shop, application: Calla
                            f'java -XX:TieredStopAtLevel=1 -cp "$JAVA_DRIVER/*" {program} penumbra.shop.svc trust')
         assert set(answered.split()) == {address for name, address in shop.addresses().items() if name != "penumbra"}
         with app.outage():
-            shop.sh(f"{template} | {apply}")
+            assert sync(shop, template) == ""
             shop.await_pods(1)
         assert "not part of a fleet" in shop.sh("penumbra fleet") and app.phase() == "target_primary"
         app.check_all_rows()
         assert failures[-1] - failures[0] < LONGEST_OUTAGE
     finally:
         print(shop.run("kubectl -n shop logs --prefix --tail=25 -l app.kubernetes.io/name=penumbra").stdout)
-        shop.sh(f"{template} | kubectl -n shop delete --filename -")
+        shop.sh(f"{template} --no-hooks | kubectl -n shop delete --filename -")
 
 
 def test_a_fleet_of_the_released_chart_is_upgraded(shop: Shop, application: Callable[..., Application]) -> None:
@@ -128,7 +160,7 @@ def test_a_fleet_of_the_released_chart_is_upgraded(shop: Shop, application: Call
     app = application()
     app.move()
     upgrade = f"helm upgrade penumbra {CHART} -n shop --reuse-values --set image.tag={TAG},drain.staggerSeconds=1"
-    assert "previous etcd.address" in shop.refused(f"{upgrade} --set etcd.address=,replicas=1")
+    assert "previous etcd.address" in shop.refused_by_check(f"{upgrade} --set etcd.address=,replicas=1")
     shop.sh(upgrade)
     await_members(shop, 3)
     assert app.phase() == "target_primary"

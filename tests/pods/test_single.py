@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import contextlib
+import http.client
 import json
-import os
 import shlex
-import signal
 import subprocess
 import tarfile
 from collections.abc import Callable
@@ -16,18 +17,29 @@ from shop import UPGRADE, Application, Shop, guide
 from support import eventually
 
 
-def kill_container(shop: Shop) -> None:
-    container = shop.get("pod penumbra-0")["status"]["containerStatuses"][0]["containerID"].rpartition("/")[2]
-    [pid] = [line.split()[1] for line in shop.sh("ctr -n k8s.io tasks ls").splitlines() if line.startswith(container)]
-    os.kill(int(pid), signal.SIGKILL)
-
-
 def refuse_bad_values(shop: Shop) -> None:
     assert "hold-timeuot" in shop.refused(f"{UPGRADE} --set settings.hold-timeuot=3s")
+    shop.sh("kubectl -n shop create secret generic wrong --from-literal=username=cassandra --from-literal=password=x")
+    briefly = "settings.connect-timeout=1s,settings.request-timeout=1s"
     for flags, reason in (("settings.failover.after=1s", "at least 5s"),
-                          ("etcd.address=nowhere.shop:2379", "nowhere.shop")):
-        assert "pre-upgrade" in shop.refused(f"{UPGRADE} --set {flags}")
-        assert reason in shop.sh("kubectl -n shop logs -l app.kubernetes.io/name=penumbra-check")
+                          ("etcd.address=nowhere.shop:2379", "nowhere.shop"),
+                          (f"source.address=mistyped.shop:9042,{briefly}", "mistyped.shop"),
+                          ("source.address=shop-client.shop:9042", "is not the cluster"),
+                          ("target.credentialsSecret=wrong", "password are incorrect")):
+        assert reason in shop.refused_by_check(f"{UPGRADE} --set {flags}")
+
+
+def look_as_prometheus(shop: Shop) -> None:
+    token = base64.b64decode(shop.get("secret penumbra-admin")["data"]["viewer"]).decode()
+    address = shop.get("service penumbra-admin")["spec"]["clusterIP"]
+
+    def status(method: str, path: str, headers: dict[str, str]) -> int:
+        with contextlib.closing(http.client.HTTPConnection(address, 8080, timeout=30)) as connection:
+            connection.request(method, path, headers=headers)
+            return connection.getresponse().status
+    viewer = {"Authorization": f"Bearer {token}"}
+    assert [status("GET", "/metrics", viewer), status("GET", "/metrics", {}),
+            status("DELETE", "/v1/migrations/any", viewer)] == [200, 401, 403]
 
 
 def change_without_restart(shop: Shop) -> None:
@@ -62,13 +74,14 @@ def test_one_pod_moves_a_tenant_and_survives_its_operator(shop: Shop, applicatio
     shop.sh("penumbra config check /penumbra/settings/penumbra.yaml")
 
     pods = shop.proxies()
+    look_as_prometheus(shop)
     refuse_bad_values(shop)
     change_without_restart(shop)
     assert shop.proxies() == pods
     app.load.more(30)
 
     with app.outage():
-        kill_container(shop)
+        shop.kill("penumbra-0")
         eventually(lambda: "crashed or was killed" in shop.run("kubectl -n shop logs penumbra-0").stdout,
                    "the next process reports the crash", 60, 1)
         shop.await_pods(1)
@@ -77,7 +90,8 @@ def test_one_pod_moves_a_tenant_and_survives_its_operator(shop: Shop, applicatio
     with app.outage(), subprocess.Popen(["kubectl", "-n", "shop", "logs", "--follow", "penumbra-0"],
                                         stdout=subprocess.PIPE, text=True) as log:
         shop.sh("helm uninstall penumbra -n shop --wait")
-        assert "SIGTERM" in log.communicate()[0]
+        lines = log.communicate()[0]
+        assert "SIGTERM" in lines and json.loads(lines.splitlines()[-1])["exit_status"] == "0"
         shop.install()
     assert (shop.addresses(), app.phase()) == (addresses, phase)
     app.check_all_rows()
