@@ -59,13 +59,19 @@ Status check_cluster(const Settings& settings, const Running& running, routing::
     // The running proxies do without this cluster too.
     if (state == "retired" || ((state == "down" || state == "replaced") && !is_changed)) return ok();
     TRY(const auto survey, survey_cluster(settings, side));
-    const auto& known = cli::list(running.status, "clusters/" + name + "/host_ids");
-    const auto is_known = [&known](const cluster::Node& node) {
-        return std::ranges::count(known, boost::json::value(to_string(node.host_id))) > 0;
+    const auto hosts_of = [&running](routing::Side one) {
+        return cli::list(running.status, fmt::format("clusters/{}/host_ids", to_string(one)));
     };
-    if (known.empty() || std::ranges::any_of(survey.topology->nodes, is_known)) return ok();
-    return fail(Errc::conflict, fmt::format("--{}: '{}' at {} is not the cluster that the running proxies use", name,
-                                            survey.topology->cluster_name, to_string(survey.topology->contact)));
+    const auto is_among = [&survey](const boost::json::array& hosts) {
+        return std::ranges::any_of(survey.topology->nodes, [&hosts](const cluster::Node& node) {
+            return std::ranges::count(hosts, boost::json::value(to_string(node.host_id))) > 0;
+        });
+    };
+    const auto known = hosts_of(side);
+    if (known.empty() ? !is_among(hosts_of(routing::other(side))) : is_among(known)) return ok();
+    return fail(Errc::conflict,
+                fmt::format("--{0}: '{1}' at {2} is not the cluster that the running proxies use as the {0}", name,
+                            survey.topology->cluster_name, to_string(survey.topology->contact)));
 }
 
 Status check_etcd(const Settings& settings, const Running& running) {
