@@ -253,22 +253,24 @@ TEST(EtcdState, LoginsAreUsedAndRefusalsSayWhatIsMissing) {
     EXPECT_TRUE(store.create(named("acme")));
 }
 
+void store_verified_migration(const StatePlace& place) {
+    auto store = StateStore::open(place).value();
+    auto acme = store.create(named("acme")).value();
+    acme.phase = Phase::shadow_sync;
+    ASSERT_TRUE(store.advance(acme));
+    JobRecord job;
+    job.kind = JobKind::verify;
+    job.scope = acme.id;
+    acme.verify.state = VerifyState::clean;
+    ASSERT_TRUE(store.begin_job(job, acme));
+}
+
 TEST(EtcdState, AJournalThatIsElsewhereIsMissed) {
     const TempDirectory here, there;
     const auto first = place_in(EtcdServer::shared(), here, "journal");
     auto second = place_in(EtcdServer::shared(), there, "journal");
     ASSERT_TRUE(StateStore::open(first));
-    {
-        auto store = StateStore::open(second).value();  // nothing is shadowed: nothing can be owed
-        auto acme = store.create(named("acme")).value();
-        acme.phase = Phase::shadow_sync;
-        ASSERT_TRUE(store.advance(acme));
-        JobRecord job;
-        job.kind = JobKind::verify;
-        job.scope = acme.id;
-        acme.verify.state = VerifyState::clean;
-        ASSERT_TRUE(store.begin_job(job, acme));
-    }
+    store_verified_migration(second);  // It opens, because nothing is shadowed yet.
     const auto refused = StateStore::open(first);
     ASSERT_FALSE(refused);
     EXPECT_THAT(refused.error().what,
@@ -289,17 +291,7 @@ TEST(EtcdState, ADirectoryWhoseCopyHasServedSinceKnowsNothing) {
         EXPECT_TRUE(sync::LastWritesFile(store.directory()).store(sync::AnnouncedTables().encode()));
         return std::pair(knows_tables, store.migrations().value().at(0).verify.outdated);
     };
-    {
-        auto store = StateStore::open(first).value();
-        auto acme = store.create(named("acme")).value();
-        acme.phase = Phase::shadow_sync;
-        ASSERT_TRUE(store.advance(acme));
-        JobRecord job;
-        job.kind = JobKind::verify;
-        job.scope = acme.id;
-        acme.verify.state = VerifyState::clean;
-        ASSERT_TRUE(store.begin_job(job, acme));
-    }
+    store_verified_migration(first);
     serve(first);
     EXPECT_EQ(serve(first), std::pair(true, std::string()));
     std::filesystem::copy(first.directory, second.directory, std::filesystem::copy_options::recursive);
