@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
 #include "base/inject.h"
@@ -94,6 +93,11 @@ void OwedSchema::tell(const Status& how) const {
     log_.error("cannot store pending schema changes; a restart would lose them", {kv("error", how.error().what)});
 }
 
+void OwedSchema::note_change() {
+    count_ = changes_.size();
+    ++version_;
+}
+
 Task<Status> OwedSchema::load() {
     if (ledger_ == nullptr || std::exchange(is_loaded_, true)) co_return ok();
     AWAIT_VALUE(auto changes, ledger_->changes());
@@ -102,7 +106,7 @@ Task<Status> OwedSchema::load() {
     for (const auto& [object, at] : removals) emptied_.note(object.keyspace, object.name, at);
     changes_ = std::move(changes);
     for (const auto& change : changes_) note_removal(cql::parse(change.statement), change.keyspace, change.at);
-    count_ = changes_.size();
+    note_change();
     if (!changes_.empty()) {
         last_ = changes_.back().id;
         log_.warn("schema changes are pending from before the restart", {kv("changes", changes_.size())});
@@ -117,7 +121,7 @@ Task<OwedSchemaChange> OwedSchema::begin(OwedSchemaChange change) {
         change.in_flight = true;
         changes_.push_back(change);
         note_removal(cql::parse(change.statement), change.keyspace, change.at);
-        count_ = changes_.size();
+        note_change();
     }
     if (ledger_ != nullptr) {
         const auto stored = co_await ledger_->put(change);
@@ -193,6 +197,7 @@ Task<void> OwedSchema::update(OwedSchemaChange change) {
         const auto found = std::ranges::find(changes_, change.id, &OwedSchemaChange::id);
         if (found == changes_.end()) co_return;
         *found = change;
+        note_change();
         if (change.state != State::refused) listener = listener_;
     }
     changed_.notify();
@@ -230,22 +235,6 @@ bool OwedSchema::awaits_column_drop(routing::Side to, const SchemaObject& table,
     });
 }
 
-OwedSchema::TtlChange OwedSchema::default_ttl_change(routing::Side to, std::string_view keyspace,
-                                                     std::string_view table) const {
-    auto found = TtlChange::none;
-    if (count_ == 0) return found;
-    const std::lock_guard lock(mutex_);
-    for (const auto& change : changes_) {
-        if (change.to != to || change.state == State::refused ||
-            !boost::algorithm::icontains(change.statement, "default_time_to_live"))
-            continue;
-        const auto object = object_behind(change);
-        if (object.keyspace == keyspace && object.name == table)
-            found = std::max(found, change.in_flight ? TtlChange::in_flight : TtlChange::pending);
-    }
-    return found;
-}
-
 bool OwedSchema::has_role_change(routing::Side to) const {
     if (count_ == 0) return false;
     const std::lock_guard lock(mutex_);
@@ -275,7 +264,7 @@ Task<void> OwedSchema::settle(std::uint64_t id) {
     }
     const std::lock_guard lock(mutex_);
     std::erase_if(changes_, [id](const auto& one) { return one.id == id; });
-    count_ = changes_.size();
+    note_change();
     changed_.notify();
 }
 

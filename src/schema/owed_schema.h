@@ -115,6 +115,8 @@ class OwedSchema {
 
     /// In their order.
     std::vector<OwedSchemaChange> list(routing::Side to) const;
+    /// Grows when list() changes. It takes no lock.
+    std::uint64_t version() const { return version_; }
     /// Whether an earlier one has to be made before this one can be.
     bool is_behind(const OwedSchemaChange& change) const;
     /// Whether the table may not be on `to` as it will be. For each entry of a journal: mostly one look at a number.
@@ -123,9 +125,6 @@ class OwedSchema {
     bool awaits_change(routing::Side to, const SchemaObject& table, std::int64_t before) const;
     /// Whether `to` has yet to drop a column of the table that the primary dropped at or after that time.
     bool awaits_column_drop(routing::Side to, const SchemaObject& table, std::int64_t since) const;
-    enum class TtlChange : std::uint8_t { none, pending, in_flight };
-    /// Whether `to` is about to get another default TTL for the table. It takes no lock unless a change is listed.
-    TtlChange default_ttl_change(routing::Side to, std::string_view keyspace, std::string_view table) const;
     bool has_role_change(routing::Side to) const;
     /// Notified when a change or an Announcement has ended, or a change has a new state.
     const Notifier& changed() const { return changed_; }
@@ -154,7 +153,8 @@ class OwedSchema {
     std::optional<OwedSchemaChange> find_same(const OwedSchemaChange& change) const;
     /// Ends the begin() of a former leader's change, and moves the younger ones behind it.
     Task<void> put_in_order(OwedSchemaChange change);
-    /// Requires the lock.
+    /// These two require the lock.
+    void note_change();
     std::optional<Removal> note_removal(const cql::Statement& statement, std::string_view keyspace, std::int64_t at);
 
     SchemaLedger* const ledger_;
@@ -171,6 +171,7 @@ class OwedSchema {
     Notifier changed_;
     Notifier removals_free_;             ///< when one of `replays_` ends
     std::atomic<std::size_t> count_{0};  ///< of changes_, to be read without the lock
+    std::atomic<std::uint64_t> version_{0};
 };
 
 }  // namespace penumbra::schema

@@ -11,6 +11,7 @@
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
 #include "schema/column_drop.h"
+#include "schema/default_ttl_changes.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
 
@@ -318,8 +319,8 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(Side to, std::string text, std:
                                    context_.schema_timeout, &node);
         // Writes go to every node once the change has ended, and one that lacks it would apply the former default TTL.
         const auto object = object_of(*statement, keyspace);
-        if (made.is_made() && node &&
-            context_.owed_schema->default_ttl_change(to, object.keyspace, object.name) != OwedSchema::TtlChange::none)
+        const auto ttl_change = DefaultTtlChanges(*context_.owed_schema).of(to, object.keyspace, object.name);
+        if (made.is_made() && node && ttl_change != DefaultTtlChanges::State::none)
             co_await await_agreement(&session(to), *node, Deadline::in(Shard::here().clock(), kAgreementTimeout));
         co_return made;
     }

@@ -18,15 +18,15 @@ namespace penumbra::proxy {
 
 namespace {
 
-using TtlChange = schema::OwedSchema::TtlChange;
+using TtlChange = schema::DefaultTtlChanges::State;
 
 /// The shadow would give the write its former default TTL. A replay names the TTL.
-TtlChange default_ttl_change(const ClientRequest& request, const ShardServices& shard) {
+TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard) {
     const auto shadow = routing::other(routing::primary_of(request.phase));
     auto found = TtlChange::none;
     for (const auto& piece : request.pieces) {
         for (const auto& part : piece.plan->parts)
-            found = std::max(found, shard.context().owed_schema->default_ttl_change(shadow, part.keyspace, part.table));
+            found = std::max(found, shard.default_ttl_changes().of(shadow, part.keyspace, part.table));
     }
     return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
 }

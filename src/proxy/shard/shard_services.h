@@ -22,6 +22,7 @@
 #include "proxy/stats/write_sampler.h"
 #include "proxy/topology/shown_names.h"
 #include "proxy/topology/virtual_tables.h"
+#include "schema/default_ttl_changes.h"
 
 namespace penumbra::proxy {
 
@@ -74,6 +75,7 @@ class ShardServices {
     bool may_borrow_schema() const;
     /// Returns when the router has the schema that the nodes have now, or a later one. Loads nothing if nothing is new.
     Task<Status> see_schema() const;
+    schema::DefaultTtlChanges& default_ttl_changes() { return default_ttl_changes_; }
 
     // The clusters.
     cluster::Pool& pool(routing::Side side) const { return *pools_[static_cast<std::size_t>(side)]; }
@@ -133,6 +135,7 @@ class ShardServices {
     Log log_{"proxy"};
     ThrottledLog throttled_log_{log_};
     routing::RouterPtr router_;
+    schema::DefaultTtlChanges default_ttl_changes_{*context_.owed_schema};
     storage::WriteRing* const write_ring_;
     std::optional<FleetPart> fleet_;
     WrittenScopes written_;

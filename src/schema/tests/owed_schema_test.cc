@@ -4,6 +4,7 @@
 
 #include "cluster/tests/support/loop.h"
 #include "cql/language/parser.h"
+#include "schema/default_ttl_changes.h"
 
 namespace penumbra::schema {
 namespace {
@@ -108,6 +109,26 @@ TEST(EmptiedTables, AForgottenTimeCountsForEveryTable) {
     EXPECT_TRUE(emptied.since("ks", "0", 10));
     EXPECT_TRUE(emptied.since("ks", "never", 10));
     EXPECT_FALSE(emptied.since("ks", "never", 11));
+}
+
+TEST_F(PendingChanges, AShardFollowsEachStateOfADefaultTtl) {
+    using enum DefaultTtlChanges::State;
+    DefaultTtlChanges ttls(changes_);
+    add("ALTER TABLE a ADD v text", 100);
+    EXPECT_EQ(ttls.of(kTo, "ks", "a"), none);
+    OwedSchemaChange change;
+    change.statement = "ALTER TABLE ks.a WITH DEFAULT_TIME_TO_LIVE = 60";
+    change = loop_.run<OwedSchemaChange>([&] { return changes_.begin(change); });
+    EXPECT_EQ(ttls.of(kTo, "ks", "a"), in_flight);
+    EXPECT_EQ(ttls.of(kTo, "ks", "b"), none);
+    EXPECT_EQ(ttls.of(routing::other(kTo), "ks", "a"), none);
+    for (const auto state : {State::refused, State::owed}) {
+        change.state = state;
+        loop_.run_void([&] { return changes_.update(change); });
+        EXPECT_EQ(ttls.of(kTo, "ks", "a"), state == State::owed ? pending : none);
+    }
+    loop_.run_void([&] { return changes_.settle(change.id); });
+    EXPECT_EQ(ttls.of(kTo, "ks", "a"), none);
 }
 
 }  // namespace

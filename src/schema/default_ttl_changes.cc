@@ -1,0 +1,36 @@
+#include "schema/default_ttl_changes.h"
+
+#include <algorithm>
+
+#include <boost/algorithm/string/predicate.hpp>
+
+#include "cql/language/parser.h"
+
+namespace penumbra::schema {
+
+DefaultTtlChanges::State DefaultTtlChanges::of(routing::Side to, std::string_view keyspace, std::string_view table) {
+    if (owed_.version() != version_) [[unlikely]]
+        reload();
+    auto found = State::none;
+    for (const auto& change : changes_) {
+        if (change.to == to && change.table.name == table && change.table.keyspace == keyspace)
+            found = std::max(found, change.state);
+    }
+    return found;
+}
+
+void DefaultTtlChanges::reload() {
+    version_ = owed_.version();
+    changes_.clear();
+    for (const auto side : routing::kSides) {
+        for (const auto& change : owed_.list(side)) {
+            if (change.state == OwedSchemaChange::State::refused ||
+                !boost::algorithm::icontains(change.statement, "default_time_to_live"))
+                continue;
+            changes_.push_back({side, object_of(cql::parse(change.statement), change.keyspace),
+                                change.in_flight ? State::in_flight : State::pending});
+        }
+    }
+}
+
+}  // namespace penumbra::schema
