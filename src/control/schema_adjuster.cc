@@ -69,7 +69,9 @@ Task<void> SchemaAdjuster::watch(SchemaAdjuster* self, StopSignal* stop) {
         co_await sleep(pause, stop);
         if (stop->requested()) co_return;
         const auto seen = Notifier::version_of(notifiers);
-        const auto adjusted = co_await self->adjust(nullptr, nullptr);
+        auto adjusted = co_await self->adjust(nullptr, nullptr);
+        auto created = co_await self->create_paxos_tables(nullptr, nullptr, stop);
+        if (adjusted && !created) adjusted = fail(std::move(created).error());
         self->last_error_ = adjusted ? std::string() : adjusted.error().what;
         if (!adjusted) {
             self->log_.warn("cannot suspend, restore or prepare a schema feature; retry in 15 s",
@@ -81,7 +83,8 @@ Task<void> SchemaAdjuster::watch(SchemaAdjuster* self, StopSignal* stop) {
 }
 
 Task<Result<bool>> SchemaAdjuster::prepare(const Intent* intent) {
-    auto adjusted = co_await adjust(&intent->scope_, &intent->use_);
+    AWAIT_VALUE(const bool adjusted, adjust(&intent->scope_, &intent->use_));
+    AWAIT_OK(create_paxos_tables(&intent->scope_, &intent->use_, nullptr));
     co_return adjusted;
 }
 
@@ -127,15 +130,13 @@ AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
     return facts;
 }
 
+bool SchemaAdjuster::is_away(Side side) const {
+    return !surroundings_.cluster(side).is_up() || book_.cluster(side).is_retired;
+}
+
 AdjustmentPlan SchemaAdjuster::plan(const routing::Scope* only, const ScopeUse* intent) const {
     auto planned = plan_adjustments(facts(intent), recorded_, only);
-    const auto is_away = [this](Side side) {
-        return !surroundings_.cluster(side).is_up() || book_.cluster(side).is_retired;
-    };
-    std::erase_if(planned.steps, [&](const AdjustmentStep& step) { return is_away(step.adjustment.side); });
-    std::erase_if(planned.without_paxos, [&](const auto& one) {
-        return is_away(one.first) || with_paxos_.contains({one.first, one.second.id});
-    });
+    std::erase_if(planned.steps, [this](const AdjustmentStep& step) { return is_away(step.adjustment.side); });
     return planned;
 }
 
@@ -160,10 +161,6 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
         auto done = co_await carry_out(step, intent);
         if (!done && all) all = std::move(done);
     }
-    for (const auto& one : planned.without_paxos) {
-        auto done = co_await create_paxos_table(one.first, &one.second);
-        if (!done && all) all = std::move(done);
-    }
     for (const auto side : sides) {
         const auto by = Deadline::in(Shard::here().clock(), kSchemaPatience);
         auto seen = co_await surroundings_.cluster(side).see_schema(by);
@@ -171,6 +168,20 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
     }
     CO_TRY(std::move(all));
     co_return !planned.steps.empty();
+}
+
+/// Each table takes seconds. This needs no turn, because it stores no record and a repeat is harmless.
+Task<Status> SchemaAdjuster::create_paxos_tables(const routing::Scope* only, const ScopeUse* intent,
+                                                 const StopSignal* stop) {
+    const auto wanted = plan(only, intent).without_paxos;
+    Status all = ok();
+    for (const auto& one : wanted) {
+        if (stop != nullptr && stop->requested()) break;
+        if (is_away(one.first) || with_paxos_.contains({one.first, one.second.id})) continue;
+        auto done = co_await create_paxos_table(one.first, &one.second);
+        if (!done && all) all = std::move(done);
+    }
+    co_return all;
 }
 
 /// A serial read needs the Paxos table too (storage_proxy::cas), and changes no row.

@@ -60,10 +60,12 @@ class SchemaAdjuster {
 
   private:
     AdjustmentFacts facts(const ScopeUse* intent) const;
+    bool is_away(routing::Side side) const;
     /// Leaves out the steps for a cluster that is down.
     AdjustmentPlan plan(const routing::Scope* only, const ScopeUse* intent) const;
     Task<Result<bool>> adjust(const routing::Scope* only, const ScopeUse* intent);
     Task<Status> carry_out(AdjustmentStep step, const ScopeUse* intent);
+    Task<Status> create_paxos_tables(const routing::Scope* only, const ScopeUse* intent, const StopSignal* stop);
     Task<Status> create_paxos_table(routing::Side side, const cql::Table* table);
 
     Book& book_;
