@@ -102,7 +102,8 @@ Task<void> Workflow::on_schema() {
 }
 
 std::vector<std::string> Workflow::schema_problems(const routing::Scope& scope) const {
-    auto problems = context_.owed_schema->problems_of(scope);
+    const auto& map = context_.cluster(routing::Side::target).options().pool.keyspace_map;
+    auto problems = context_.owed_schema->problems_of(scope, map.get());
     const auto target = context_.cluster(routing::Side::target).schema();
     if (!target) return problems;
     for (const auto& [keyspace, table] : context_.condition_use->tables()) {

@@ -236,6 +236,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     for (auto& [key, table] : built) {
         leave_out_hidden_columns(table);
         table.has_one_replica = with_one_replica.contains(table.keyspace);
+        if (further.keyspace_map) table.own_keyspace = further.keyspace_map->to_target()(table.keyspace).value_or("");
         if (const auto found = further.masked.find(key); found != further.masked.end()) {
             table.masked = found->second;
             table.masked_for = further.reader;

@@ -4,6 +4,7 @@
 
 #include "cluster/masks.h"
 #include "cluster/session.h"
+#include "cql/names/keyspace_map.h"
 #include "cql/schema/schema.h"
 
 namespace penumbra::cluster {
@@ -16,6 +17,7 @@ struct FurtherSchemaRows {
     cql::Features features;
     MaskedColumns masked;  ///< for the user `reader`
     std::string reader;
+    cql::KeyspaceMapPtr keyspace_map;  ///< that has renamed the rows, or null
 };
 /// Puts a Schema together from the rows of system_schema.
 Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,

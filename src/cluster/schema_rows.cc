@@ -101,6 +101,7 @@ Task<Result<SystemSchemaRows>> read_schema_rows(ControlConnection* control, Topo
 Task<Result<cql::SchemaPtr>> complete_schema(ControlConnection* control, const PoolOptions* options, TopologyPtr known,
                                              SystemSchemaRows* rows) {
     auto& further = rows->further;
+    further.keyspace_map = options->keyspace_map;
     further.reader = options->credentials.username;
     AWAIT_VALUE(further.masked, read_masks(control, further.reader));
     CO_TRY(auto schema, build_schema(rows->keyspaces, rows->tables, rows->columns, rows->types, rows->views, further));

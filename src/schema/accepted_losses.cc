@@ -63,10 +63,12 @@ std::vector<std::string> AcceptedLosses::own_expiries(const std::vector<const cq
     for (const auto* table : tables) {
         const auto* twin = shadow.table(table->keyspace, table->name);
         if (twin == nullptr || twin->row_ttl_column.empty() || contains(*table, kRowTtl)) continue;
+        const bool is_on_both = !table->row_ttl_column.empty();
         found.push_back(fmt::format(
             "{0} has a per-row TTL. Each cluster deletes expired rows at its own time, so a row that is written after "
-            "its expiry can lose columns on only one of them. Run ALTER TABLE {0} TTL NULL for the move. {1}",
-            table->cql_name(), remedy(*table, kRowTtl)));
+            "its expiry can lose columns on only one of them. Run ALTER TABLE {1} TTL NULL {2} for the move. {3}",
+            table->cql_name(), is_on_both ? table->cql_name() : twin->own_cql_name(),
+            is_on_both ? "through the proxy" : "directly on the cluster that has it", remedy(*table, kRowTtl)));
     }
     return found;
 }

@@ -8,6 +8,7 @@
 #include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
+#include "cql/names/renamed_text.h"
 #include "runtime/async.h"
 #include "schema/role_change.h"
 
@@ -375,7 +376,7 @@ bool OwedSchema::is_delayed(const Removal& removal) const {
     });
 }
 
-std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope) const {
+std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope, const cql::KeyspaceMap* map) const {
     std::vector<std::string> problems;
     for (const auto side : {routing::Side::source, routing::Side::target}) {
         for (const auto& change : list(side)) {
@@ -396,7 +397,8 @@ std::vector<std::string> OwedSchema::problems_of(const routing::Scope& scope) co
                 case State::refused:
                     problems.push_back(fmt::format(
                         "the {} refused `{}` ({}): fix the cause on that cluster, or apply the change manually", to,
-                        text, change.error));
+                        shortened(cql::for_operator(change.statement, side == routing::Side::target ? map : nullptr)),
+                        change.error));
                     break;
             }
         }

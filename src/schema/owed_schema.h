@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "cql/language/statement.h"
+#include "cql/names/keyspace_map.h"
 #include "cql/schema/schema.h"
 #include "routing/closures.h"
 #include "routing/phase.h"
@@ -128,8 +129,9 @@ class OwedSchema {
     bool has_role_change(routing::Side to) const;
     /// Notified when a change or an Announcement has ended, or a change has a new state.
     const Notifier& changed() const { return changed_; }
-    /// A sentence for each that concerns tables of the scope. A role change concerns every scope.
-    std::vector<std::string> problems_of(const routing::Scope& scope) const;
+    /// A sentence for each that concerns tables of the scope. A role change concerns every scope. A refused
+    /// statement has the names of its cluster. `map` may be null.
+    std::vector<std::string> problems_of(const routing::Scope& scope, const cql::KeyspaceMap* map = nullptr) const;
 
     /// The rows that a cluster must not serve, because it lacks a change that may have been acknowledged.
     std::vector<routing::ClosedTable> closed_tables() const;

@@ -12,7 +12,12 @@ namespace json = boost::json;
 
 namespace {
 
-json::object as_object(const schema::SchemaChangeRecord& record) {
+/// An operator may paste the statements, and the target may have somebody else's keyspace of the applications' name.
+json::object as_object(schema::SchemaChangeRecord record, const cql::KeyspaceMap* map) {
+    if (record.cluster == routing::to_string(routing::Side::target)) {
+        record.statement = cql::for_operator(record.statement, map);
+        for (auto& sent : record.sent) sent = cql::for_operator(sent, map);
+    }
     json::array changes;
     for (const auto& change : record.changes)
         changes.push_back(json::object{{"what", change.what}, {"why", change.why}});
@@ -45,7 +50,8 @@ control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, c
 
 http::Response Api::schema_changes() const {
     json::array all;
-    for (const auto& record : options_.schema_changes->list()) all.push_back(as_object(record));
+    const auto map = coordinator_.surroundings().target.status().keyspace_map;
+    for (const auto& record : options_.schema_changes->list()) all.push_back(as_object(record, map.get()));
     json::object out;
     out["total"] = options_.schema_changes->total();
     out["schema_changes"] = std::move(all);
@@ -77,13 +83,8 @@ Task<Result<http::Response>> Api::schema_copy(http::Request request) {
     }
     CO_TRY(const auto report, std::move(copied));
     json::array steps;
-    // An operator may paste these, and the cluster may have somebody else's keyspace of the applications' name.
-    const auto map = coordinator_.surroundings().cluster(routing::other(report.from)).status().keyspace_map;
-    for (auto step : report.steps) {
-        step.statement = cql::for_operator(step.statement, map.get());
-        for (auto& sent : step.sent) sent = cql::for_operator(sent, map.get());
-        steps.push_back(as_object(step));
-    }
+    const auto map = coordinator_.surroundings().target.status().keyspace_map;
+    for (const auto& step : report.steps) steps.push_back(as_object(step, map.get()));
     json::object out;
     out["from"] = routing::to_string(report.from);
     out["to"] = routing::to_string(routing::other(report.from));

@@ -75,6 +75,10 @@ std::vector<const ColumnDef*> Table::of_kind(ColumnKind kind) const {
     return found;
 }
 
+std::string Table::own_cql_name() const {
+    return own_keyspace.empty() ? cql_name() : quote_identifier(own_keyspace) + "." + quote_identifier(name);
+}
+
 /// tombstone_gc.cc of ScyllaDB. A repair may end at any time, and a single replica does not wait for one.
 std::chrono::seconds Table::tombstone_life() const {
     constexpr std::int64_t kForever = INT32_MAX;
@@ -188,7 +192,7 @@ std::string mask_problem(const Table& table) {
     std::string names;
     for (const auto& name : table.masked) names += (names.empty() ? "" : ", ") + name;
     return table.cql_name() + " shows the user " + table.masked_for + " masked values of " + names +
-           ": GRANT UNMASK ON TABLE " + table.cql_name() + " TO " + quote_identifier(table.masked_for);
+           ": GRANT UNMASK ON TABLE " + table.own_cql_name() + " TO " + quote_identifier(table.masked_for);
 }
 
 std::vector<std::string> differences(const Table& left, const Table* right) {

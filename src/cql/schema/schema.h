@@ -80,6 +80,7 @@ struct Table {
     OptionValues options;
     std::map<std::string, std::string> masks;  ///< the masking function of each column that has one, for any user
     std::string row_ttl_column;                ///< ScyllaDB: the column that says when its row expires
+    std::string own_keyspace;                  ///< the name on its cluster; empty if that is `keyspace`
     std::vector<std::string> triggers;
     std::vector<std::string> unknown;  ///< what no statement can set, such as "the extension x"
     // Of a view:
@@ -95,6 +96,8 @@ struct Table {
     std::chrono::seconds tombstone_life() const;
     /// keyspace.table with quotes where CQL needs them.
     std::string cql_name() const;
+    /// The same for CQL that an operator runs directly on its cluster.
+    std::string own_cql_name() const;
 };
 
 /// A function or an aggregate, as its callers see it.

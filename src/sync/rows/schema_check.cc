@@ -33,8 +33,8 @@ std::string compact_problem(const cql::Table& table, const cql::Table* twin) {
     if (twin == nullptr || table.compact == twin->compact) return {};
     return fmt::format(
         "{0} uses COMPACT STORAGE on only one cluster. A row whose cells are all deleted would disappear there and "
-        "remain on the other. Use the same definition on both, or run ALTER TABLE {0} DROP COMPACT STORAGE",
-        table.cql_name());
+        "remain on the other. Use the same definition on both, or run ALTER TABLE {1} DROP COMPACT STORAGE",
+        table.cql_name(), (table.compact == cql::Compact::no ? *twin : table).own_cql_name());
 }
 
 /// Empty unless Accord orders the table's writes.

@@ -1,6 +1,6 @@
 #include "sync/rows/schema_check.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "cluster/schema_reader.h"
 #include "cluster/tests/support/lying_server.h"
@@ -11,9 +11,9 @@ namespace {
 using cluster::testing::as_rows;
 using cluster::testing::SchemaRows;
 
-cql::SchemaPtr schema_of(const SchemaRows& rows) {
+cql::SchemaPtr schema_of(const SchemaRows& rows, const cluster::FurtherSchemaRows& further = {}) {
     return cluster::build_schema(as_rows(rows.keyspace_rows()), as_rows(rows.table_rows()), as_rows(rows.column_rows()),
-                                 as_rows(rows.type_rows()), as_rows(rows.view_rows()))
+                                 as_rows(rows.type_rows()), as_rows(rows.view_rows()), further)
         .value();
 }
 
@@ -228,6 +228,26 @@ TEST(SchemaCheckOfAccord, SuchATableIsRefusedOnEitherCluster) {
         ASSERT_EQ(problems.size(), 1U);
         EXPECT_TRUE(problems[0].starts_with("shop.accounts uses Accord (transactional_mode = 'full')")) << problems[0];
     }
+}
+
+TEST(SchemaCheck, HintsHaveTheNameOfTheirCluster) {
+    SchemaRows ordinary;
+    ordinary.keyspaces = {"app"};
+    ordinary.columns = {{"app", "t", "key", "partition_key", "blob", 0, "none"},
+                        {"app", "t", "v", "regular", "blob", -1, "none"}};
+    auto compact = ordinary;
+    compact.flags["t"] = {"dense"};
+    cluster::FurtherSchemaRows further;
+    further.keyspace_map = std::make_shared<cql::KeyspaceMap>(cql::KeyspaceMap::parse("app=store").value());
+    further.masked[{"app", "t"}] = {"v"};
+    further.reader = "svc";
+    const auto hints = [&](const SchemaRows& source, const SchemaRows& target) {
+        return check_schema(*schema_of(source), *schema_of(target, further), everything_of_app(), "tenant");
+    };
+    using ::testing::EndsWith;
+    EXPECT_THAT(hints(ordinary, compact), ::testing::ElementsAre(EndsWith("GRANT UNMASK ON TABLE store.t TO svc"),
+                                                                 EndsWith("TABLE store.t DROP COMPACT STORAGE")));
+    EXPECT_THAT(hints(compact, ordinary).back(), EndsWith("TABLE app.t DROP COMPACT STORAGE"));
 }
 
 }  // namespace
