@@ -635,6 +635,23 @@ ROUNDS = {
         "collections shared_tables batches cursors concurrent_clients skewed_clocks batch_frames",
         "create_first:729693 run:432166 writes_refused:73639 reverse:96257 run:196777",
     ),
+    "a_statement_without_its_table_is_no_lost_right": (
+        8000328,
+        "cold_table",
+        "create_first:404013 run:186731 drop_where_unused:984539 cluster_killed:382984 failover:511101 "
+        "at_risk_drop:250721 cancel:411151 create:105557 guardrail:498828",
+    ),
+    "a_hint_arrives_soon_after_its_replica_is_healthy": (
+        8000225,
+        "replicas collections",
+        "standby_begins:973175 replication_lowered:425000 replica_fault:305543 primary_lost:86878",
+    ),
+    "a_pending_lock_out_is_no_lost_right": (
+        6000642,
+        "logins",
+        "create_first:492997 run:429648 role_created:793997 role_created:870219 role_created:568630 "
+        "link_outage:171911 role_locked_out:14703 link_outage:594417 role_locked_out:726637",
+    ),
 }
 
 

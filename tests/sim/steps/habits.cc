@@ -39,9 +39,9 @@ void Habits::learn(World& world, const std::string& user) {
     for (auto& habit : habits_) {
         if (habit.user != user || !habit.partition->table().is_in_use) continue;
         const auto authority = world.authority_of(*habit.partition);
-        habit.is_accepted = habit.is_allowed_on(world, authority);
         const bool is_away =
             world.view.state_of(authority) != "up" || world.disturbances.has_fault(to_string(authority));
+        habit.is_accepted = habit.is_allowed_on(world, authority) && !(is_away && locked_out_.contains(user));
         habit.away = is_away ? std::optional(authority) : std::nullopt;
         check(world, habit);
     }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ class Habits {
 
     /// Adds a request. learn() must follow.
     void add(const std::string& user, const Partition& partition, Kind kind);
+    /// The user may not log in any more, whenever its authority gets that change. learn() must follow.
+    void lock_out(const std::string& user) { locked_out_.insert(user); }
     /// Asks the authorities which of the user's requests they accept, and then judges Penumbra.
     void learn(World& world, const std::string& user);
     /// Sends every request through Penumbra. An error that is no refusal decides nothing.
@@ -43,6 +46,7 @@ class Habits {
     static void check(World& world, const Habit& habit);
 
     std::vector<Habit> habits_;
+    std::set<std::string> locked_out_;
 };
 
 /// Only the nightly read has this word, so that a guardrail can refuse it alone.

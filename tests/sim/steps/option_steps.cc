@@ -136,7 +136,9 @@ void add_guardrail(World& world, Dice& dice, AppTable& table) {
         world.history.note("the guardrail is removed");
         cluster.refuse_statements_with("");
     });
-    world.habits.add(kWriter, dice.pick(table.partitions), Habits::Kind::nightly_read);
+    // A statement that has never worked is no loss of a switch.
+    if (is_on(world, Side::source, table))
+        world.habits.add(kWriter, dice.pick(table.partitions), Habits::Kind::nightly_read);
     world.habits.learn(world, kWriter);
     await_notice();
 }

@@ -86,6 +86,7 @@ void lock_out_service(World& world, Dice& dice) {
     const std::string user = dice.pick(services_of(world));
     const auto* const form = dice.pick({"DROP ROLE IF EXISTS {}", "ALTER ROLE {} WITH LOGIN = false"});
     change_roles(world, dice.pick({Place::proxy, Place::both}), fmt::format(fmt::runtime(form), user));
+    world.habits.lock_out(user);
     world.habits.learn(world, user);
 }
 

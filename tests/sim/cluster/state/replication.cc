@@ -85,7 +85,8 @@ void Replication::apply_due() {
         if (!node.is_up) {
             keep_hint(write, delivery.node);
         } else if (delivery.is_hint && due < node.faults.misses_writes) {
-            deliveries_.emplace(node.faults.misses_writes, delivery);
+            // Cassandra sends its hints periodically, so a fault that ends early does not delay them.
+            deliveries_.emplace(std::min(due + hint_delay_.value_or(Seconds(10)), node.faults.misses_writes), delivery);
         } else if (!delivery.is_hint || due - write->sent_at < Seconds(write->mutation.table->gc_grace_seconds)) {
             // Cassandra drops an older hint, because a tombstone that covers it may have been purged.
             apply(*write, delivery.node, due);

@@ -18,6 +18,16 @@ TEST_F(Replicas, AHintBringsAMissedWrite) {
     EXPECT_EQ(replicas(), "(2)|(2)|(2)");
 }
 
+TEST_F(Replicas, ARefusedHintComesSoonAfterTheFault) {
+    cluster_.miss_writes(2, 60s);
+    EXPECT_EQ(write(1, quorum), "");
+    clock_.advance(15s);
+    EXPECT_EQ(replicas(), "(1)|(1)|");
+    cluster_.heal();
+    clock_.advance(10s);
+    EXPECT_EQ(replicas(), "(1)|(1)|(1)");
+}
+
 TEST_F(Replicas, ANodeThatIsDownGetsItsHintsAfterItReturns) {
     cluster_.mark_down(2);
     EXPECT_EQ(write(1, all), "unavailable");
