@@ -652,6 +652,13 @@ ROUNDS = {
         "create_first:492997 run:429648 role_created:793997 role_created:870219 role_created:568630 "
         "link_outage:171911 role_locked_out:14703 link_outage:594417 role_locked_out:726637",
     ),
+    "a_refused_deletion_hides_a_slow_write_on_the_shadow_too": (
+        8000301,
+        "prefixes key_only_tables collections counters shared_tables ttls batches cursors reads_over_tenants "
+        "concurrent_clients skewed_clocks batch_frames table_moves",
+        "create_first:520813 run:473594 follow_advice:162528 create:699018 drop_where_unused:472693 run:108500 "
+        "follow_advice:276825 wait:674965 writes_refused:843646 create:175334 cleanup:710627",
+    ),
 }
 
 

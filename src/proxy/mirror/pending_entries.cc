@@ -102,7 +102,8 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
     encode_default_ttls(request_.pieces, default_ttls_);
-    const bool is_repeated = outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both;
+    const bool is_repeated =
+        (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {

@@ -2,6 +2,7 @@
 
 #include "base/capacities.h"
 #include "base/inject.h"
+#include "cql/types/token.h"
 
 namespace penumbra::sync {
 
@@ -18,12 +19,29 @@ bool Claims::is_held_by(const QueuedItem& queued) const {
     return found != holders.end() && found->second == &queued;
 }
 
+namespace {
+
+/// A resync that replaces a statement carries none of its tombstones. A later write with an earlier timestamp could
+/// then win on the shadow alone.
+void raise_floors(TimestampFloors& floors, const Item& item) {
+    if (INJECT("sync.resync_statement_without_floor")) return;
+    const auto now = Shard::here().clock().wall_micros();
+    for (const auto& rows : item.rows) {
+        const auto& key = rows.partition_key;
+        const auto token = key.empty() ? std::nullopt : std::optional(cql::murmur3_token(key));
+        floors.raise(token, item.entry.appended_at + floors.lead(now), now);
+    }
+}
+
+}  // namespace
+
 void Claims::claim(const QueuedPtr& queued) {
     const auto& item = *queued->item;
     const bool is_provisional = queued->progress.is_provisional;
     queued->progress.stage = ItemProgress::Stage::claimed;
     queued->is_probed = false;
     if (!item.is_statement()) holders_[is_provisional ? 1 : 0][queued->item] = queued.get();
+    if (item.is_statement()) raise_floors(*context_.evidence.floors, item);
     // A range that resumes stands only for the writes from before its first attempt.
     if (queued->checkpoint) return;
     queued->mark = {queue_.tick(), Shard::here().clock().now(),

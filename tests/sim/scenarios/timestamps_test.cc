@@ -57,6 +57,16 @@ TEST(Timestamps, ARefusedWriteDoesNotOutlastThatOfASlowClock) {
     });
 }
 
+TEST(Timestamps, ADeletionThatTheShadowRefusedHidesTheWriteOfASlowClock) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_docs(scenario);
+        scenario.world().site(Side::target).cluster().refuse_statements_with("v = null");
+        ASSERT_TRUE(update_doc(scenario, "v = null", Seconds(0)));
+        ASSERT_TRUE(update_doc(scenario, "v = 1", Seconds(20), cql::Consistency::any));
+        EXPECT_EQ(doc_on(scenario, Side::target), doc_on(scenario, Side::source));
+    });
+}
+
 TEST(Timestamps, ARepairDoesNotOutlastTheWriteOfASlowClock) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_docs(scenario);
