@@ -102,6 +102,7 @@ Task<Status> Coordinator::load() {
 
     AWAIT_VALUE(const auto seen, book_.on_store(&StateStore::observations));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
+    surroundings_.evidence.floors->recall(Shard::here().clock().wall_micros());
     auto followed = co_await keep_shared_tables();
     if (followed) followed = co_await takeovers_.load();
     if (followed) followed = co_await failover_.load();

@@ -23,7 +23,7 @@ struct Evidence {
     std::shared_ptr<Observations> observations = std::make_shared<Observations>();
     std::shared_ptr<TtlRules> ttl_rules = std::make_shared<TtlRules>();
     std::shared_ptr<KeyOnlyRows> key_only_rows = std::make_shared<KeyOnlyRows>();
-    std::shared_ptr<TimestampFloors> floors = std::make_shared<TimestampFloors>();
+    std::shared_ptr<TimestampFloors> floors = std::make_shared<TimestampFloors>(observations);
     std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>(WriteGuard::Options());
     std::shared_ptr<LossGuard> losses = std::make_shared<LossGuard>();
     bool probes_ttls = false;  ///< see date_by_fragments()

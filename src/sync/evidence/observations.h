@@ -47,6 +47,10 @@ struct Observation {
         purged_until = 20,
         /// The scope's shadow got key-only rows without their TTL. The value is their last expiry, in seconds.
         lost_ttls = 21,
+        /// The value is at or above the latest stray timestamp there: see TimestampFloors.
+        stray_on_source = 22,
+        stray_on_target = 23,
+        clock_lead = 24,  ///< A client's clock was ahead. The shape is an upper bound, in seconds.
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;
@@ -68,6 +72,9 @@ struct Observation {
     }
     static constexpr Kind guessed_timestamps_on(routing::Side side) {
         return side == routing::Side::source ? Kind::guessed_timestamps_on_source : Kind::guessed_timestamps_on_target;
+    }
+    static constexpr Kind stray_on(routing::Side side) {
+        return side == routing::Side::source ? Kind::stray_on_source : Kind::stray_on_target;
     }
     /// Whether it says that elements on that cluster lack their TTL. A new copy ends that.
     bool lacks_ttl_on(routing::Side side) const {

@@ -1,11 +1,16 @@
 #include "sync/evidence/timestamp_floors.h"
 
 #include <algorithm>
+#include <charconv>
+#include <string>
+
+#include "base/inject.h"
 
 namespace penumbra::sync {
 
 namespace {
 
+constexpr std::int64_t kSecond = 1'000'000;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
 
 /// A floor that is too far ahead comes from a clock that has been set back since. It no longer counts.
@@ -22,14 +27,39 @@ void lift(std::atomic<std::int64_t>& stored, std::int64_t timestamp, std::int64_
 
 }  // namespace
 
+void TimestampFloors::recall(std::int64_t now) {
+    if (INJECT("sync.forget_timestamps")) return;
+    for (const auto& [observation, at] : observations_->of_table(Observation::Kind::clock_lead, {}, {})) {
+        const auto& text = observation.shape;
+        std::int64_t seconds = 0;
+        std::from_chars(text.data(), text.data() + text.size(), seconds);
+        if (at / kPeriod + 1 >= now / kPeriod) raise_lead(std::min(seconds * kSecond, kMostSkew), now);
+    }
+    for (const auto side : routing::kSides) {
+        auto& strays = strays_[static_cast<std::size_t>(side)];
+        for (const auto& [observation, latest] : observations_->of_table(Observation::stray_on(side), {}, {})) {
+            lift(strays.of_all, latest, now);
+            lift(strays.latest, latest, now);
+        }
+    }
+}
+
 void TimestampFloors::see(std::int64_t timestamp, std::int64_t now) {
     if (timestamp <= now || timestamp > now + kMostSkew) return;
+    const auto ahead = timestamp - now;
+    // Synchronized clocks must not cause a write of the state.
+    if (ahead / kSecond <= raise_lead(ahead, now) / kSecond) return;
+    observations_->add({Observation::Kind::clock_lead, {}, {}, std::to_string(ahead / kSecond + 1)}, now);
+}
+
+std::int64_t TimestampFloors::raise_lead(std::int64_t lead, std::int64_t now) {
     const auto period = now / kPeriod;
-    const auto packed = (period << kLeadBits) | (timestamp - now);
+    const auto packed = (period << kLeadBits) | lead;
     auto& stored = leads_[static_cast<std::size_t>(period % 2)];
     auto before = stored.load();
     while ((before >> kLeadBits != period || before < packed) && !stored.compare_exchange_weak(before, packed)) {
     }
+    return before >> kLeadBits == period ? before - (period << kLeadBits) : 0;
 }
 
 std::int64_t TimestampFloors::lead(std::int64_t now) const {
@@ -59,12 +89,16 @@ void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64
     auto& strays = strays_[static_cast<std::size_t>(side)];
     lift(strays.slots[slot(token)], timestamp, now);
     lift(strays.latest, timestamp, now);
+    if (timestamp <= floor_in(strays.observed, now)) return;
+    lift(strays.observed, timestamp + kSecond, now);
+    observations_->add({Observation::stray_on(side), {}, {}}, timestamp + kSecond);
 }
 
 bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
                                      std::int64_t now) const {
     // A driver's retry of the failed write has the same timestamp, and passes.
-    return timestamp >= now - kMostSkew && timestamp < floor_in(on(side).slots[slot(token)], now);
+    return timestamp >= now - kMostSkew &&
+           timestamp < std::max(floor_in(on(side).slots[slot(token)], now), floor_in(on(side).of_all, now));
 }
 
 }  // namespace penumbra::sync

@@ -3,10 +3,13 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <utility>
 
 #include "cql/types/token.h"
 #include "routing/phase.h"
+#include "sync/evidence/observations.h"
 
 namespace penumbra::sync {
 
@@ -19,11 +22,20 @@ namespace penumbra::sync {
 /// A *stray* timestamp is one that the shadow got from a failed write or from a repair's own clock. Nothing can lower
 /// it. Once that cluster is the primary, it would hide an earlier-dated write, so the proxy refuses such a write.
 ///
-/// Any thread, without a lock. Times are microseconds, and `now` is the wall clock.
+/// The next process or leader gets the lead and the latest stray of each cluster as Observations. They change at most
+/// once a second, and only that takes a lock.
+///
+/// Any thread. Times are microseconds, and `now` is the wall clock.
 class TimestampFloors {
   public:
     /// A timestamp that is further from the clock is the application's choice, and not that of a wrong clock.
     static constexpr std::int64_t kMostSkew = 60'000'000;
+
+    explicit TimestampFloors(std::shared_ptr<Observations> observations = std::make_shared<Observations>())
+        : observations_(std::move(observations)) {}
+
+    /// Takes what earlier processes have observed. Their latest stray counts for all partitions.
+    void recall(std::int64_t now);
 
     /// Records the timestamp that a client gave a write.
     void see(std::int64_t timestamp, std::int64_t now);
@@ -53,10 +65,16 @@ class TimestampFloors {
     using Slots = std::array<std::atomic<std::int64_t>, kSlots>;
     struct Strays {
         std::atomic<std::int64_t> latest{0};
+        std::atomic<std::int64_t> observed{0};
+        std::atomic<std::int64_t> of_all{0};
         Slots slots{};
     };
     const Strays& on(routing::Side side) const { return strays_[static_cast<std::size_t>(side)]; }
 
+    /// Returns the lead that the period had before.
+    std::int64_t raise_lead(std::int64_t lead, std::int64_t now);
+
+    const std::shared_ptr<Observations> observations_;
     /// The greatest lead of this period and of the one before, each below the number of its period.
     std::array<std::atomic<std::int64_t>, 2> leads_{};
     std::atomic<std::int64_t> began_at_{0};

@@ -134,5 +134,20 @@ TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
     });
 }
 
+TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitchAndACrash) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_docs(scenario);
+        ASSERT_TRUE(update_doc(scenario, "v = 1", Seconds(55)));
+        scenario.world().site(Side::source).cluster().refuse_writes(Seconds(1));
+        ASSERT_FALSE(update_doc(scenario, "v = 1", Seconds(0)));
+        scenario.change_primary("acme");
+        scenario.deployment().proxies().front().process->kill();
+        scenario.deployment().supervise();
+        scenario.deployment().start_all();
+        EXPECT_FALSE(update_doc(scenario, "v = 2", Seconds(40)));
+        EXPECT_TRUE(update_doc(scenario, "v = 3", Seconds(0)));
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

@@ -60,5 +60,32 @@ TEST_F(TimestampFloorsTest, OnlyRecentSkewCounts) {
     EXPECT_EQ(floors.lead(kNow + 400 * kSecond), 0);
 }
 
+TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheLatestStray) {
+    using routing::Side;
+    const auto observations = std::make_shared<Observations>();
+    const auto first = std::make_unique<TimestampFloors>(observations);
+    first->see(kNow + kSecond / 2, kNow);
+    EXPECT_EQ(observations->version(), 0U);
+    for (std::int64_t i = 0; i < 100; ++i) {
+        first->see(kNow + 20 * kSecond + i, kNow);
+        first->add_stray(Side::target, cql::Token(i), kNow + i, kNow);
+    }
+    EXPECT_EQ(observations->version(), 2U);
+
+    const auto next = std::make_unique<TimestampFloors>(observations);
+    const auto now = kNow + 5 * kSecond;
+    next->recall(now);
+    EXPECT_EQ(next->lead(now), 21 * kSecond);
+    EXPECT_TRUE(next->has_strays(Side::target, now));
+    EXPECT_TRUE(next->is_below_stray(Side::target, cql::Token(99), kNow + 98, now));
+    EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(99), now, now));
+    EXPECT_FALSE(next->has_strays(Side::source, now));
+
+    const auto later = std::make_unique<TimestampFloors>(observations);
+    later->recall(now + 600 * kSecond);
+    EXPECT_EQ(later->lead(now + 600 * kSecond), 0);
+    EXPECT_FALSE(later->has_strays(Side::target, now + 600 * kSecond));
+}
+
 }  // namespace
 }  // namespace penumbra::sync
