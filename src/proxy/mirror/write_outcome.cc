@@ -48,12 +48,14 @@ bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, 
     const auto& primary = outcome.primary;
     if (request.is_committed() && primary.outcome != LegOutcome::ok && !may_replay_to_both(request, primary))
         return true;
+    // At one timestamp the later expiry wins, so no replay covers such a write.
+    const bool may_expire = request.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_late_ttl");
     if (primary.outcome != LegOutcome::unknown) {
         return outcome.shadow.outcome == LegOutcome::unknown &&
                (adds_to_lists(request, outcome.direct_effect) || outcome.copies_row || outcome.direct_effect ||
-                outcome.is_refused_for_good);
+                outcome.is_refused_for_good || may_expire);
     }
-    if (may_replay_to_both(request, primary)) return is_stored_as_ranges;
+    if (may_replay_to_both(request, primary)) return is_stored_as_ranges || may_expire;
     // A serial read decides a condition. That resync is final, unless the coordinator has yet to begin the write.
     return !outcome.has_response || !request.is_conditional();
 }

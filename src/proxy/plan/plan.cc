@@ -190,6 +190,8 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         if (!part.key.empty()) part.clustering = finder.columns(statement, table->clustering());
         if (part.key.empty() && !statement.json) part.key_lists = finder.lists(statement, table->partition_key());
         if (!table->is_counter) part.default_ttl = table->default_ttl;
+        plan.may_expire |= plan.kind == Plan::Kind::write && statement.kind != cql::StatementKind::delete_ &&
+                           (statement.with.ttl || table->default_ttl > 0);
         plan.orders_lists |=
             statement.with.timestamp || std::ranges::any_of(statement.assignments, [&](const auto& one) {
                 return one.kind != cql::AssignmentKind::set && is_unfrozen_list(table->column(one.column));

@@ -140,6 +140,8 @@ struct Plan {
     bool deletes_rows = false;   ///< see PlanPart
     bool inserts_key_only = false;  ///< see PlanPart::key_only
     bool deletes_range = false;  ///< such a DELETE may cover several rows of a partition
+    /// It may write with a TTL, which each cluster counts from the moment at which it applies the write.
+    bool may_expire = false;
     /// Another cluster may compute other values from it.
     bool is_volatile = false;
     /// A read of system_traces: the trace is on the cluster that ran the traced request.

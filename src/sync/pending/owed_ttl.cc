@@ -38,8 +38,10 @@ class TtlEdit : public OwedEdit {
             } else if (ttl.is(cql::TermKind::integer)) {
                 std::int32_t given = 0;
                 std::from_chars(ttl.text.data(), ttl.text.data() + ttl.text.size(), given);
-                if (given <= 0 || elapsed_ == 0) continue;  // 0 is "for ever", whatever the table says
-                with.push_back(std::to_string(left(given)));
+                if (given <= 0) continue;  // 0 is "for ever", whatever the table says
+                const auto rest = left(given);
+                if (rest == given) continue;
+                with.push_back(std::to_string(rest));
                 replacements.push_back({ttl.range, with.back()});
             } else if (!ttl) {
                 const auto replacement = in_place_of_default(part, keyspace);
@@ -55,11 +57,11 @@ class TtlEdit : public OwedEdit {
         return cql::replace(text, replacements);
     }
 
-    bool has_expired() const { return has_expired_; }
+    TtlState ttls() const { return ttls_; }
 
   private:
     std::int32_t left(std::int64_t given) {
-        has_expired_ |= given <= elapsed_;
+        ttls_ = std::max(ttls_, given <= elapsed_ ? TtlState::ended : TtlState::running);
         return static_cast<std::int32_t>(std::max<std::int64_t>(1, given - elapsed_));
     }
 
@@ -92,18 +94,18 @@ class TtlEdit : public OwedEdit {
     const DefaultTtls& defaults_;
     const cql::Schema* schema_;
     SchemaState state_;
-    bool has_expired_ = false;
+    TtlState ttls_ = TtlState::none;
 };
 
 }  // namespace
 
-Result<OwedStatement> with_ttl_left(OwedStatement statement, Seconds elapsed, const cql::Schema* schema,
-                                    bool* has_expired, SchemaState state) {
+Result<OwedStatement> with_ttl_left(OwedStatement statement, Seconds elapsed, const cql::Schema* schema, TtlState* ttls,
+                                    SchemaState state) {
     if (INJECT("sync.take_present_default_ttl")) statement.default_ttls = {};
     TRY(const auto frame, cql::view_frame(statement.frame, cql::Direction::request));
     TtlEdit change(frame, elapsed, statement.default_ttls, schema, state);
     TRY(edit_owed(frame, change, statement));
-    if (has_expired) *has_expired = change.has_expired();
+    if (ttls) *ttls = change.ttls();
     return statement;
 }
 

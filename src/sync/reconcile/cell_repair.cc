@@ -30,6 +30,45 @@ void warn_of_unsaved(const Error& error) {
         Log("sync").warn("a repair or resync continues without saving old values", {kv("error", error)});
 }
 
+/// Of the shadow's cells whose write it has applied later than the primary, so that they expire later. Null if none.
+const CellImage* newest_late_cell(const std::vector<CellDifference>& differences) {
+    const CellImage* newest = nullptr;
+    for (const auto& one : differences) {
+        const bool is_late = one.kind == DifferenceKind::expiry && one.is_conflict() && one.primary->expires != 0 &&
+                             one.shadow->written == one.primary->written;
+        if (is_late && (newest == nullptr || one.shadow->written > newest->written)) newest = one.shadow;
+    }
+    return newest;
+}
+
+/// The write of the shadow's cell `late` may also have left a row marker and elements, whose TTL no read shows. They
+/// would outlast the repaired cells as a part of a row. These writes end them with the row, unless that would be a
+/// guess.
+std::vector<Write> plan_hidden_expiries(const Evidence& evidence, const TableShape& shape, const Suspect& suspect,
+                                        const CellImage& late, WriteTimes at) {
+    const auto& table = shape.table();
+    const auto rule = evidence.ttl_rules->find(table.keyspace, table.name);
+    RowImage hidden;
+    std::int64_t last = 0;
+    for (const auto& cell : suspect.primary->cells) {
+        if (!cell.written) {
+            if (rule && rule->kind == TtlRule::Kind::row) hidden.cells.push_back(cell);
+            continue;
+        }
+        if (cell.expires == 0 || cell.expires >= late.expires) return {};
+        last = std::max(last, cell.expires);
+    }
+    if (last <= at.now_seconds || INJECT("sync.keep_late_marker")) return {};
+    for (auto& element : hidden.cells) element.expires = last;
+    at.all = late.written.value() + 1;
+    at.key_only_expires = last;
+    // After an UPDATE with a TTL, the marker may be that of an older INSERT without one.
+    const bool may_be_update =
+        evidence.observations->contains({Observation::Kind::cell_removal, table.keyspace, table.name});
+    return plan_writes(shape, suspect.key, all_cells(hidden), may_be_update ? Marker::none : Marker::by_insert, at)
+        .writes;
+}
+
 }  // namespace
 
 WriteTimes CellRepair::times(const TableShape& shape, const RowKey& key) const {
@@ -304,6 +343,10 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
             case DifferenceKind::unread:
                 break;
         }
+    }
+    if (const auto* late = newest_late_cell(differences)) {
+        for (auto& one : plan_hidden_expiries(work_.options.evidence, *shape, *suspect, *late, times(*shape, key)))
+            to->push_back({shape, key, std::move(one)});
     }
     for (const auto& one : *to) work_.raise_floor(key, one.write.timestamp.value_or(0));
     AWAIT_OK(work_.to.write_all(to));

@@ -7,7 +7,6 @@
 #include "sync/evidence/recent_writes.h"
 #include "sync/io/requester.h"
 #include "sync/pending/owed_frame.h"
-#include "sync/pending/owed_ttl.h"
 
 namespace penumbra::sync {
 
@@ -15,6 +14,8 @@ namespace {
 
 constexpr std::int64_t kMicrosPerSecond = 1'000'000;
 constexpr int kPrepareAttempts = 4;
+/// A slower write may have an expiry that a comparison reports.
+constexpr Nanos kPromptWrite = Seconds(3);
 
 bool is_unprepared_error(const Error& error) {
     return error.code == Errc::server && error.detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);
@@ -44,14 +45,14 @@ Executor::Transmission Executor::transmission(const Item& item, const Statement&
     return {&item, &statement, to, item.entry.appended_at, context_.options.request_timeout};
 }
 
-Result<Statement> Executor::with_remaining_ttls(const Transmission& request, bool* has_expired) const {
+Result<Statement> Executor::with_remaining_ttls(const Transmission& request, TtlState* ttls) const {
     // Servers count TTLs in whole seconds of their clock.
     const Seconds elapsed(Shard::here().clock().wall_micros() / kMicrosPerSecond -
                           request.written_at / kMicrosPerSecond);
     const bool is_changing = std::ranges::any_of(
         request.item->rows, [&](const Rows& rows) { return context_.control.is_changing(request.to, rows); });
     const auto schema = session(request.to).schema();
-    return with_ttl_left(*request.statement, std::max(elapsed, Seconds(0)), schema.get(), has_expired,
+    return with_ttl_left(*request.statement, std::max(elapsed, Seconds(0)), schema.get(), ttls,
                          is_changing ? SchemaState::changing : SchemaState::stable);
 }
 
@@ -92,6 +93,17 @@ Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const G
     }
 }
 
+/// A frozen node counts the TTL from its return, and that expiry wins over those of later attempts. One follow-up
+/// covers all attempts, because its resync waits for the statement.
+Task<void> Executor::expect_late_expiry(const Transmission* request) {
+    const auto& item = *request->item;
+    const auto queued = queue_.find(item);
+    if (!queued || std::exchange(queued->may_expire_late, true) || INJECT("sync.trust_late_ttl")) co_return;
+    auto terms = context_.follow_ups.terms();
+    terms.is_confirmed = item.kind == Item::Kind::mutation;
+    for (const auto& rows : item.rows) co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows);
+}
+
 Task<Result<Acceptance>> Executor::transmit(Transmission* request) {
     std::unique_ptr<cluster::Session> as_sender;
     if (!request->statement->acceptance && !INJECT("sync.replay_without_acceptance")) {
@@ -100,15 +112,19 @@ Task<Result<Acceptance>> Executor::transmit(Transmission* request) {
         as_sender = context_.control.open_session(request->to, std::move(sender));
     }
     const auto to = as_sender ? GuardedSession(*as_sender) : session(request->to);
-    bool has_expired = false;
-    CO_TRY(auto statement, with_remaining_ttls(*request, &has_expired));
+    auto ttls = TtlState::none;
+    CO_TRY(auto statement, with_remaining_ttls(*request, &ttls));
     const auto& clock = Shard::here().clock();
     const auto began = clock.now();
     auto exchanging = exchange(request, &to, std::move(statement));
     auto sent = co_await std::move(exchanging);
     if (sent || is_late(sent.error())) context_.pacer().record(request->to, clock.now() - began);
     if (sent) ++accepted_statements_;
-    if (has_expired) request->visible_for = Micros(kMicrosPerSecond - clock.wall_micros() % kMicrosPerSecond);
+    if (ttls == TtlState::ended)
+        request->visible_for = Micros(kMicrosPerSecond - clock.wall_micros() % kMicrosPerSecond);
+    const bool may_be_late =
+        sent ? clock.now() - began > kPromptWrite : is_late(sent.error()) || sent.error().code == Errc::closed;
+    if (ttls != TtlState::none && may_be_late) co_await expect_late_expiry(request);
     // Only Penumbra's own login can become right again.
     if (!sent && as_sender && is_refused_login(sent.error()))
         co_return fail(Errc::not_found, "the password of the write's sender has changed");
@@ -140,10 +156,10 @@ Task<StepOutcome> Executor::send_to_primary(RunningStep step) {
     if (!statement) co_return outcome_of(statement.error());
     auto request = transmission(step.item(), statement.value(), routing::other(context_.side));
     // An expired value would show on the primary for a second.
-    bool has_expired = false;
-    const auto shortened = with_remaining_ttls(request, &has_expired);
+    auto ttls = TtlState::none;
+    const auto shortened = with_remaining_ttls(request, &ttls);
     const auto delays = delay_removals(step.item());
-    if (!shortened || has_expired || !delays) co_return StepOutcome{StepOutcome::Kind::withdrawn};
+    if (!shortened || ttls == TtlState::ended || !delays) co_return StepOutcome{StepOutcome::Kind::withdrawn};
     const auto sent = co_await transmit(&request);
     // A write that the primary's replicas time out again and again must not stay pending for good.
     const bool is_hopeless = !sent && sent.error().code == Errc::server && is_late(sent.error()) &&

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "sync/pending/owed_ttl.h"
 #include "sync/replay/options.h"
 #include "sync/replay/queue.h"
 
@@ -60,9 +61,10 @@ class Executor {
 
     const GuardedSession& session(routing::Side side) const;
     Transmission transmission(const Item& item, const Statement& statement, routing::Side to) const;
-    Result<Statement> with_remaining_ttls(const Transmission& request, bool* has_expired) const;
+    Result<Statement> with_remaining_ttls(const Transmission& request, TtlState* ttls) const;
     Result<WritePermit> permit(const Transmission& request) const;
     Task<Result<Acceptance>> exchange(const Transmission* request, const GuardedSession* to, Statement statement);
+    Task<void> expect_late_expiry(const Transmission* request);
     /// Keeps a TRUNCATE or DROP from overtaking the item while the result lives. Nothing if one has done so already.
     std::optional<Delays> delay_removals(const Item& item) const;
     Task<Status> append_batch_resyncs(const Item* item, BatchResyncs* resyncs);

@@ -37,6 +37,7 @@ struct QueuedItem {
     journal::EntryId barrier = {};  ///< Statements from this id on are younger than the writes that `mark` stands for.
     bool is_probed = false;         ///< since `mark`
     bool is_half_done = false;      ///< An entry keeps its rows at risk.
+    bool may_expire_late = false;   ///< A follow-up covers the TTLs of its unconfirmed attempts.
     std::optional<SteadyTime> overdue_since = {};  ///< A key-only row is still there after its expiry.
     std::shared_ptr<Checkpoint> checkpoint = {};   ///< of a range
 };

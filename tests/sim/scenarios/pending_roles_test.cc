@@ -183,7 +183,7 @@ TEST(PendingRoles, AStatementOutlastsAStalledOrDyingNode) {
             succeed(world, {"roles", "copy"});
             Client admin(scenario.deployment().contact_points(), world.application.login_of(kAdmin));
             for (int i = 0; i < 10; ++i) ASSERT_TRUE(admin.execute({scenario.partition("acme").select()}));
-            for (const auto node : source.members()) source.freeze(node);
+            source.freeze_all();
             auto ends = std::async(std::launch::async, [&source, dying] {
                 std::this_thread::sleep_for(kRequestTimeout + Seconds(1));
                 source.kill(dying);

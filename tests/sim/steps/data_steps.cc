@@ -77,9 +77,33 @@ void bypass(World& world, Dice& dice) {
                            partition.name()});
 }
 
+/// The cluster applies its waiting writes afterwards, and counts their TTLs from then.
+void stall_cluster(World& world, Dice& dice) {
+    const auto migration = pick_migration(world, dice, &MigrationView::is_shadowed);
+    if (!migration) return;
+    auto partitions = writable_partitions(world, *migration);
+    std::erase_if(partitions, [](const Partition* one) { return one->table().columns != Columns::plain; });
+    if (partitions.empty()) return;
+    const auto side = dice.percent(75) ? other(migration->primary()) : migration->primary();
+    const auto end = elapsed() + dice.between(Seconds(8), Seconds(20));
+    world.history.note(fmt::format("all nodes of the {} stall", to_string(side)));
+    world.disturbances.begin({std::string(to_string(side)), 0, [] {}});
+    world.site(side).freeze_all();
+    for (int count = dice.between(1, 2); count > 0; --count) {
+        auto& partition = *dice.pick(partitions);
+        const auto row = dice.between(0, kRows - 1);
+        if (!world.session.write(partition, expiring_insertion(partition.table(), row, dice), dice)) break;
+    }
+    std::this_thread::sleep_for(end - elapsed());
+    world.site(side).start();
+    world.history.note(fmt::format("the {} goes on", to_string(side)));
+    std::this_thread::sleep_for(3 * kLateWrites);  // The replay and the follow-up each end a pause first.
+}
+
 }  // namespace
 
 Steps data_steps() {
+    const auto can_stall = [](World& world) { return world.features.has(Feature::ttls) && is_healthy(world); };
     const auto has_small_quota = [](World& world) {
         return world.features.has(Feature::small_quota) && world.disturbances.has_fault() &&
                some_migration(&MigrationView::is_shadowed)(world);
@@ -88,6 +112,7 @@ Steps data_steps() {
         return is_healthy(world) && !world.view.has_running_rollout() && some_migration(is_verifiable)(world);
     };
     return {
+        {"cluster_stalls", 40, 8, can_stall, stall_cluster, {}, Step::Traffic::waits},
         {"wait", 100, 8, always, wait},
         {"large_values", 100, 40, has_small_quota, write_large_values, {}, Step::Traffic::waits},
         {"bypass", 20, 10, can_bypass, bypass, {}, Step::Traffic::waits},

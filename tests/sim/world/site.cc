@@ -68,7 +68,7 @@ std::string Site::routes() const {
 std::vector<Endpoint> Site::responsive_nodes() const {
     std::vector<Endpoint> endpoints;
     for (const auto node : members()) {
-        if (nodes_[node] && node != frozen_) endpoints.push_back(cluster_.options().nodes[node]);
+        if (nodes_[node] && !frozen_.contains(node)) endpoints.push_back(cluster_.options().nodes[node]);
     }
     return endpoints;
 }
@@ -82,7 +82,9 @@ std::vector<std::size_t> Site::members() const {
 }
 
 void Site::start() {
-    if (const auto node = std::exchange(frozen_, std::nullopt); node && nodes_[*node]) nodes_[*node]->thaw();
+    for (const auto node : std::exchange(frozen_, {})) {
+        if (nodes_[node]) nodes_[node]->thaw();
+    }
     for (const auto node : members()) {
         if (nodes_[node] || is_abandoned_) continue;
         nodes_[node] = Process::spawn(hosts_[node], "cassandra", [this, node] { return cluster_.serve(node); });
@@ -95,8 +97,12 @@ void Site::kill(std::size_t node) {
 }
 
 void Site::freeze(std::size_t node) {
-    frozen_ = node;
+    frozen_.insert(node);
     nodes_[node].value().freeze();
+}
+
+void Site::freeze_all() {
+    for (const auto node : members()) freeze(node);
 }
 
 void Site::kill_all() {

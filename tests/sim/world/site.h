@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ class Site {
     void start();
     void kill(std::size_t node);
     void freeze(std::size_t node);
+    void freeze_all();
     void kill_all();
     /// Kills the nodes. start() no longer starts them.
     void abandon();
@@ -50,7 +52,7 @@ class Site {
     std::vector<Host> hosts_;
     Cluster cluster_;
     std::vector<std::optional<Process>> nodes_;
-    std::optional<std::size_t> frozen_;
+    std::set<std::size_t> frozen_;
     bool is_abandoned_ = false;
 };
 

@@ -78,13 +78,13 @@ TEST(OwedTtl, AnUnsetMarkerStandsForTheDefault) {
     const auto known = schema();
     for (const auto& [stored, left] : {std::pair(500, 470), std::pair(10, 1), std::pair(0, 0)}) {
         statement.default_ttls = stored_ttl("brief", stored);
-        bool has_expired = false;
-        const auto changed = with_ttl_left(statement, 30s, &known, &has_expired).value();
+        auto ttls = TtlState::none;
+        const auto changed = with_ttl_left(statement, 30s, &known, &ttls).value();
         const auto execute =
             cql::decode_execute(cql::view_frame(changed.frame, cql::Direction::request).value()).value();
         EXPECT_EQ(cql::decode_int(execute.parameters.values.nth(1)->value.bytes()).value(), left);
         EXPECT_TRUE(equal(execute.parameters.values.nth(2)->value.bytes(), one));
-        EXPECT_EQ(has_expired, left == 1);
+        EXPECT_EQ(ttls == TtlState::ended, left == 1);
     }
 }
 

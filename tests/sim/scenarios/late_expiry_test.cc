@@ -1,0 +1,90 @@
+// A frozen cluster applies its waiting writes when it returns, and counts their TTLs from then.
+
+#include <thread>
+
+#include <gmock/gmock.h>
+
+#include "sim/os/simulation.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+constexpr Seconds kSessionTtl{90}, kFreeze{20};
+const std::string kNewSession = "INSERT INTO shop.sessions (tenant_id, v, s) VALUES ('acme', 1, {1}) USING TTL 90";
+
+void stand_by_with_sessions(Scenario& scenario) {
+    auto& deployment = scenario.deployment();
+    for (const auto side : routing::kSides)
+        scenario.world().site(side).execute(
+            "CREATE TABLE shop.sessions (tenant_id text PRIMARY KEY, v int, s set<int>)");
+    ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
+    deployment.launch(deployment.proxies().front(), {"--collection-ttl", "shop.sessions=row"});
+    std::this_thread::sleep_for(Seconds(4));
+    scenario.begin("acme", Phase::shadow_sync);
+    std::this_thread::sleep_for(Seconds(60));
+}
+
+void end_freeze(Scenario& scenario, Side side) {
+    std::this_thread::sleep_for(kFreeze);
+    scenario.world().site(side).start();
+    std::this_thread::sleep_for(3 * kLateWrites);
+}
+
+/// The application reads the target from now on.
+void expect_session_until(Scenario& scenario, Nanos expiry) {
+    succeed(scenario.world(), {"switch", "acme", "--to", "target_primary"});
+    Client client(scenario.deployment().contact_points());
+    const auto rows = [&client] {
+        return client.execute({"SELECT * FROM shop.sessions WHERE tenant_id = 'acme'"}).value().rows.size();
+    };
+    std::this_thread::sleep_for(expiry - Seconds(4) - elapsed());
+    EXPECT_EQ(rows(), 1U);
+    std::this_thread::sleep_for(Seconds(8));
+    EXPECT_EQ(rows(), 0U);
+}
+
+TEST(LateExpiry, AWriteToAFrozenShadowExpiresInTime) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_sessions(scenario);
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"SELECT * FROM shop.sessions WHERE tenant_id = 'acme'"}));
+        scenario.world().site(Side::target).freeze_all();
+        const auto expiry = elapsed() + kSessionTtl;
+        ASSERT_TRUE(client.execute({kNewSession}));
+        end_freeze(scenario, Side::target);
+        expect_session_until(scenario, expiry);
+    });
+}
+
+TEST(LateExpiry, AReplayToAFrozenShadowExpiresInTime) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_sessions(scenario);
+        auto& target = scenario.world().site(Side::target);
+        target.cluster().overload(0, Seconds(1));
+        const auto expiry = elapsed() + kSessionTtl;
+        ASSERT_TRUE(Client(scenario.deployment().contact_points()).execute({kNewSession}));
+        target.freeze_all();
+        end_freeze(scenario, Side::target);
+        expect_session_until(scenario, expiry);
+    });
+}
+
+TEST(LateExpiry, AWriteToAFrozenPrimaryExpiresOnBothClustersAtOnce) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_sessions(scenario);
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"SELECT * FROM shop.sessions WHERE tenant_id = 'acme'"}));
+        scenario.world().site(Side::source).freeze_all();
+        ASSERT_FALSE(client.execute({kNewSession}));
+        const auto expiry = elapsed() + kFreeze + kSessionTtl;
+        end_freeze(scenario, Side::source);
+        expect_session_until(scenario, expiry);
+    });
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
