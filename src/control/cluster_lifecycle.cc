@@ -182,10 +182,12 @@ Task<Status> ClusterLifecycle::store(routing::Side side, ClusterRecord record) {
     co_return ok();
 }
 
-Task<void> ClusterLifecycle::poll() {
+Task<Deadline> ClusterLifecycle::poll() {
     constexpr std::size_t kJobsAtOnce = 4;
+    const auto& clock = Shard::here().clock();
     const auto turn = co_await commands_.take(0);
-    if (!turn) co_return;
+    if (!turn) co_return Deadline{clock.now()};
+    Deadline next;
     std::vector<routing::ScopeId> open;
     std::size_t running = 0;
     for (const auto& [id, migration] : book_.all()) {
@@ -195,9 +197,12 @@ Task<void> ClusterLifecycle::poll() {
         running += job ? 1 : 0;
         const auto voids_verify = [](const Doubt& doubt) { return !doubt.precedes_verify && doubt.rows.is_all(); };
         // The next verify has to read every row again. One that waits begins after the doubt anyway.
-        if (job && job->kind == JobKind::verify && has_started(*job) && jobs_.at_work(id)->progress.rows > 0 &&
-            std::ranges::any_of(migration.sync.doubts, voids_verify))
-            jobs_.request_stop(id);
+        if (!job || job->kind != JobKind::verify || !has_started(*job) ||
+            std::ranges::none_of(migration.sync.doubts, voids_verify))
+            continue;
+        const auto progress = jobs_.at_work(id)->progress;
+        if (progress.rows > 0) jobs_.request_stop(id);
+        if (progress.rows == 0 && progress.waits.empty()) next = {clock.now()};  // It is about to read.
     }
     const auto& with = coordinator_.surroundings();
     for (const auto id : open) {
@@ -209,6 +214,8 @@ Task<void> ClusterLifecycle::poll() {
         // The resyncs of a suspect primary stay pending until its verify has ended.
         const bool awaits_replay =
             !is_copy && !health.is_primary_suspect && health.pending > pending_limit(pending, coordinator_.options());
+        if (const auto at = health.starts_next_job_at)
+            next = next.or_sooner(Deadline::in(clock, Micros(*at - clock.wall_micros())));
         if (!health.starts_next_job || awaits_replay) continue;
         ++running;
         const PaceChange pace;
@@ -217,10 +224,14 @@ Task<void> ClusterLifecycle::poll() {
         const auto started = co_await coordinator_.start_job(migration->name, is_copy ? JobKind::copy : JobKind::verify,
                                                              health.next_job == NextJob::repair, pace, by,
                                                              RepairMandate::automatic, extent);
-        if (started) started_[id] = started.value().record;
-        if (!started)
-            log_.warn("cannot start the job that brings a shadow back in sync", {kv("error", started.error())});
+        if (started) {
+            started_[id] = started.value().record;
+            continue;
+        }
+        log_.warn("cannot start the job that brings a shadow back in sync", {kv("error", started.error())});
+        next = {clock.now()};
     }
+    co_return next;
 }
 
 Task<void> ClusterLifecycle::see_clusters() {

@@ -30,8 +30,9 @@ class ClusterLifecycle {
     /// Can be repeated after an error or a restart.
     Task<Result<ClusterReport>> adopt(ClusterOrder order);
     Task<Result<ClusterReport>> retire(ClusterOrder order);
-    /// Starts the jobs by which Penumbra regains proof: see Health::starts_next_job.
-    Task<void> poll();
+    /// Starts the jobs by which Penumbra regains proof: see Health::starts_next_job. Returns when it has more to do if
+    /// nothing changes.
+    Task<Deadline> poll();
     /// Stores the names and nodes of the clusters, and the end of a rebuild.
     Task<void> see_clusters();
     /// Such a job gives way to an operator's.

@@ -200,8 +200,10 @@ bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope
 std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId scope) const {
     auto found = replay_scopes_.find(scope);
     // A sampled write must not be blamed for what a crash or a late write of unknown rows has left.
-    if (!found || !may_sample(scope, *found) || !surroundings_.whole_shadows->contains(scope) || found->is_in_doubt ||
-        surroundings_.owed.delays_switch_for(scope))
+    if (!found || !may_sample(scope, *found) || !surroundings_.whole_shadows->contains(scope) || found->is_in_doubt)
+        return std::nullopt;
+    const auto shadow = routing::other(found->primary);
+    if (surroundings_.owed.delays_switch_for(shadow, scope) || surroundings_.owed.awaits_batch(shadow, scope))
         return std::nullopt;
     return found;
 }
@@ -296,27 +298,35 @@ Task<Status> Coordinator::store_job_evidence(bool is_repair) {
     co_return announced;
 }
 
-Task<void> Coordinator::decide(Coordinator* self) {
-    const auto& with = self->surroundings_;
-    const std::array notifiers{&self->book_.changed(), with.evidence.clusters_changed.get(),
-                               &with.evidence.observations->changed()};
-    const auto is_away = [&](Side side) {
-        return !with.cluster(side).is_up() && !self->book_.cluster(side).is_retired;
-    };
+std::vector<const Notifier*> Coordinator::inputs_of_decisions() const {
+    const auto& with = surroundings_;
+    std::vector<const Notifier*> all{&book_.changed(), with.evidence.clusters_changed.get(),
+                                     &with.evidence.observations->changed()};
+    const bool is_away = std::ranges::any_of(
+        routing::kSides, [&](Side side) { return !with.cluster(side).is_up() && !book_.cluster(side).is_retired; });
     const auto is_in_doubt = [](const auto& one) { return one.second.sync.is_in_doubt(); };
+    if (!is_away && std::ranges::none_of(book_.all(), is_in_doubt)) return all;
+    // The rest of a migration's Health.
+    all.insert(all.end(), {&jobs_.ended(), &replay_scopes_.changed(), &with.pending_ddl->changed(), &with.owed.changed()});
+    if (with.others) all.push_back(&with.others->may_resync_changed());
+    if (!is_away) return all;
+    all.insert(all.end(), {&policy_changed_, &restarts_.checked(), &takeovers_.replaced()});
+    if (with.others) all.push_back(&with.others->view_changed());
+    return all;
+}
+
+Task<void> Coordinator::decide(Coordinator* self) {
     while (!self->stop_watching_.requested()) {
         // A turn reads every migration, so the changes of a wave share one.
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
         if (self->stop_watching_.requested()) break;
-        const auto seen = Notifier::version_of(notifiers);
-        co_await self->failover_.poll();
-        co_await self->lifecycle_.poll();
+        const auto inputs = self->inputs_of_decisions();
+        const auto seen = Notifier::version_of(inputs);
+        const auto failover_due = co_await self->failover_.poll();
+        const auto job_due = co_await self->lifecycle_.poll();
         co_await self->state_watch_.store_observations(false);
-        // A failover, a job and a retry become due by the clock.
-        const bool counts_time = std::ranges::any_of(routing::kSides, is_away) ||
-                                 std::ranges::any_of(self->book_.all(), is_in_doubt) ||
-                                 self->state_watch_.has_unstored_observations();
-        if (!counts_time) co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &self->stop_watching_);
+        const auto due = failover_due.or_sooner(job_due).or_sooner(self->state_watch_.observations_due());
+        co_await Notifier::wait_for_any(inputs, seen, due, &self->stop_watching_);
     }
     co_await self->state_watch_.store_observations(true);
 }

@@ -117,7 +117,10 @@ class Coordinator {
     Failover& failover() { return failover_; }
     ClusterLifecycle& lifecycle() { return lifecycle_; }
     const ClusterRecords& cluster_records() const { return book_.clusters; }
-    void set_failover_policy(FailoverPolicy policy) { health_.set_failover_policy(policy); }
+    void set_failover_policy(FailoverPolicy policy) {
+        health_.set_failover_policy(policy);
+        policy_changed_.notify();
+    }
     ReadinessWatch& readiness_watch() { return readiness_watch_; }
     /// Any thread.
     bool is_failing_over(routing::ScopeId scope) const { return replay_scopes_.is_failing_over(scope); }
@@ -164,6 +167,8 @@ class Coordinator {
     /// Passes on what follows from the state alone, when that has changed.
     static Task<void> follow_state(Coordinator* self);
     Task<Status> store_job_evidence(bool is_repair);
+    /// What a turn of decide() depends on at present.
+    std::vector<const Notifier*> inputs_of_decisions() const;
     /// Starts automatic failovers and jobs, and stores the observations.
     static Task<void> decide(Coordinator* self);
     /// Measures what changes without an event: the disk, rates and ages.
@@ -184,6 +189,7 @@ class Coordinator {
     ReplayScopes replay_scopes_;
     EndedRows ended_rows_;
     StopSignal stop_watching_;
+    Notifier policy_changed_;
     AuditLog audit_{book_};
     CleanupLog cleanups_{book_};
     LogLimit flush_log_{Seconds(60)};

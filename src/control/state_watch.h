@@ -40,8 +40,10 @@ class StateWatch {
     Task<void> see_returned_nodes();
     /// After a failure it waits before it tries again, unless `is_last`.
     Task<void> store_observations(bool is_last);
-    bool has_unstored_observations() const {
-        return surroundings_.evidence.observations->version() != stored_observations_;
+    /// When store_observations() tries again.
+    Deadline observations_due() const {
+        const bool are_stored = surroundings_.evidence.observations->version() == stored_observations_;
+        return are_stored ? Deadline::never() : Deadline{store_observations_at_};
     }
     const storage::DiskRoom::Look& disk() const { return disk_; }
     /// How long an outage of the shadows the journal can cover from now on. Nothing without shadowed writes.

@@ -84,6 +84,7 @@ class Membership final : public control::Others {
     const fleet::Member& member() const { return member_; }
     /// Notified after each input.
     Notifier& changed() { return changed_; }
+    const Notifier& view_changed() const override { return changed_; }
     /// Notified when addresses() may have changed.
     const Notifier& addresses_changed() const { return addresses_changed_; }
     /// From start() on.

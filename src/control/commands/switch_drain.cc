@@ -65,6 +65,16 @@ Task<void> SwitchDrain::await_pending() {
     co_await surroundings_.owed.changed().wait_until(patience_, has_caught_up);
 }
 
+/// A client may have read a part of a logged batch that timed out. No resync may run before the replay has completed
+/// it.
+Task<bool> SwitchDrain::await_batches(Deadline by) {
+    if (force_ || INJECT("control.switch_ignores_batches")) co_return true;
+    const auto& owed = surroundings_.owed;
+    const auto are_complete = [&] { return !owed.awaits_batch(*move_.creditor(), scope_); };
+    const bool in_time = co_await owed.changed().wait_until(by, are_complete);
+    co_return in_time;
+}
+
 /// A counter update that the shadow did not confirm stays pending for seconds, and the next one may follow before it
 /// ends. None can follow while the shadow gets the updates by resyncs.
 Task<void> SwitchDrain::defer_counters() {
@@ -84,7 +94,7 @@ Task<void> SwitchDrain::defer_counters() {
 /// further request to their partition. A write that nobody reads until the switch is removed by its follow-up.
 Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
     if (INJECT("control.switch_ignores_late_writes")) co_return 0;
-    auto late = surroundings_.owed.late_rows(scope_);
+    auto late = surroundings_.owed.late_rows(*move_.creditor(), scope_);
     const auto resynced = std::exchange(resynced_, {});
     const auto before = std::exchange(watched_, late.empty() ? nullptr : partitions_of(late));
     if (before || watched_) co_await surroundings_.data_plane.watch(scope_, watched_);
@@ -121,6 +131,7 @@ Task<void> SwitchDrain::catch_up() {
         if (clock.now() - round_began <= kShortRound) break;
     }
     for (int round = 0; move_.changes_primary() && may_go_on(round); ++round) {
+        std::ignore = co_await await_batches(patience_);  // finish() waits again.
         const auto appended = co_await resync_late_rows();
         if (!appended || appended.value() == 0) break;  // finish() reports an error.
         co_await await_pending();
@@ -150,7 +161,9 @@ Task<Status> SwitchDrain::finish(Deadline by) {
     has_timed_out_ = !done && done.error().code == Errc::timeout;
     if (!done || !move_.changes_primary()) co_return done;
     // The gates were asked before the catch-up, and the replay may have added follow-ups.
-    if (!force_ && surroundings_.owed.delays_switch_for(scope_))
+    const bool awaits_batch =
+        surroundings_.owed.awaits_batch(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
+    if (!force_ && (surroundings_.owed.delays_switch_for(*move_.creditor(), scope_) || awaits_batch))
         co_return fail(Errc::conflict,
                        "journal_drained: an unacknowledged write may still be applied; nothing changed, so try again");
     co_await restart_late_reads();
@@ -166,6 +179,11 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
         if (!handed_over)
             co_return fail(handed_over.error().in("requests in flight did not finish in time; nothing changed"));
     }
+    const bool has_batches = co_await await_batches(by);
+    if (!has_batches)
+        co_return fail(Errc::timeout,
+                       "the switch timed out while a logged batch was pending for both clusters; nothing changed. "
+                       "`penumbra journal status` shows the replay");
     const auto resynced = co_await resync_late_rows();
     if (!resynced && !force_)
         co_return fail(resynced.error().in("the rows of timed-out writes cannot be resynced; nothing changed"));
@@ -175,7 +193,7 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
 
 /// A read that is still in flight could see a late write after the resync of its rows.
 Task<void> SwitchDrain::restart_late_reads() {
-    const auto late = surroundings_.owed.late_rows(scope_);
+    const auto late = surroundings_.owed.late_rows(*move_.creditor(), scope_);
     if (late.empty() || INJECT("control.read_late_write_after_switch")) co_return;
     auto partitions = partitions_of(late);
     co_await surroundings_.data_plane.restart_reads(scope_, std::move(partitions));

@@ -31,6 +31,8 @@ class SwitchDrain {
   private:
     bool has_pending_from(WallMicros time) const;
     Task<void> await_pending();
+    /// Returns false at the deadline.
+    Task<bool> await_batches(Deadline by);
     Task<void> defer_counters();
     /// Returns the number of resyncs that it has appended.
     Task<Result<std::size_t>> resync_late_rows();

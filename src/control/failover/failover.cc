@@ -273,7 +273,8 @@ void Failover::log_unarmed(Side lost) {
                kv("why", health_.of(first->second).why_not_armed)});
 }
 
-Task<void> Failover::poll() {
+Task<Deadline> Failover::poll() {
+    Deadline next;
     const auto after = health_.failover_policy().after;
     for (const auto lost : routing::kSides) {
         auto& since = down_since_[static_cast<std::size_t>(lost)];
@@ -283,7 +284,11 @@ Task<void> Failover::poll() {
             continue;
         }
         if (!since) since = Shard::here().now();
-        if (after == Nanos(0) || Shard::here().now() - *since < after) continue;
+        if (after == Nanos(0)) continue;
+        if (const Deadline due{*since + after}; !due.passed(Shard::here().now())) {
+            next = next.or_sooner(due);
+            continue;
+        }
         if (!restarts_.is_checked(to)) continue;
         Scopes scopes;
         for (const auto& [id, migration] : book_.all()) {
@@ -291,9 +296,11 @@ Task<void> Failover::poll() {
         }
         if (scopes.empty()) {
             log_unarmed(lost);
+            next = next.or_sooner({Shard::here().now() + kUnarmedLogInterval});
             continue;
         }
         since.reset();
+        next = {Shard::here().now()};  // The wait begins again for the migrations that stay.
         auto audit = failover_audit(
             fmt::format("automatic: the {} was down for {} s", routing::to_string(lost), after / Seconds(1)), {});
         const MayMove may_move = [this, lost, to](const Migration& migration) {
@@ -308,6 +315,7 @@ Task<void> Failover::poll() {
             ++automatic_;
         }
     }
+    co_return next;
 }
 
 Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<AuditEntry> audit, MayMove may_move) {

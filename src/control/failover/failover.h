@@ -78,8 +78,9 @@ class Failover {
     Task<Status> force(routing::ScopeId scope, routing::Side to);
     /// Closes what `to` cannot serve yet to this migration, as a failover does.
     Task<void> close_unbuilt(routing::ScopeId scope, routing::Side to);
-    /// Fails over the migrations that are armed once their primary has been down for FailoverPolicy::after.
-    Task<void> poll();
+    /// Fails over the migrations that are armed once their primary has been down for FailoverPolicy::after. Returns
+    /// when it has more to do if nothing changes.
+    Task<Deadline> poll();
 
     void collect(metrics::MetricWriter& out) const;
 
@@ -120,7 +121,8 @@ class Failover {
     const Surroundings& with_;
     const Routes routes_;
     const Refresh refresh_;
-    LogLimit unarmed_limit_{Seconds(60)};
+    static constexpr Nanos kUnarmedLogInterval = Seconds(60);
+    LogLimit unarmed_limit_{kUnarmedLogInterval};
     Log log_{"control"};
     Gate gate_;
     Turnstile turns_;  ///< not the one of ordinary commands, which may be waiting for the lost cluster

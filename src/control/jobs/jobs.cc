@@ -480,7 +480,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     // the rows that such a write may explain.
     const bool leaves_rows = report && (job->record.kind == JobKind::copy || report.value().moving > 0);
     if (leaves_rows && !INJECT("control.copy_half_a_write")) {
-        auto late = self->owed_.late_rows(job->record.scope);
+        auto late = self->owed_.late_rows(shadow, job->record.scope);
         const auto pending = co_await self->owed_.resync_follow_ups(shadow, job->record.scope, std::move(late));
         if (!pending) {
             auto why =

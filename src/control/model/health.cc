@@ -24,6 +24,7 @@ constexpr double kInStepSeconds = 1;
 constexpr WallMicros kRetryAfter = Micros(Seconds(30)).count();
 /// A script that has copied goes on to verify, and would replace a job of Penumbra's.
 constexpr WallMicros kOperatorsTurn = Micros(Seconds(10)).count();
+constexpr WallMicros kLongAgo = INT64_MIN;
 
 class Assessment {
   public:
@@ -62,8 +63,8 @@ class Assessment {
         return migration_.purpose == Purpose::standby && routing::waits_for_shadow(migration_.phase) &&
                !sync_.failed_over_at;
     }
-    bool may_retry(const auto& job) const {
-        return !job.was_stopped() && job.finished_at.value_or(0) + kRetryAfter < facts_.now;
+    static std::optional<WallMicros> retry_time(const auto& job, WallMicros pause = kRetryAfter) {
+        return job.was_stopped() ? std::nullopt : std::optional(job.finished_at.value_or(0) + pause);
     }
     void say(Severity severity, std::string summary) {
         health_.severity = severity;
@@ -105,7 +106,8 @@ class Assessment {
 
     void assess_shadow();
     void choose_job();
-    bool is_verify_due() const;
+    /// Penumbra starts its own verify after that time.
+    std::optional<WallMicros> verify_time() const;
     bool report_outage();
     void choose_next_step();
     void report_state();
@@ -167,7 +169,7 @@ void Assessment::assess_shadow() {
     health_.sync = seconds >= kInStepSeconds || is_stuck ? SyncState::behind : SyncState::in_step;
 }
 
-bool Assessment::is_verify_due() const {
+std::optional<WallMicros> Assessment::verify_time() const {
     const auto& verify = migration_.verify;
     const bool is_explained = sync_.doubts.find({Cause::shadow_lost, Cause::in_flight}) != nullptr;
     // A copy that replaces a verify stops it, which is no operator's wish to have none.
@@ -175,38 +177,43 @@ bool Assessment::is_verify_due() const {
     if (verify.state == VerifyState::none || (gave_way && verify.outdated.empty())) {
         const auto last_step =
             std::max(migration_.copy.finished_at.value_or(0), migration_.last_switch.value_or(LastSwitch()).at);
-        return sync_.has_only_copy || is_explained || !migration_.copy.finished_at ||
-               last_step + kOperatorsTurn < facts_.now;
+        return sync_.has_only_copy || is_explained || !migration_.copy.finished_at ? kLongAgo
+                                                                                   : last_step + kOperatorsTurn;
     }
-    if (!verify.outdated.empty()) return true;
-    if (verify.state == VerifyState::failed) return may_retry(verify);
+    if (!verify.outdated.empty()) return kLongAgo;
+    if (verify.state == VerifyState::failed) return retry_time(verify);
     // It could not read some rows. That may last, so repeats take at most a tenth of the time.
     if (verify.state == VerifyState::differences && !verify.error.empty()) {
         const auto ended = verify.finished_at.value_or(0);
-        return may_retry(verify) && ended + 9 * (ended - verify.started_at.value_or(ended)) < facts_.now;
+        return retry_time(verify, std::max(kRetryAfter, 9 * (ended - verify.started_at.value_or(ended))));
     }
     // An operator's verify may have taken the place of ours, without repairing.
-    return verify.state == VerifyState::differences && is_explained && !sync_.repair_has_run;
+    if (verify.state == VerifyState::differences && is_explained && !sync_.repair_has_run) return kLongAgo;
+    return std::nullopt;
 }
 
 void Assessment::choose_job() {
+    std::optional<WallMicros> due;
     if (sync_.is_unconfirmed) {
         health_.next_job = NextJob::verify;
-        health_.starts_next_job = is_verify_due();
+        due = verify_time();
     } else if (sync_.is_partial) {
         health_.next_job = NextJob::copy;
-        health_.starts_next_job = sync_.is_rebuilt && may_retry(migration_.copy);
+        if (sync_.is_rebuilt) due = retry_time(migration_.copy);
     } else if (health_.is_in_doubt || !sync_.proven_at) {
         const bool needs_repair = has_repairable_rows(sync_.doubts) || sync_.has_differences() || facts_.awaits_journal;
         health_.next_job = needs_repair ? NextJob::repair : NextJob::verify;
         // Differences without a doubt point to another writer, which the operator has to find.
-        health_.starts_next_job = sync_.is_in_doubt() && is_verify_due();
+        if (sync_.is_in_doubt()) due = verify_time();
     } else if (!health_.is_verified) {
         health_.next_job = NextJob::verify;
     }
-    health_.starts_next_job &= !facts_.job && !facts_.is_failing_over && facts_.missing_table.empty() &&
-                               !facts_.awaits_table && facts_.dispute.empty() &&
-                               state_of(primary_) == ClusterState::up && state_of(shadow_) == ClusterState::up;
+    const bool may_start = !facts_.job && !facts_.is_failing_over && facts_.missing_table.empty() &&
+                           !facts_.awaits_table && facts_.dispute.empty() && state_of(primary_) == ClusterState::up &&
+                           state_of(shadow_) == ClusterState::up;
+    if (!due || !may_start) return;
+    health_.starts_next_job = *due < facts_.now;
+    if (!health_.starts_next_job) health_.starts_next_job_at = *due + 1;
 }
 
 bool Assessment::report_outage() {

@@ -84,8 +84,9 @@ struct Health {
     bool has_newer_values = false;   ///< a plain repair would leave the known differences
     bool has_repair_failed = false;  ///< the last verify was a repair, and has left differences
     NextJob next_job = NextJob::none;
-    std::optional<double> verify_seconds_left;  ///< by the running verify's own estimate
-    bool starts_next_job = false;               ///< Penumbra does that by itself now
+    std::optional<double> verify_seconds_left;     ///< by the running verify's own estimate
+    bool starts_next_job = false;                  ///< Penumbra does that by itself now
+    std::optional<WallMicros> starts_next_job_at;  ///< if only this time is missing for that
 
     Severity severity = Severity::ok;
     std::string summary;

@@ -27,6 +27,8 @@ class Others {
     virtual Task<Status> fail_over(std::vector<routing::ScopeId> scopes, routing::Phase to) = 0;
     /// Whether most proxies cannot reach the cluster either, and none says that it can.
     virtual bool agree_that_down(routing::Side side) const = 0;
+    /// Notified when agree_that_down(), awaits_journal() or leads() may have changed.
+    virtual const Notifier& view_changed() const { return may_resync_changed(); }
     /// The change will not be: between the two above.
     virtual void withdraw(routing::ScopeId scope) = 0;
     /// What the fleet knows cannot be stored: this proxy serves nothing that moves until its workflow has stopped.

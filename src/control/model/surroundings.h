@@ -134,9 +134,10 @@ class OwedWrites {
     virtual std::uint64_t bytes() const = 0;
     /// Notified when entries have ended.
     virtual const Notifier& changed() const = 0;
-    /// See sync::FollowUps for these three.
-    virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
-    virtual std::set<sync::Rows> late_rows(routing::ScopeId) { return {}; }
+    /// See sync::FollowUps for these four.
+    virtual std::optional<Nanos> delays_switch_for(routing::Side /*shadow*/, routing::ScopeId) const { return std::nullopt; }
+    virtual bool awaits_batch(routing::Side /*shadow*/, routing::ScopeId) const { return false; }
+    virtual std::set<sync::Rows> late_rows(routing::Side /*shadow*/, routing::ScopeId) { return {}; }
     virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId, std::set<sync::Rows>) {
         co_return ok();
     }
@@ -191,10 +192,11 @@ class JournalOwed final : public OwedWrites {
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
     const Notifier& changed() const override { return journal_.changed(); }
-    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
-        return follow_ups_.delays_switch_for(scope);
+    std::optional<Nanos> delays_switch_for(routing::Side shadow, routing::ScopeId scope) const override {
+        return follow_ups_.delays_switch_for(shadow, scope);
     }
-    std::set<sync::Rows> late_rows(routing::ScopeId scope) override { return follow_ups_.late_rows(scope); }
+    bool awaits_batch(routing::Side shadow, routing::ScopeId scope) const override { return follow_ups_.awaits_batch(shadow, scope); }
+    std::set<sync::Rows> late_rows(routing::Side shadow, routing::ScopeId scope) override { return follow_ups_.late_rows(shadow, scope); }
     Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope, std::set<sync::Rows> late) override {
         return follow_ups_.resync_now(shadow, scope, std::move(late));
     }

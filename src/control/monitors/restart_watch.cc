@@ -40,9 +40,11 @@ Task<void> RestartWatch::check(routing::Side side, Nanos timeout) {
     // Answers may overtake each other.
     if (asked_at < watched.checked_at) co_return;
     const bool was_watched = unanswered(side) != nullptr;
+    const bool was_checked = is_checked(side);
     watched.checked_at = asked_at;
     if (std::ranges::any_of(answer.nodes, [](const auto& node) { return node.second.has_value(); })) {
         judge(side, answer, asked_at, was_watched);
+        if (!was_checked && is_checked(side)) checked_.notify();
     } else {
         watched.has_answered = false;
         retain(side, false);

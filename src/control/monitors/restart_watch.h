@@ -28,6 +28,8 @@ class RestartWatch {
     /// False from the moment that a quorum of some range is down until those nodes have been asked, and if the last
     /// check is so old that a node could have restarted since.
     bool is_checked(routing::Side side) const;
+    /// Notified when is_checked() has become true.
+    const Notifier& checked() const { return checked_; }
     /// By keyspace: the ranges that keep is_checked() false. Null if all do.
     const std::map<std::string, sync::TokenSet>* unanswered(routing::Side side) const;
 
@@ -58,6 +60,7 @@ class RestartWatch {
     Book& book_;
     sync::RecentWrites* const recent_;
     std::array<Watched, 2> sides_;
+    Notifier checked_;
     Log log_{"control"};
 };
 

@@ -28,7 +28,11 @@ class Takeovers {
     Task<Status> load();
     /// Null if the migration has none.
     TakeoverPtr last(routing::ScopeId id) const;
-    void replace(TakeoverMap all) { all_ = std::move(all); }
+    void replace(TakeoverMap all) {
+        all_ = std::move(all);
+        replaced_.notify();
+    }
+    const Notifier& replaced() const { return replaced_; }
     /// Writes only if the stored form has changed.
     Task<Status> save();
 
@@ -36,6 +40,7 @@ class Takeovers {
     Book& book_;
     TakeoverMap all_;
     std::string stored_;
+    Notifier replaced_;
 };
 
 }  // namespace penumbra::control

@@ -86,6 +86,14 @@ BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& option
     writer.close_prepared();
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
+            // Such a write may get a follow-up, which a switch can pass only if it names partitions.
+            const auto listed = form == PendingForm::for_both ? listed_partitions(piece, part) : std::vector<Bytes>();
+            for (const auto& partition : listed) {
+                writer.begin_row(part.keyspace, part.table);
+                Writer(buffer_).raw(partition);
+                writer.end_row({});
+            }
+            if (!listed.empty()) continue;
             writer.begin_row(part.keyspace, part.table);
             const bool has_partition = append_partition_key(part, piece.values, buffer_);
             writer.end_row(has_partition ? clustering_key(part, piece.values) : ClusteringKey());
@@ -107,7 +115,7 @@ BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& option
 
 JournalEntries::Entries JournalEntries::resyncs(EffectShare share) {
     std::vector<std::size_t> entry_of_part;
-    auto entries = encode_resyncs(&entry_of_part);
+    auto entries = encode_resyncs(share.parts.empty() ? nullptr : &entry_of_part);
     std::vector<sync::Effect> effects(entries.size());
     for (auto& one : effects) {
         one = {share.effect.state, sync::next_effect_sequence()};
@@ -153,26 +161,48 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
     }
 }
 
+std::vector<Bytes> JournalEntries::listed_partitions(const Piece& piece, const PlanPart& part) {
+    std::vector<Bytes> partitions;
+    if (part.key_lists.empty() || listed_ >= kMostCombinations || INJECT("proxy.resync_table_for_list"))
+        return partitions;
+    for_each_combination(part.key_lists, piece.values, [&](std::span<const BytesView> key) {
+        // No cluster has a row with a key that is too long or empty.
+        if (Bytes one; cql::append_partition_key(key, one) && !one.empty()) partitions.push_back(std::move(one));
+    });
+    listed_ += partitions.size();
+    return partitions;
+}
+
 JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_part) {
     const auto first_read = first_read_level(request_, outcome_.primary.outcome);
     Entries entries;
     std::unordered_map<std::string, std::size_t> entry_of_rows;  // stays empty for a single statement
     const bool may_repeat = request_.pieces.size() > 1 || request_.pieces.front().plan->parts.size() > 1;
     buffer_.clear();
+    listed_ = 0;
+    const auto end_entry = [&](std::size_t at) {
+        const Entry added{at, buffer_.size() - at};
+        auto entry = entries.size();
+        if (may_repeat) entry = entry_of_rows.try_emplace(std::string(text_of(payload(added))), entry).first->second;
+        if (entry_of_part) entry_of_part->push_back(entry);
+        if (entry < entries.size()) {
+            buffer_.resize(at);
+        } else {
+            entries.push_back(added);
+        }
+    };
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
-            Entry added{buffer_.size(), 0};
-            append_resync(piece, part, clustering_key(part, piece.values), first_read);
-            added.size = buffer_.size() - added.at;
-            auto entry = entries.size();
-            if (may_repeat)
-                entry = entry_of_rows.try_emplace(std::string(text_of(payload(added))), entry).first->second;
-            if (entry_of_part) entry_of_part->push_back(entry);
-            if (entry < entries.size()) {
-                buffer_.resize(added.at);
-            } else {
-                entries.push_back(added);
+            const auto listed = entry_of_part ? std::vector<Bytes>() : listed_partitions(piece, part);
+            for (const auto& partition : listed) {
+                const auto at = buffer_.size();
+                sync::encode_owed_resync({part.keyspace, part.table, partition, first_read}, buffer_);
+                end_entry(at);
             }
+            if (!listed.empty()) continue;
+            const auto at = buffer_.size();
+            append_resync(piece, part, clustering_key(part, piece.values), first_read);
+            end_entry(at);
         }
     }
     return entries;

@@ -67,8 +67,11 @@ class JournalEntries {
     BytesView payload(const Entry& entry) const { return BytesView(buffer_).subspan(entry.at, entry.size); }
 
   private:
-    /// `entry_of_part` gets the index of the entry for each part, unless it is null.
+    /// `entry_of_part` gets the index of the entry for each part, unless it is null. A part then has one entry.
     Entries encode_resyncs(std::vector<std::size_t>* entry_of_part);
+    /// The serialized keys of the partitions that a part names with IN. Empty if it has no such list, or if the request
+    /// has named too many.
+    std::vector<Bytes> listed_partitions(const Piece& piece, const PlanPart& part);
     /// An empty `row` stands for the whole partition.
     void append_resync(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
                        std::optional<cql::Consistency> first_read);
@@ -77,6 +80,7 @@ class JournalEntries {
     const WriteOutcome& outcome_;
     const Clock& clock_;
     Bytes& buffer_;
+    std::size_t listed_ = 0;  ///< the results of listed_partitions()
 };
 
 }  // namespace penumbra::proxy

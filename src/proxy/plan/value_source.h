@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,30 @@ struct ValueList {
     /// Appends the values. False if one of them is missing.
     bool append_to(const cql::ValuesView& values, boost::container::small_vector_base<BytesView>& out) const;
 };
+
+/// Visits each combination of one value from every list. Returns false, and visits none, if a value is missing or there
+/// are more than kMostCombinations.
+inline constexpr std::size_t kMostCombinations = 4096;
+template <class Visit>
+bool for_each_combination(std::span<const ValueList> lists, const cql::ValuesView& values, Visit visit) {
+    using Values = boost::container::small_vector<BytesView, 8>;
+    boost::container::small_vector<Values, 8> choices(lists.size());
+    std::size_t count = 1;
+    for (std::size_t i = 0; i < choices.size(); ++i) {
+        if (!lists[i].append_to(values, choices[i])) return false;
+        count *= choices[i].size();
+        if (count > kMostCombinations) return false;
+    }
+    for (std::size_t number = 0; number < count; ++number) {
+        Values one;
+        for (auto rest = number; const auto& column : choices) {
+            one.push_back(column[rest % column.size()]);
+            rest /= column.size();
+        }
+        visit(std::span<const BytesView>(one.data(), one.size()));
+    }
+    return true;
+}
 
 /// Finds the sources of values in one text. The children of a batch share the numbering of its markers.
 class ValueFinder {

@@ -1,23 +1,13 @@
 #include "sync/pending/follow_ups.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/inject.h"
 #include "runtime/async.h"
 
 namespace penumbra::sync {
-
-namespace {
-
-/// Whether the replay will complete a logged batch with these rows. A resync before that would undo the shadow's part,
-/// at timestamps that the batch cannot beat.
-bool awaits_batch(PendingRows& pending, const Item& follow_up) {
-    return follow_up.scope() != routing::kDefaultScope && !INJECT("sync.resync_before_batch") &&
-           pending.has_pending(routing::Side::target, routing::kDefaultScope, follow_up.rows.front(), INT64_MAX);
-}
-
-}  // namespace
 
 FollowUpTerms FollowUps::terms(Nanos longer) const {
     const auto in = [now = Shard::here().clock().wall_micros()](Nanos time) {
@@ -88,7 +78,22 @@ std::optional<Nanos> FollowUps::uncertain_for(routing::ScopeId scope) {
     return longest;
 }
 
-std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
+/// A resync before the batch would undo the shadow's part, at timestamps that the batch cannot beat.
+FollowUps::Batch FollowUps::batch_before(routing::Side shadow, const Item& follow_up) {
+    if (follow_up.scope() == routing::kDefaultScope || INJECT("sync.resync_before_batch")) return Batch::none;
+    const auto now = Shard::here().clock().wall_micros();
+    const auto is_waiting = [&](const Item& batch) {
+        return batch.has_list_elements && Micros(now - batch.entry.appended_at) < window_;
+    };
+    // The source gets a batch first, so a target that is its shadow has no part of its own until the replay begins.
+    const bool follows_source = shadow == routing::Side::target && side_of_stream(follow_up.entry.stream) == shadow &&
+                                !INJECT("sync.switch_awaits_list_batches");
+    const auto& row = follow_up.rows.front();
+    if (!follows_source && rows_.has_batch(row, is_waiting)) return Batch::waiting;
+    return rows_.has_batch(row, std::not_fn(is_waiting)) ? Batch::running : Batch::none;
+}
+
+std::optional<Nanos> FollowUps::delays_switch_for(routing::Side shadow, routing::ScopeId scope) {
     if (const std::lock_guard lock(mutex_); lost_.contains(scope)) return window_;
     const auto now = Shard::here().clock().now();
     std::optional<Nanos> longest;
@@ -98,7 +103,7 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
         for (const auto& item : open.known) {
             if (item.terms.awaits_replica) continue;
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
-            if (item.is_range() || item.terms.is_refused || awaits_batch(rows_, item) ||
+            if (item.is_range() || item.terms.is_refused || batch_before(shadow, item) == Batch::waiting ||
                 INJECT("sync.switch_awaits_follow_ups"))
                 longest = std::max(longest.value_or(Nanos(0)), item.due - now);
         }
@@ -106,11 +111,21 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
     return longest;
 }
 
-std::set<Rows> FollowUps::late_rows(routing::ScopeId scope) {
+bool FollowUps::awaits_batch(routing::Side shadow, routing::ScopeId scope) {
+    if (journal_.owed_of(write_stream(routing::Side::target), routing::kDefaultScope.value()).entries == 0)
+        return false;
+    return std::ranges::any_of(routing::kSides, [&](routing::Side side) {
+        return std::ranges::any_of(rows_.follow_ups(side, scope).known, [&](const Item& item) {
+            return !item.terms.awaits_replica && batch_before(shadow, item) != Batch::none;
+        });
+    });
+}
+
+std::set<Rows> FollowUps::late_rows(routing::Side shadow, routing::ScopeId scope) {
     std::set<Rows> rows;
     for (const auto side : routing::kSides) {
         for (const auto& item : rows_.follow_ups(side, scope).known) {
-            if (!item.is_range() && !item.terms.awaits_replica && !awaits_batch(rows_, item))
+            if (!item.is_range() && !item.terms.awaits_replica && batch_before(shadow, item) == Batch::none)
                 rows.insert(item.rows.front());
         }
     }

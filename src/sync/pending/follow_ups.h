@@ -51,10 +51,13 @@ class FollowUps {
 
     /// The least time until no write of the scope can arrive any more. Nothing if none can.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
-    /// The least time until a resync by a switch can stand for the scope's follow-ups. Nothing if it can now.
-    std::optional<Nanos> delays_switch_for(routing::ScopeId scope);
-    /// The rows and partitions that a late write may still change. Leaves out spilled follow-ups.
-    std::set<Rows> late_rows(routing::ScopeId scope);
+    /// The least time until a resync by a switch can stand for the scope's follow-ups. Nothing if it can now,
+    /// or as soon as awaits_batch() is false. `shadow` is the present one.
+    std::optional<Nanos> delays_switch_for(routing::Side shadow, routing::ScopeId scope);
+    /// Whether the replay has yet to complete a logged batch with the rows of one of the scope's follow-ups.
+    bool awaits_batch(routing::Side shadow, routing::ScopeId scope);
+    /// The rows and partitions that a late write may still change. Leaves out those, and spilled follow-ups.
+    std::set<Rows> late_rows(routing::Side shadow, routing::ScopeId scope);
     /// Makes some of those pending for `shadow` now. The follow-ups stay. Call it where a late write that has arrived
     /// by now must not wait for them.
     Task<Status> resync_now(routing::Side shadow, routing::ScopeId scope, std::set<Rows> late);
@@ -69,6 +72,13 @@ class FollowUps {
     void stop();
 
   private:
+    /// A pending logged batch that must be completed before the rows of a follow-up are resynced.
+    enum class Batch : std::uint8_t {
+        none,
+        running,
+        waiting,  ///< It has list elements, so the replay begins only after the window.
+    };
+    Batch batch_before(routing::Side shadow, const Item& follow_up);
     void on_appended(routing::ScopeId scope, const Result<journal::EntryId>& entry);
 
     journal::Journal& journal_;

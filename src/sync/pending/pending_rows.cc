@@ -128,6 +128,16 @@ bool PendingRows::has_follow_up(routing::Side shadow, routing::ScopeId scope, co
     return streams_[stream].index.find(ItemIndex::Group::resyncs, scope, row, is_open) != nullptr;
 }
 
+bool PendingRows::has_batch(const Rows& row, const ItemIndex::Filter& accepts) {
+    const auto stream = write_stream(routing::Side::target);
+    if (journal_.owed_of(stream, routing::kDefaultScope.value()).entries == 0) return false;
+    const auto lock = refresh(stream);
+    const ItemIndex::Filter matches = [&](const Item& item) {
+        return item.kind == Item::Kind::batch && accepts(item) && is_pending(item);
+    };
+    return streams_[stream].index.find(ItemIndex::Group::statements, routing::kDefaultScope, row, matches) != nullptr;
+}
+
 std::optional<std::int64_t> PendingRows::late_list_write(routing::Side shadow, routing::ScopeId scope,
                                                          const Rows& row) {
     const auto stream = follow_up_stream(shadow);

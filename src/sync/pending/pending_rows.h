@@ -32,6 +32,8 @@ class PendingRows {
     Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row);
     /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);
+    /// Whether such a logged batch with rows of both primaries is pending for the row.
+    bool has_batch(const Rows& row, const ItemIndex::Filter& accepts);
     /// The newest FollowUpTerms::list_timestamp of the row.
     std::optional<std::int64_t> late_list_write(routing::Side shadow, routing::ScopeId scope, const Rows& row);
 

@@ -41,6 +41,11 @@ class BusyTenant {
                     fmt::format("CREATE TABLE shop.{}, tenant_id text, id int, PRIMARY KEY (tenant_id, id))", table))
                 .value();
         }
+        source()
+            .execute(
+                "CREATE TABLE shop.pages (n int, events list<int>, tenant_id text, id int, PRIMARY KEY ((tenant_id, "
+                "id)))")
+            .value();
         succeed(world_, {"schema", "copy"});
         std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         if (!is_migrated) return;
@@ -208,6 +213,66 @@ TEST(NeverQuiet, ASwitchResyncsManyTimedOutRowsBeforeItsHold) {
         tenant.switch_quickly();
         EXPECT_EQ(tenant.read("SELECT count(*) FROM shop.feeds WHERE tenant_id = 'acme'"), "(150)");
         tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+    });
+}
+
+TEST(NeverQuiet, WritesToSeveralPartitionsThatAlwaysTimeOutAllowASwitch) {
+    for (const auto* change : {"events = events + [1]", "n = 1"}) {
+        play([change](BusyTenant& tenant, World& /*world*/) {
+            tenant.source().time_out_writes_with(" IN ", Nanos(0));
+            const auto write = fmt::format("UPDATE shop.pages SET {} WHERE tenant_id = 'acme' AND id IN ", change);
+            for (const auto* ids : {"(1, 2)", "(2, 3)"}) {
+                ASSERT_FALSE(tenant.send(write + ids));
+                Scenario::await("the resyncs", Seconds(20), [&] { return tenant.pending() == 0; });
+            }
+            const auto seen = tenant.read("SELECT * FROM shop.pages WHERE tenant_id = 'acme' AND id IN (1, 2, 3)");
+            tenant.switch_quickly();
+            EXPECT_EQ(tenant.read("SELECT * FROM shop.pages WHERE tenant_id = 'acme' AND id IN (1, 2, 3)"), seen);
+            tenant.source().time_out_writes_with("", std::nullopt);
+            tenant.expect_equal_in_the_end("SELECT * FROM shop.pages");
+        });
+    }
+}
+
+/// The target is the primary of birch, so the journal has to complete this batch.
+std::string batch_with_birch(Scenario& scenario, const std::string& of_acme) {
+    scenario.begin("birch", Phase::target_primary);
+    return "BEGIN BATCH " + of_acme + "; UPDATE shop.notes SET n = 5 WHERE tenant_id = 'birch' AND id = 1; APPLY BATCH";
+}
+
+TEST(NeverQuiet, ABatchWithListElementsThatTimedOutAllowsASwitch) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        const auto batch = batch_with_birch(scenario, kAppend);
+        tenant.restart({}, {"--late-writes", "15s"});
+        tenant.source().time_out_writes(1, kLate);
+        ASSERT_FALSE(tenant.send(batch));
+        std::this_thread::sleep_for(Millis(1100));
+        ASSERT_EQ(tenant.read(kEvents), "([1])");
+        tenant.switch_quickly();
+        EXPECT_EQ(tenant.read(kEvents), "([1])");
+        tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+        EXPECT_EQ(tenant.read(kEvents) + tenant.read("SELECT n FROM shop.notes WHERE tenant_id = 'birch'"), "([1])(5)");
+    });
+}
+
+TEST(NeverQuiet, ASwitchWaitsForABatchWithTheRowOfALateWrite) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        const auto batch =
+            batch_with_birch(scenario, "UPDATE shop.feeds SET n = 1 WHERE tenant_id = 'acme' AND id = 1");
+        tenant.restart({}, {"--late-writes", "15s"});
+        tenant.source().time_out_writes(1, kLate);
+        ASSERT_FALSE(tenant.send(kAppend));
+        tenant.target().time_out_writes_with("n = 5", std::nullopt);
+        ASSERT_FALSE(tenant.send(batch));
+        ASSERT_EQ(tenant.read(kEvents), "([1])");
+        const std::jthread recovery([&] {
+            std::this_thread::sleep_for(Seconds(2));
+            tenant.target().time_out_writes_with("", std::nullopt);
+        });
+        tenant.switch_quickly();
+        EXPECT_EQ(tenant.read(kEvents), "([1])");
     });
 }
 

@@ -380,6 +380,16 @@ TEST(ShadowState, AnEarlierReleaseProvesOnlyWhatItVerified) {
     EXPECT_EQ(verified.sync.proven_at, 4);
 }
 
+TEST(ShadowState, HealthNamesTheTimeOfTheNextAutomaticJob) {
+    auto migration = after_letters({"shadow_async", "copy", "copied", "verify"}).migration;
+    apply(migration, event::VerifyEnded{VerifyState::differences, 10, 6, "the target cannot read ks.t", true}, 100);
+    const auto due = health_of(migration, {.now = 100}).starts_next_job_at;
+    ASSERT_TRUE(due);
+    EXPECT_FALSE(health_of(migration, {.now = *due - 1}).starts_next_job);
+    EXPECT_TRUE(health_of(migration, {.now = *due}).starts_next_job);
+    EXPECT_FALSE(health_of(migration, {.now = *due}).starts_next_job_at);
+}
+
 TEST(ShadowState, AVerifyThatCouldNotReadSomeRowsIsRepeated) {
     const auto is_repeated = [](std::string error, Micros took, Micros pause) {
         auto migration = after_letters({"shadow_async", "copy", "copied", "verify"}).migration;
