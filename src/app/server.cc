@@ -416,6 +416,7 @@ Task<Status> Server::start_workers() {
     context_->follow_ups = follow_ups_.get();
     context_->observations = evidence_.observations;
     context_->key_only_rows = evidence_.key_only_rows;
+    context_->cell_removals = evidence_.cell_removals;
     context_->floors = evidence_.floors;
     CO_TRY(apply_choices());
     context_->options.journal_quota = settings_.journal_quota().bytes;

@@ -299,11 +299,11 @@ void Workflow::start_watch() {
         if (fleet_) std::erase_if(scopes, [this](const auto& one) { return !fleet_->may_resync(one.first); });
         return scopes;
     };
+    watch.scopes_changed = replay_link_->notifiers();
     watch.ask_journal = std::bind_front(control::ask_journal, std::cref(with_.owed));
     watch.has_rejected = [this](routing::ScopeId scope, routing::Side side) {
         return with_.owed.of(side, scope).set_aside > 0;
     };
-    watch.requests = [times = context_.answer_times] { return times->sum(routing::Side::target).count; };
     watch.ended = [this](routing::ScopeId scope, const std::string& table) {
         coordinator_->ended_rows().note(scope, table, Shard::here().clock().wall_micros());
     };

@@ -57,6 +57,8 @@ struct Capacities {
     std::size_t row_marker_expiries = 50'000;
     /// Keys of copied rows that may have a hidden TTL. Past it their tables are scanned. At least 1.
     std::size_t key_only_rows = 250'000;
+    /// Rows that a write may leave without cells, about 250 bytes each. Past it their tables are scanned.
+    std::size_t cell_removals = 100'000;
     /// Bytes of the undo log. Below this bound `undo.quota` decides, which is at least 1 MiB. The empty log has about
     /// 32 KiB and optional entries get half of the bytes, so at least 73,728.
     std::size_t undo_bytes = kUnbounded;
@@ -102,6 +104,7 @@ enum class Capacity : std::uint8_t {
     pending_entries,
     row_marker_expiries,
     key_only_rows,
+    cell_removals,
     undo_bytes,
     undo_expiries,
     journal_bytes,

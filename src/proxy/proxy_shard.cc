@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/inject.h"
 #include "proxy/client/login_verifiers.h"
+#include "proxy/mirror/write_reports.h"
 
 namespace penumbra::proxy {
 
@@ -172,6 +173,7 @@ void ProxyShard::sweep() {
         services_.deadlines().visit_slow(now - options.speculate_after + options.request_timeout);
     if (services_.has_leader_link() && services_.leader().has_waiting()) services_.leader().look_again(now);
     exchanges_.trim();
+    report_cell_removals(services_);
     close_dropped_users();
     review_refused_logins();
     if (drop_old_plans_at_ && *drop_old_plans_at_ <= now) {

@@ -75,6 +75,8 @@ bool MirroredWrite::run() {
     } else {
         pending_.release();
     }
+    if (request_.traits.removes_cells && primary_.outcome() != LegOutcome::refused && !shadow_.was_without_effect())
+        note_cell_removals(shard_, request_);
     return true;
 }
 

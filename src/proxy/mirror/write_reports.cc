@@ -1,11 +1,14 @@
 #include "proxy/mirror/write_reports.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/usage_report.h"
 #include "proxy/mirror/write_outcome.h"
+#include "proxy/plan/cell_removal.h"
 #include "proxy/plan/shape_hash.h"
 #include "proxy/request/request_reports.h"
 #include "proxy/request/request_rules.h"
@@ -28,6 +31,39 @@ bool describe_write(const Piece& piece, const PlanPart& part, sync::WriteSample&
         return true;
     }
     return false;
+}
+
+/// Appends the scope, the delay, the table and the key's columns. Without columns it stands for any row.
+void write_removal(Writer out, routing::ScopeId scope, std::int32_t delay, const PlanPart& part,
+                   std::span<const BytesView> key) {
+    out.u32(scope.value());
+    out.u32(static_cast<std::uint32_t>(delay));
+    out.u32(static_cast<std::uint32_t>(part.cell_removal->partition_columns));
+    out.u32(static_cast<std::uint32_t>(key.size()));
+    const auto write = [&out](BytesView run) {
+        out.u32(static_cast<std::uint32_t>(run.size()));
+        out.raw(run);
+    };
+    write(bytes_of(part.keyspace));
+    write(bytes_of(part.table));
+    std::ranges::for_each(key, write);
+}
+
+void take_removal(Reader& in, sync::CellRemovals& record, std::int64_t now) {
+    const routing::ScopeId scope(in.u32().value());
+    const auto due = now + in.u32().value();
+    const auto partition_columns = in.u32().value();
+    std::vector<BytesView> key(in.u32().value());
+    const auto read = [&in] { return in.take(in.u32().value()).value(); };
+    const sync::CellRemovals::TableName table{text_of(read()), text_of(read())};
+    std::ranges::generate(key, read);
+    if (key.empty()) return record.add_scan(scope, table, due);
+    sync::RowKey row;
+    // No cluster has a row with such a key.
+    if (!cql::append_partition_key(std::span(key).first(partition_columns), row.partition)) return;
+    row.token = cql::murmur3_token(row.partition);
+    for (const auto column : std::span(key).subspan(partition_columns)) row.clustering.push_back(copy_of(column));
+    record.add_row(scope, table, std::move(row), due);
 }
 
 }  // namespace
@@ -73,6 +109,35 @@ void report_inserted_rows(ShardServices& shard, const ClientRequest& request) {
                 sync::InsertedRows::hash_of(part.keyspace, part.table, *token, clustering_key(part, piece.values)));
         }
     }
+}
+
+void note_cell_removals(ShardServices& shard, const ClientRequest& request) {
+    if (INJECT("proxy.forget_cell_removal")) return;
+    const auto scopes = pending_scopes(request);
+    for (const auto& piece : request.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto delay = part.cell_removal ? part.cell_removal->seconds_until(piece.values) : std::nullopt;
+            if (!delay) continue;
+            const auto note = [&](std::span<const BytesView> key) {
+                for (const auto scope : scopes) {
+                    // The default scope has no copy, and so no guessed markers.
+                    if (scope != routing::kDefaultScope)
+                        write_removal(Writer(shard.stats().cell_removals), scope, *delay, part, key);
+                }
+            };
+            if (!for_each_combination(part.cell_removal->key, piece.values, note)) note({});
+        }
+    }
+}
+
+void report_cell_removals(ShardServices& shard) {
+    auto& noted = shard.stats().cell_removals;
+    if (noted.empty()) return;
+    // A write below a quorum needs a moment to reach the other replicas.
+    constexpr std::int64_t kSettled = 2;
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000 + kSettled;
+    for (Reader in(noted); !in.done();) take_removal(in, *shard.context().cell_removals, now);
+    noted.clear();
 }
 
 void report_shadow_refusal(ShardServices& shard, const ClientRequest& request, routing::Side shadow,

@@ -9,6 +9,7 @@
 #include "cql/language/rewrite.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
+#include "proxy/plan/cell_removal.h"
 #include "proxy/plan/closed_rows.h"
 #include "proxy/plan/collection_effect.h"
 #include "proxy/plan/key_only_insert.h"
@@ -61,28 +62,6 @@ KeyOnlyInsertPtr key_only_of(const Statement& statement, const ValueFinder& find
     return seconds ? key_only_insert(table, part, std::move(seconds)) : nullptr;
 }
 
-enum class Removal : std::uint8_t { none, by_bound_null, possible };
-
-/// Whether the statement may leave a row without cells and without a marker of its own, now or when a TTL ends.
-Removal cell_removal_of(const Statement& statement, const cql::Table& table) {
-    if (table.is_counter) return Removal::none;
-    if (statement.kind == StatementKind::delete_)
-        return statement.deletions.empty() && statement.complete ? Removal::none : Removal::possible;
-    if (statement.kind != StatementKind::update) return Removal::none;
-    if (statement.with.ttl || table.default_ttl > 0 || !statement.complete) return Removal::possible;
-    auto removal = Removal::none;
-    for (const auto& assignment : statement.assignments) {
-        using enum cql::AssignmentKind;
-        if (assignment.kind == add || assignment.kind == prepend) continue;
-        const auto* column = table.column(assignment.column);
-        const bool overwrites = assignment.kind == set && column != nullptr && column->type->is_multi_cell();
-        if (overwrites || assignment.kind == subtract || assignment.value.kind == cql::TermKind::null)
-            return Removal::possible;
-        if (statement.marker_count > 0) removal = Removal::by_bound_null;
-    }
-    return removal;
-}
-
 ElementChange element_change_of(const Statement& statement, const cql::Table& table) {
     const auto is_changed = [&](const cql::ColumnDef& column) {
         if (!column.type->is_multi_cell()) return false;
@@ -116,10 +95,6 @@ void add_ttl_observations(const Statement& statement, const ValueFinder& finder,
 
 void add_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table, Plan& plan) {
     using Kind = sync::Observation::Kind;
-    if (const auto removal = cell_removal_of(statement, table); removal != Removal::none) {
-        auto& list = removal == Removal::possible ? plan.observations : plan.observations_of_null;
-        list.push_back({Kind::cell_removal, table.keyspace, table.name});
-    }
     const auto* tenant =
         plan.is_select ? table.column(plan.router->tenant_column_of(table.keyspace, table.name)) : nullptr;
     if (!tenant) return;
@@ -208,6 +183,12 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         plan.deletes_range |= part.deletes_rows && part.clustering.size() < table->clustering().size();
         part.json_statics = json_statics_of(statement, *table, finder);
         plan.has_json_statics |= part.json_statics != nullptr;
+        part.cell_removal = cell_removal_of(statement, *table, part, finder);
+        if (part.cell_removal) {
+            plan.removes_cells = true;
+            (part.cell_removal->is_possible() ? plan.observations : plan.observations_of_null)
+                .push_back({sync::Observation::Kind::cell_removal, table->keyspace, table->name});
+        }
         add_observations(statement, finder, *table, plan);
     }
     plan.parts.push_back(std::move(part));
@@ -430,43 +411,15 @@ std::optional<cql::Token> token_of(const PlanPart& part, const cql::ValuesView& 
     return cql::murmur3_token(BytesView(scratch).first(used));
 }
 
-namespace {
-
-/// Returns false if the request does not say which partitions it writes.
-bool append_listed_tokens(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch,
-                          PartitionTokens& tokens) {
-    constexpr std::size_t kMostPartitions = 4096;
-    using Components = boost::container::small_vector<BytesView, 8>;
-    boost::container::small_vector<Components, 4> choices(part.key_lists.size());
-    std::size_t count = 1;
-    for (std::size_t i = 0; i < choices.size(); ++i) {
-        if (!part.key_lists[i].append_to(values, choices[i])) return false;
-        count *= choices[i].size();
-        if (count > kMostPartitions) return false;
-    }
-    for (std::size_t number = 0; number < count; ++number) {
-        Components key;
-        for (auto rest = number; const auto& column : choices) {
-            key.push_back(column[rest % column.size()]);
-            rest /= column.size();
-        }
-        scratch.clear();
-        if (!cql::append_partition_key({key.data(), key.size()}, scratch)) return false;
-        tokens.emplace_back(cql::murmur3_token(scratch));
-    }
-    return true;
-}
-
-}  // namespace
-
 PartitionTokens tokens_of(const PlanPart& part, const cql::ValuesView& values, Bytes& scratch) {
     PartitionTokens tokens;
-    if (part.key_lists.empty()) {
+    const auto add = [&](std::span<const BytesView> key) {
+        scratch.clear();
+        const bool fits = static_cast<bool>(cql::append_partition_key(key, scratch));
+        tokens.push_back(fits ? std::optional(cql::murmur3_token(scratch)) : std::nullopt);
+    };
+    if (part.key_lists.empty() || !for_each_combination(part.key_lists, values, add))
         tokens.push_back(token_of(part, values, scratch));
-    } else if (!append_listed_tokens(part, values, scratch, tokens)) {
-        tokens.clear();
-        tokens.emplace_back();
-    }
     return tokens;
 }
 

@@ -46,6 +46,8 @@ struct CollectionEffect {
 };
 using CollectionEffectPtr = std::shared_ptr<const CollectionEffect>;
 
+struct CellRemoval;
+
 /// See read_back_of().
 struct ReadBack {
     std::string select;  ///< binds the key; returns the value, WRITETIME and TTL of each column
@@ -97,6 +99,7 @@ struct PlanPart {
     std::vector<std::string> restricted;              ///< the columns that a SELECT searches by; empty without closures
     bool deletes_rows = false;                        ///< a DELETE that names no columns
     std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
+    std::shared_ptr<const CellRemoval> cell_removal;  ///< null for most
     ElementChange element_change = ElementChange::none;
 };
 
@@ -139,6 +142,7 @@ struct Plan {
     bool orders_lists = false;
     bool deletes_rows = false;   ///< see PlanPart
     bool inserts_key_only = false;  ///< see PlanPart::key_only
+    bool removes_cells = false;    ///< see PlanPart::cell_removal
     bool deletes_range = false;  ///< such a DELETE may cover several rows of a partition
     /// It may write with a TTL, which each cluster counts from the moment at which it applies the write.
     bool may_expire = false;

@@ -91,6 +91,7 @@ void ClientRequest::plan(const routing::RouterPtr& router, TextCache& texts) {
         traits.repeats_names |= one.repeated_names != nullptr;
         traits.binds_json |= !one.json.empty() || one.has_json_statics;
         traits.inserts_key_only |= one.inserts_key_only;
+        traits.removes_cells |= one.removes_cells;
         traits.has_observations |=
             !one.observations.empty() || !one.observations_of_null.empty() || !one.observations_of_ttl.empty();
         traits.needs_screening |= one.needs_screening;

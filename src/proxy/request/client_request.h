@@ -55,6 +55,7 @@ struct ClientRequest {
         bool has_json_condition = false;  ///< a statement is an INSERT JSON with a condition
         bool has_observations = false;
         bool inserts_key_only = false;    ///< see PlanPart::key_only
+        bool removes_cells = false;       ///< see PlanPart::cell_removal
         bool deletes_atomically = false;  ///< it deletes a row and may change others, as a range or in a batch
         bool needs_screening = false;
     };

@@ -29,6 +29,7 @@
 #include "schema/owed_schema.h"
 #include "schema/schema_changes.h"
 #include "schema/schema_turns.h"
+#include "sync/evidence/cell_removals.h"
 #include "sync/evidence/key_only_rows.h"
 #include "sync/evidence/recent_writes.h"
 #include "sync/evidence/timestamp_floors.h"
@@ -75,6 +76,7 @@ struct ProxyContext {
     std::shared_ptr<sync::WriteSamples> write_samples = std::make_shared<sync::WriteSamples>();
     std::shared_ptr<sync::Observations> observations = std::make_shared<sync::Observations>();
     std::shared_ptr<sync::KeyOnlyRows> key_only_rows = std::make_shared<sync::KeyOnlyRows>();
+    std::shared_ptr<sync::CellRemovals> cell_removals = std::make_shared<sync::CellRemovals>();
     std::shared_ptr<sync::TimestampFloors> floors = std::make_shared<sync::TimestampFloors>();
     /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
     std::atomic<bool> allows_stale_reads{false};

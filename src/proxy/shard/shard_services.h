@@ -37,6 +37,7 @@ struct ShardStats {
     WriteSampler write_sampler = {};
     TenantTraffic tenant_traffic = {};
     sync::Observations::Seen observed = {};  ///< when this shard last reported each observation
+    Bytes cell_removals = {};                ///< see note_cell_removals()
 };
 
 /// What one shard keeps for requests that go to a second node.

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "runtime/notifier.h"
+#include "sync/evidence/cell_removals.h"
 #include "sync/evidence/key_only_rows.h"
 #include "sync/evidence/observations.h"
 #include "sync/evidence/timestamp_floors.h"
@@ -24,6 +25,7 @@ struct Evidence {
     std::shared_ptr<TtlRules> ttl_rules = std::make_shared<TtlRules>();
     std::shared_ptr<KeyOnlyRows> key_only_rows = std::make_shared<KeyOnlyRows>();
     std::shared_ptr<TimestampFloors> floors = std::make_shared<TimestampFloors>(observations);
+    std::shared_ptr<CellRemovals> cell_removals = std::make_shared<CellRemovals>();
     std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>(WriteGuard::Options());
     std::shared_ptr<LossGuard> losses = std::make_shared<LossGuard>();
     bool probes_ttls = false;  ///< see date_by_fragments()

@@ -30,6 +30,7 @@ KeyOnlyRows::Rows& KeyOnlyRows::rows_of(routing::ScopeId scope, const TableShape
     if (columns != rows.key_columns && !rows.keys.empty()) {
         size_ -= std::exchange(rows.keys, {}).size();
         rows.set_unlisted(rows.check(Method::keys).began_at);
+        changed_.notify();
     }
     rows.key_columns = std::move(columns);
     return rows;
@@ -59,6 +60,7 @@ std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& s
         if (guess && (!entry->second || guess->timestamp > 0)) entry->second = guess;
     }
     if (!left_out.empty() && !INJECT("sync.forget_left_out_keys")) rows.set_unlisted(now);
+    changed_.notify();
     return left_out;
 }
 
@@ -110,6 +112,7 @@ bool KeyOnlyRows::has_keys(routing::ScopeId scope, const TableName& table) const
 void KeyOnlyRows::set_unlisted(routing::ScopeId scope, const TableName& table, std::int64_t now) {
     const std::lock_guard lock(mutex_);
     scopes_[scope][table].set_unlisted(now);
+    changed_.notify();
 }
 
 bool KeyOnlyRows::is_unlisted(routing::ScopeId scope, const TableName& table) const {
@@ -124,15 +127,16 @@ void KeyOnlyRows::begin_listing(routing::ScopeId scope, const TableName& table) 
     if (rows != nullptr && rows->needs(Method::scan)) scopes_[scope][table].listing = Listing::running;
 }
 
-std::map<KeyOnlyRows::TableName, bool> KeyOnlyRows::tables() const {
+std::vector<KeyOnlyRows::Summary> KeyOnlyRows::tables() const {
     const std::lock_guard lock(mutex_);
-    std::map<TableName, bool> names;
+    std::vector<Summary> all;
     for (const auto& [scope, tables] : scopes_) {
         for (const auto& [name, rows] : tables) {
-            if (rows.needs(Method::keys) || rows.needs(Method::scan)) names[name] |= rows.needs(Method::scan);
+            if (rows.needs(Method::keys) || rows.needs(Method::scan))
+                all.push_back({scope, name, rows.keys.size(), rows.needs(Method::scan)});
         }
     }
-    return names;
+    return all;
 }
 
 void KeyOnlyRows::forget_if(const std::function<bool(routing::ScopeId, const TableName&)>& matches) {

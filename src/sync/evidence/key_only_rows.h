@@ -12,6 +12,7 @@
 
 #include "base/capacities.h"
 #include "routing/phase.h"
+#include "runtime/notifier.h"
 #include "sync/evidence/inserted_rows.h"
 #include "sync/rows/table_shape.h"
 
@@ -25,6 +26,9 @@ namespace penumbra::sync {
 class KeyOnlyRows {
   public:
     using TableName = std::pair<std::string, std::string>;  ///< keyspace and table
+    struct KeyOrder {
+        bool operator()(const RowKey& one, const RowKey& other) const;
+    };
 
     explicit KeyOnlyRows(std::size_t max_keys = capacities().key_only_rows) : max_keys_(max_keys) {}
 
@@ -55,8 +59,16 @@ class KeyOnlyRows {
     /// Call it before a scan that adds all rows. Its Check lists the table, unless keys were left out meanwhile.
     void begin_listing(routing::ScopeId scope, const TableName& table);
 
-    /// The tables that have keys or are unlisted, each with whether it is unlisted for some scope.
-    std::map<TableName, bool> tables() const;
+    struct Summary {
+        routing::ScopeId scope;
+        TableName table;
+        std::size_t keys = 0;
+        bool is_unlisted = false;
+    };
+    /// The tables that have keys or are unlisted.
+    std::vector<Summary> tables() const;
+    /// Notified when a table has got keys or has become unlisted.
+    const Notifier& changed() const { return changed_; }
     void forget_if(const std::function<bool(routing::ScopeId, const TableName&)>& matches);
 
     enum class Method : std::uint8_t { keys, scan };
@@ -77,9 +89,6 @@ class KeyOnlyRows {
 
   private:
     enum class Listing : std::uint8_t { done, needed, running };
-    struct KeyOrder {
-        bool operator()(const RowKey& one, const RowKey& other) const;
-    };
     struct Rows {
         std::map<RowKey, std::optional<Guess>, KeyOrder> keys;
         std::vector<cql::ColumnDef> key_columns;  ///< by which `keys` are encoded
@@ -100,6 +109,7 @@ class KeyOnlyRows {
 
     const std::size_t max_keys_;
     InsertedRows inserted_;
+    Notifier changed_;
     mutable std::mutex mutex_;  // guards the rest
     std::map<routing::ScopeId, std::map<TableName, Rows>> scopes_;
     std::size_t size_ = 0;  ///< the keys of all scopes

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/inject.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
@@ -13,11 +14,6 @@ namespace {
 
 /// A search that takes longer belongs to the worker for large tables.
 constexpr Nanos kSmallTableTime = Seconds(3);
-constexpr Nanos kLongestPause = Seconds(600);
-
-bool is_searched(const WatchedScopes::value_type& scope) {
-    return scope.second.is_proven;
-}
 
 bool has_row_markers(const cql::Table& table) {
     return !table.is_counter && table.compact == cql::Compact::no;
@@ -41,8 +37,8 @@ void RowWatch::start() {
 Task<void> RowWatch::stop() {
     gate_.close();
     stop_.request();
-    for (auto& worker : workers_) {
-        if (worker.stop) worker.stop->request();
+    for (auto& pass : running_) {
+        if (pass) pass->request();
     }
     co_await gate_.drained();
 }
@@ -55,6 +51,9 @@ void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql:
         if (!is_recorded ||
             evidence.observations->contains({Observation::Kind::key_only_rows, table->keyspace, table->name}))
             evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, updated_at_);
+        if (evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&
+            !INJECT("sync.forget_removals_at_restart"))
+            evidence.cell_removals->add_scan(id, {table->keyspace, table->name}, updated_at_ / 1'000'000);
     }
 }
 
@@ -71,145 +70,163 @@ void RowWatch::note_default_ttls() {
     }
 }
 
-void RowWatch::update_scopes() {
-    const auto schema = clusters_.target.schema();
-    if (!schema) return;
+void RowWatch::update_scopes(const cql::Schema& schema) {
     const auto updated_before = std::exchange(updated_at_, Shard::here().clock().wall_micros());
     const auto before = std::exchange(scopes_, options_.scopes());
-    searched_scopes_ = static_cast<std::size_t>(std::ranges::count_if(scopes_, is_searched));
     std::set<routing::ScopeId> edited;
-    bool has_new_scope = false;
-    for (const auto& one : scopes_) {
-        const auto known = before.find(one.first);
-        has_new_scope |= is_searched(one) && (known == before.end() || !is_searched(*known));
-        if (known != before.end() && known->second.scope != one.second.scope) edited.insert(one.first);
+    for (const auto& [id, scope] : scopes_) {
+        const auto known = before.find(id);
+        if (known != before.end() && known->second.scope != scope.scope) edited.insert(id);
     }
-    auto& record = *options_.evidence.key_only_rows;
-    record.forget_if([&](routing::ScopeId id, const Checkpoint::TableName& name) {
-        return !scopes_.contains(id) || edited.contains(id) || schema->table(name.first, name.second) == nullptr;
-    });
+    const auto is_obsolete = [&](routing::ScopeId id, const Checkpoint::TableName& name) {
+        const auto scope = scopes_.find(id);
+        const auto* table = schema.table(name.first, name.second);
+        return scope == scopes_.end() || edited.contains(id) || table == nullptr ||
+               !scope->second.scope.moves(*table, scope->second.tenant_column);
+    };
+    options_.evidence.key_only_rows->forget_if(is_obsolete);
+    options_.evidence.cell_removals->forget_if(is_obsolete);
     for (const auto& [id, scope] : scopes_) {
         const bool is_older = !before.contains(id) && scope.shadow_since < updated_before;
-        if (scope.is_shadowed && (is_older || edited.contains(id))) inherit(id, scope, *schema);
+        if (scope.is_shadowed && (is_older || edited.contains(id))) inherit(id, scope, schema);
     }
-    std::erase_if(tables_, [&](const auto& table) {
-        return !table.second.is_searched && schema->table(table.first.first, table.first.second) == nullptr;
-    });
-    if (searched_scopes_ == 0) return;
-    const auto recorded = record.tables();
-    for (const auto* table : tables_in_scope(*schema, {}, "")) {
-        const Checkpoint::TableName name(table->keyspace, table->name);
-        auto& state = tables_[name];
-        const bool loses_cells =
-            options_.evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
-        const auto found = recorded.find(name);
-        state.may_expire = has_row_markers(*table) && (found != recorded.end() || loses_cells);
-        if (found != recorded.end() && found->second) state.pause = std::min(state.pause, options_.pause);
-        if (has_new_scope) state.pause = Nanos(0);
+    std::erase_if(tables_,
+                  [&](const auto& table) { return schema.table(table.first.first, table.first.second) == nullptr; });
+}
+
+void RowWatch::schedule() {
+    using enum WatchPass::Kind;
+    const auto& evidence = options_.evidence;
+    const auto& clock = Shard::here().clock();
+    const auto now = clock.now();
+    for (auto& [name, table] : tables_) {
+        for (auto& passes : table.passes) passes.due_at.reset();
+    }
+    const auto request = [&](const Checkpoint::TableName& name, WatchPass::Kind kind, SteadyTime at) {
+        auto& passes = tables_[name].of(kind);
+        if (passes.ended_at) at = std::max(at, *passes.ended_at + options_.pause);
+        passes.due_at = std::min(passes.due_at.value_or(at), at);
+    };
+    const auto is_searched = [this](routing::ScopeId id) { return scopes_.contains(id) && scopes_.at(id).is_proven; };
+    // A time in the past keeps its distance, so the table that has waited longest goes first.
+    const auto steady = [&](std::int64_t seconds) { return now + (Seconds(seconds) - Micros(clock.wall_micros())); };
+    for (const auto& one : evidence.cell_removals->tables()) {
+        if (one.row && is_searched(one.scope)) request(one.table, removals, steady(*one.row));
+        if (one.scan && is_searched(one.scope)) request(one.table, listing, steady(*one.scan));
+    }
+    std::map<Checkpoint::TableName, Keys> recorded;
+    for (const auto& one : evidence.key_only_rows->tables()) {
+        if (!is_searched(one.scope)) continue;
+        if (one.is_unlisted) request(one.table, listing, SteadyTime::min());
+        if (one.keys == 0) continue;
+        const auto& scope = scopes_.at(one.scope);
+        auto& keys = recorded[one.table];
+        keys.count += one.keys;
+        keys.are_served |= scope.primary == evidence.observations->copied_side(one.scope, scope.shadow_since) ||
+                           evidence.observations->holds_for(Observation::guessed_markers_on(scope.primary),
+                                                            one.table.first, one.table.second, one.scope);
+    }
+    for (const auto& [name, keys] : recorded) {
+        auto& checks = tables_[name].of(recorded_rows);
+        // A job or an earlier process has just read the keys.
+        if (!checks.ended_at) checks.ended_at = now - options_.pause;
+        request(name, recorded_rows, *checks.ended_at + pause_between_checks(name, keys, checks));
     }
 }
 
+/// Most key-only rows never expire. Until one does, their checks take a fifth of the time at most. While no client
+/// reads the copies, they also ask about few keys a second. Each key is still asked about within a minute.
+Nanos RowWatch::pause_between_checks(const Checkpoint::TableName& name, const Keys& keys, const Passes& checks) const {
+    constexpr Nanos kLongestPeriod = Seconds(60);
+    constexpr Nanos kPerUnservedKey = Millis(100);
+    if (checks.findings.has_expired_rows ||
+        options_.evidence.observations->contains({Observation::Kind::marker_ttl, name.first, name.second}))
+        return options_.pause;
+    if (keys.are_served) return std::min(4 * checks.took, kLongestPeriod / 2 - checks.took);
+    const auto for_keys = kPerUnservedKey * static_cast<std::int64_t>(keys.count);
+    return std::min(std::max(4 * checks.took, for_keys), kLongestPeriod - checks.took);
+}
+
 Task<void> RowWatch::follow_changes(RowWatch* self) {
+    const auto& evidence = self->options_.evidence;
+    auto notifiers = self->options_.scopes_changed;
+    notifiers.insert(notifiers.end(),
+                     {&self->pass_ended_, evidence.clusters_changed.get(), &evidence.observations->changed(),
+                      &evidence.key_only_rows->changed(), &evidence.cell_removals->changed()});
     while (!self->stop_.requested()) {
+        const auto seen = Notifier::version_of(notifiers);
         self->note_default_ttls();
-        self->update_scopes();
-        const auto now = Shard::here().clock().now();
-        for (const auto lane : kLanes) {
-            auto& worker = self->workers_[static_cast<std::size_t>(lane)];
-            const bool is_too_slow = lane == Lane::small_tables && now - worker.started_at > kSmallTableTime;
-            if (worker.stop && (is_too_slow || self->searched_scopes_ == 0)) worker.stop->request();
+        if (const auto schema = self->clusters_.target.schema()) self->update_scopes(*schema);
+        self->schedule();
+        const bool has_proof = std::ranges::any_of(self->scopes_, [](const auto& one) { return one.second.is_proven; });
+        for (auto& pass : self->running_) {
+            if (pass && !has_proof) pass->request();
         }
-        self->changed_.notify();
+        self->scheduled_.notify();
+        // A turn reads every scope, so the changes of this time share one.
         co_await sleep(self->options_.pause, &self->stop_);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &self->stop_);
     }
+}
+
+WatchPass::Kind RowWatch::kind_of(Lane lane) {
+    if (lane == Lane::recorded_rows) return WatchPass::Kind::recorded_rows;
+    return lane == Lane::removals ? WatchPass::Kind::removals : WatchPass::Kind::listing;
 }
 
 Task<void> RowWatch::work(RowWatch* self, Lane lane) {
     while (!self->stop_.requested()) {
-        const auto seen = self->changed_.version();
-        if (auto name = self->next_table(lane)) {
-            co_await self->run_pass(lane, std::move(*name));
+        const auto seen = self->scheduled_.version();
+        auto next = self->next_table(lane);
+        if (next.second.passed(Shard::here().clock().now())) {
+            co_await self->run_pass(lane, std::move(next.first));
             co_await yield();
         } else {
-            co_await self->changed_.wait(seen, Deadline::never(), &self->stop_);
+            co_await self->scheduled_.wait(seen, next.second, &self->stop_);
         }
     }
 }
 
-std::optional<Checkpoint::TableName> RowWatch::next_table(Lane lane) {
-    if (searched_scopes_ == 0) return std::nullopt;
-    const auto requests = options_.requests();
-    const auto due_at = [&](const Table& table) {
-        if (!table.may_expire) return SteadyTime::max();
-        if (lane == Lane::recorded_rows) return table.check_due_at;
-        if (table.lane != lane || table.is_searched) return SteadyTime::max();
-        const bool may_have_changed = table.requests != requests && !table.has_rows_left;
-        return table.searched_at + (may_have_changed ? std::min(table.pause, options_.pause) : table.pause);
-    };
+std::pair<Checkpoint::TableName, Deadline> RowWatch::next_table(Lane lane) {
+    const auto kind = kind_of(lane);
     // A random choice among equals keeps frequent restarts from searching only the first tables.
     std::vector<const Checkpoint::TableName*> earliest;
-    auto earliest_at = Shard::here().clock().now();
-    for (const auto& [name, table] : tables_) {
-        const auto due = due_at(table);
-        if (due > earliest_at) continue;
-        if (std::exchange(earliest_at, due) != due) earliest.clear();
+    Deadline first;
+    for (auto& [name, table] : tables_) {
+        const auto due = table.of(kind).due_at;
+        if (!due || *due > first.at || (kind == WatchPass::Kind::listing && table.scan_lane != lane)) continue;
+        if (std::exchange(first.at, *due) != *due) earliest.clear();
         earliest.push_back(&name);
     }
-    if (earliest.empty()) return std::nullopt;
-    return *earliest[std::random_device()() % earliest.size()];
+    if (earliest.empty()) return {};
+    return {*earliest[std::random_device()() % earliest.size()], first};
 }
 
 Task<void> RowWatch::run_pass(Lane lane, Checkpoint::TableName name) {
-    auto& worker = workers_[static_cast<std::size_t>(lane)];
-    worker.stop.emplace();
-    worker.started_at = Shard::here().clock().now();
-    using enum WatchPass::Kind;
-    const auto kind = lane == Lane::recorded_rows ? recorded_rows : listing;
-    if (kind == listing) {
-        tables_[name].is_searched = true;
-        tables_[name].requests = options_.requests();
-    }
-    WatchPass pass(clusters_, options_, scopes_, kind);
-    const auto passed = co_await pass.run(name, &*worker.stop);
+    auto& shard = Shard::here();
+    auto& running = running_[static_cast<std::size_t>(lane)];
+    auto* const stop = &running.emplace();
+    const auto began = shard.clock().now();
+    std::optional<TimerId> too_slow;
+    if (lane == Lane::small_tables) too_slow = shard.call_in(kSmallTableTime, [stop] { stop->request(); });
+    WatchPass pass(clusters_, options_, scopes_, kind_of(lane));
+    const auto passed = co_await pass.run(name, stop);
+    if (too_slow) shard.cancel(*too_slow);
     std::uint64_t dropped = 0;
-    if (!passed && !worker.stop->requested() && failures_.pass(Shard::here().now(), dropped)) {
+    if (!passed && !stop->requested() && failures_.pass(shard.now(), dropped)) {
         log_.warn("cannot check for copied rows that have expired on the other cluster; retrying",
                   {kv("table", name.first + "." + name.second), kv("error", passed.error()), kv("dropped", dropped)});
     }
-    auto findings = pass.findings();
-    findings.may_expire_at = passed ? findings.may_expire_at : 0;
-    if (kind == listing) {
-        schedule_search(tables_[name], findings, worker);
-    } else {
-        tables_[name].check_due_at = next_check(name, worker);
-        tables_[name].met_rows_left |= findings.rows_left > 0;
+    running.reset();
+    auto& table = tables_[name];
+    const auto took = shard.clock().now() - began;
+    table.of(kind_of(lane)) = {std::nullopt, began + took, took, pass.findings()};
+    if (kind_of(lane) == WatchPass::Kind::listing) {
+        const auto slow_lane = pass.findings().has_unlisted_scope ? Lane::unlisted_tables : Lane::swept_tables;
+        if (took >= kSmallTableTime) table.scan_lane = slow_lane;
+        if (took < kSmallTableTime / 2) table.scan_lane = Lane::small_tables;
     }
-    worker.stop.reset();
-    changed_.notify();
-}
-
-/// Most key-only rows never expire, so their checks take a fifth of the time, if that keeps them within a minute.
-SteadyTime RowWatch::next_check(const Checkpoint::TableName& name, const Worker& worker) const {
-    constexpr Nanos kLongestPeriod = Seconds(30);
-    const auto now = Shard::here().clock().now();
-    const auto took = now - worker.started_at;
-    const bool expires =
-        options_.evidence.observations->contains({Observation::Kind::marker_ttl, name.first, name.second});
-    return now + std::max<Nanos>(options_.pause, expires ? Nanos(0) : std::min<Nanos>(4 * took, kLongestPeriod - took));
-}
-
-void RowWatch::schedule_search(Table& table, const WatchPass::Findings& findings, const Worker& worker) const {
-    const auto& clock = Shard::here().clock();
-    const auto took = clock.now() - worker.started_at;
-    if (took > kSmallTableTime) table.lane = findings.has_unlisted_scope ? Lane::unlisted_tables : Lane::swept_tables;
-    if (took < kSmallTableTime / 2) table.lane = Lane::small_tables;
-    table.is_searched = false;
-    table.searched_at = clock.now();
-    table.has_rows_left = std::exchange(table.met_rows_left, false) || findings.rows_left > 0;
-    table.pause = std::clamp(2 * std::max(table.pause, took), options_.pause, kLongestPause);
-    if (table.has_rows_left || !findings.may_expire_at) return;
-    const Seconds until_expiry(*findings.may_expire_at - clock.wall_micros() / 1'000'000);
-    table.pause = std::clamp<Nanos>(std::max(until_expiry, Seconds(0)), options_.pause, table.pause);
+    pass_ended_.notify();
 }
 
 }  // namespace penumbra::sync

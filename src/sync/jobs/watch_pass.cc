@@ -4,11 +4,54 @@
 #include <iterator>
 #include <utility>
 
+#include "base/inject.h"
 #include "base/log.h"
 #include "sync/reconcile/row_comparer.h"
 #include "sync/scan/scan.h"
 
 namespace penumbra::sync {
+
+namespace {
+
+/// Seconds between two reads of a row whose end no read shows. Two of them fit into the promised minute.
+constexpr std::int64_t kReadAgain = 30;
+
+Checkpoint::TableName keyspace_and_table(const TableShape& shape) {
+    return {shape.table().keyspace, shape.table().name};
+}
+
+bool loses_cells(const Evidence& evidence, const Checkpoint::TableName& name) {
+    return evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
+}
+
+/// When the last cell of the row may have expired. Nothing if one of them stays.
+std::optional<std::int64_t> last_expiry(const Evidence& evidence, const TableShape& shape, const RowImage& row) {
+    const auto now = wall_seconds();
+    std::int64_t last = now;
+    bool stays = false, is_hidden = false;
+    const auto note = [&](std::int64_t expires) {
+        stays |= expires == 0;
+        last = std::max(last, expires);
+    };
+    for (const auto& cell : row.cells) {
+        is_hidden |= !cell.written;
+        if (cell.written) note(cell.expires);
+    }
+    for (const auto& list : row.wholes) {
+        is_hidden |= list.times.empty();
+        for (const auto& element : list.times) note(element.expires);
+    }
+    if (is_hidden && !stays) {
+        const auto is_seen = [&](Observation::Kind kind) {
+            return evidence.observations->contains({kind, shape.table().keyspace, shape.table().name});
+        };
+        const bool may_expire = is_seen(Observation::Kind::collection_ttl) || is_seen(Observation::Kind::default_ttl);
+        note(may_expire ? now + kReadAgain : 0);
+    }
+    return stays ? std::nullopt : std::optional(last + 1);
+}
+
+}  // namespace
 
 routing::Side WatchPass::copied_side(routing::ScopeId id, const ReplayScope& scope) const {
     return options_.evidence.observations->copied_side(id, scope.shadow_since);
@@ -32,29 +75,41 @@ WorkOptions WatchPass::work_options() const {
     return options;
 }
 
+Result<ShapePtr> WatchPass::shape_of(const ReplayScope& scope, const cql::Table& source,
+                                     const cql::Table& target) const {
+    const bool is_forward = scope.primary == routing::Side::source;
+    return TableShape::make(is_forward ? source : target, is_forward ? target : source, scope.scope,
+                            scope.tenant_column);
+}
+
+void WatchPass::enlist(routing::ScopeId id, const Checkpoint::TableName& name) {
+    auto& record = *options_.evidence.key_only_rows;
+    if (kind_ == Kind::recorded_rows && !record.has_keys(id, name)) return;
+    if (kind_ == Kind::listing) {
+        const bool is_unlisted = record.is_unlisted(id, name);
+        const bool is_swept = options_.evidence.cell_removals->take_scan(id, name, wall_seconds());
+        if (!is_unlisted && !is_swept) return;
+        if (is_swept) swept_.push_back(id);
+        findings_.has_unlisted_scope |= is_unlisted;
+        record.begin_listing(id, name);
+    }
+    checks_[id].began_at = Shard::here().clock().wall_micros();
+}
+
 Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
     const auto source_schema = clusters_.source.schema();
     const auto target_schema = clusters_.target.schema();
     const auto* source = source_schema ? source_schema->table(name.first, name.second) : nullptr;
     const auto* target = target_schema ? target_schema->table(name.first, name.second) : nullptr;
     if (source == nullptr || target == nullptr) co_return ok();  // the gates report it
-    auto& record = *options_.evidence.key_only_rows;
-    const bool loses_cells =
-        options_.evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
     for (const auto& [id, scope] : scopes_) {
-        if (!scope.is_proven || !scope.scope.moves(*target, scope.tenant_column)) continue;
-        if (kind_ == Kind::recorded_rows && !record.has_keys(id, name)) continue;
-        if (kind_ == Kind::listing) {
-            const bool is_unlisted = record.is_unlisted(id, name);
-            if (!is_unlisted && !loses_cells) continue;
-            findings_.has_unlisted_scope |= is_unlisted;
-            record.begin_listing(id, name);
-        }
-        checks_[id].began_at = Shard::here().clock().wall_micros();
+        if (scope.is_proven && scope.scope.moves(*target, scope.tenant_column)) enlist(id, name);
     }
     Status all = ok();
     if (kind_ == Kind::recorded_rows) {
         all = co_await check_recorded(source, target, stop);
+    } else if (kind_ == Kind::removals) {
+        all = co_await check_removals(source, target, stop);
     } else {
         const auto groups = groups_to_scan(*target);
         for (const auto& group : groups) {
@@ -66,11 +121,14 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
         Log("sync").info("removed copied rows that had expired on the other cluster",
                          {kv("table", target->cql_name()), kv("rows", ended_)});
     }
-    if (stop->requested()) co_return all;
+    if (!all || stop->requested()) {
+        for (const auto id : swept_) options_.evidence.cell_removals->add_scan(id, name, wall_seconds());
+    }
+    if (stop->requested() || kind_ == Kind::removals) co_return all;
     const auto method = kind_ == Kind::listing ? KeyOnlyRows::Method::scan : KeyOnlyRows::Method::keys;
     for (auto& [id, result] : checks_) {
         if (!all && method == KeyOnlyRows::Method::scan) result.obstacle = all.error().what;
-        record.note(id, name, method, std::move(result));
+        options_.evidence.key_only_rows->note(id, name, method, std::move(result));
         note_guesses_over(id, name);
     }
     co_return all;
@@ -92,18 +150,95 @@ Task<Status> WatchPass::check_recorded(const cql::Table* source, const cql::Tabl
     std::vector<Task<Status>> tasks;
     for (auto& [id, result] : checks_) {
         const auto& scope = scopes_.at(id);
-        const bool is_forward = scope.primary == routing::Side::source;
-        const auto shape = TableShape::make(is_forward ? *source : *target, is_forward ? *target : *source, scope.scope,
-                                            scope.tenant_column);
+        const auto shape = shape_of(scope, *source, *target);
         if (!shape) {
             result.obstacle = shape.error().what;
             continue;
         }
         auto keys = options_.evidence.key_only_rows->keys(id, *shape.value(), copied_side(id, scope));
         for (const auto on : routing::kSides)
-            add_checks(shape.value(), id, on, std::move(keys[static_cast<std::size_t>(on)]), stop, tasks);
+            add_batches(&WatchPass::check, shape.value(), id, on, std::move(keys[static_cast<std::size_t>(on)]), stop,
+                        tasks);
     }
     auto checked = co_await all_succeed(std::move(tasks));
+    co_return checked;
+}
+
+Task<Status> WatchPass::check_removals(const cql::Table* source, const cql::Table* target, StopSignal* stop) {
+    const Checkpoint::TableName name(target->keyspace, target->name);
+    auto began = wall_seconds();
+    for (bool has_more = true; has_more && !stop->requested();) {
+        began = std::min(began, wall_seconds());  // A row that is added again must be due later.
+        std::vector<Task<Status>> tasks;
+        for (const auto& [id, result] : checks_) {
+            const auto scope = scopes_.find(id);
+            if (scope == scopes_.end() || !scope->second.is_proven) continue;
+            auto keys = options_.evidence.cell_removals->take_rows(id, name, began, kKeysPerBatch * kBatchesAtOnce);
+            if (keys.empty()) continue;
+            const auto shape = shape_of(scope->second, *source, *target);
+            if (!shape) {
+                options_.evidence.cell_removals->add_scan(id, name, began);
+                continue;
+            }
+            // A write of several scopes is recorded for each, and the table may have been created again.
+            std::erase_if(keys, [&table = *shape.value()](const RowKey& key) {
+                return key.clustering.size() != table.clustering().size() ||
+                       table.is_foreign(key.partition, key.clustering);
+            });
+            add_batches(&WatchPass::read_removed, shape.value(), id, copied_side(id, scope->second), std::move(keys),
+                        stop, tasks);
+        }
+        has_more = !tasks.empty();
+        AWAIT_OK(all_succeed(std::move(tasks)));
+    }
+    co_return ok();
+}
+
+Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys) {
+    const auto& evidence = options_.evidence;
+    const auto id = work->pair.scope_id;
+    const auto name = keyspace_and_table(*shape);
+    const auto read_later = [&](const RowKey& key) {
+        evidence.cell_removals->add_row(id, name, key, wall_seconds() + 1);
+    };
+    // The removal may not have reached the cluster yet.
+    std::erase_if(keys, [&, &options = work->options](const RowKey& key) {
+        const auto row = resync_of(*shape, key);
+        const bool is_open = (options.has_pending && options.has_pending(row, INT64_MAX)) ||
+                             (options.has_follow_up && options.has_follow_up(row));
+        if (!is_open || INJECT("sync.read_before_removal")) return false;
+        read_later(key);
+        return true;
+    });
+    const bool is_on_shadow = on != work->pair.primary;
+    auto* const copy = is_on_shadow ? &work->to : &work->from;
+    co_await copy->reserve(keys.size());
+    auto reading =
+        read_neighbours(shape, copy, is_on_shadow ? work->to_times : work->from_times, keys, std::nullopt, &density_);
+    const auto read = co_await std::move(reading);
+    copy->release(keys.size());
+    if (!read) {
+        if (classify(read.error()) == Failure::passing) {
+            std::ranges::for_each(keys, read_later);
+        } else {
+            evidence.cell_removals->add_scan(id, name, wall_seconds());
+        }
+        co_return fail(read.error());
+    }
+    std::vector<RowKey> key_only;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        const auto& row = read.value()[i];
+        if (!row) continue;
+        if (is_key_only(keys[i], *row)) {
+            key_only.push_back(std::move(keys[i]));
+        } else if (const auto due = last_expiry(evidence, *shape, *row)) {
+            evidence.cell_removals->add_row(id, name, std::move(keys[i]), *due);
+        }
+    }
+    if (key_only.empty()) co_return ok();
+    // The next check of the recorded keys may be a minute away.
+    record_key_only(evidence, id, *shape, key_only);
+    auto checked = co_await check(std::move(shape), work, on, std::move(key_only));
     co_return checked;
 }
 
@@ -112,11 +247,8 @@ Task<Status> WatchPass::scan(const ScopeGroup* group, const cql::Table* source, 
     // A range read asks every node, also of an empty table.
     constexpr std::uint64_t kScanCostInRows = 250;
     co_await options_.budget->reserve(group->primary, kScanCostInRows, stop);
-    const bool is_forward = group->primary == routing::Side::source;
-    auto made = TableShape::make(is_forward ? *source : *target, is_forward ? *target : *source, group->scope,
-                                 group->tenant_column);
-    CO_TRY(auto shape, std::move(made));
     const ReplayScope all{group->scope, group->tenant_column, 0, group->primary};
+    CO_TRY(auto shape, shape_of(all, *source, *target));
     Work work(clusters_.pair_of(routing::kDefaultScope, all), work_options(), *stop);
     const auto handler = [this, group](SplitRun* run) { return search(run, group); };
     Scan rows(work, {.scanner = options_.scanner}, Reads::primary, handler);
@@ -125,22 +257,12 @@ Task<Status> WatchPass::scan(const ScopeGroup* group, const cql::Table* source, 
     co_return scanned;
 }
 
-void WatchPass::note_expiry(const RowImage& row, std::int64_t now) {
-    constexpr std::int64_t kHiddenTtlSeconds = 60;  // how long the expiry of a hidden TTL may go unnoticed
-    const auto note = [this](std::int64_t at) {
-        if (at != 0) findings_.may_expire_at = std::min(findings_.may_expire_at.value_or(at), at);
-    };
-    if (row == RowImage{}) note(now);
-    for (const auto& cell : row.cells) note(cell.written ? cell.expires : now + kHiddenTtlSeconds);
-    for (const auto& list : row.wholes) {
-        if (list.times.empty()) note(now + kHiddenTtlSeconds);
-        for (const auto& element : list.times) note(element.expires);
-    }
-}
-
 Task<Status> WatchPass::search(SplitRun* run, const ScopeGroup* group) {
     auto& work = run->work;
     const auto& shape = run->split.shape;
+    const auto& evidence = options_.evidence;
+    const auto name = keyspace_and_table(*shape);
+    const bool records_expiries = loses_cells(evidence, name);
     auto reader = run->read_primary();
     for (bool has_more = true; has_more;) {
         std::vector<RowKey> keys;
@@ -150,21 +272,23 @@ Task<Status> WatchPass::search(SplitRun* run, const ScopeGroup* group) {
                 if (!has_more) break;
             }
             auto row = reader.take();
-            note_expiry(row.image, work.wall_seconds());
-            if (is_key_only(row.key, row.image)) keys.push_back(std::move(row.key));
+            if (is_key_only(row.key, row.image)) {
+                keys.push_back(std::move(row.key));
+            } else if (records_expiries && !row.key.is_static) {
+                if (const auto due = last_expiry(evidence, *shape, row.image))
+                    evidence.cell_removals->add_row(group->scope_of(*shape, row.key), name, row.key, *due);
+            }
         }
         std::vector<Task<Status>> tasks;
         for (auto& [id, own] : group->by_scope(*shape, std::move(keys))) {
             // A scan cannot tell the copied rows from later ones.
-            const auto& evidence = options_.evidence;
-            const auto& table = shape->table();
             std::optional<KeyOnlyRows::Guess> guess;
-            if (evidence.key_only_rows->is_unlisted(id, {table.keyspace, table.name}) &&
-                evidence.observations->holds_for(Observation::guessed_markers_on(group->primary), table.keyspace,
-                                                 table.name, id))
+            if (evidence.key_only_rows->is_unlisted(id, name) &&
+                evidence.observations->holds_for(Observation::guessed_markers_on(group->primary), name.first,
+                                                 name.second, id))
                 guess = {group->primary};
             auto left_out = record_key_only(evidence, id, *shape, std::move(own), guess);
-            add_checks(shape, id, group->primary, std::move(left_out), &work.stop, tasks);
+            add_batches(&WatchPass::check, shape, id, group->primary, std::move(left_out), &work.stop, tasks);
         }
         AWAIT_OK(all_succeed(std::move(tasks)));
     }
@@ -172,17 +296,17 @@ Task<Status> WatchPass::search(SplitRun* run, const ScopeGroup* group) {
     co_return ok();
 }
 
-void WatchPass::add_checks(const ShapePtr& shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
-                           StopSignal* stop, std::vector<Task<Status>>& tasks) {
+void WatchPass::add_batches(Step step, const ShapePtr& shape, routing::ScopeId id, routing::Side on,
+                            std::vector<RowKey> keys, StopSignal* stop, std::vector<Task<Status>>& tasks) {
     for (std::size_t begin = 0; begin < keys.size(); begin += kKeysPerBatch) {
         const auto some = std::span(keys).subspan(begin, std::min(kKeysPerBatch, keys.size() - begin));
         std::vector<RowKey> batch(std::make_move_iterator(some.begin()), std::make_move_iterator(some.end()));
-        tasks.push_back(check_in_turn(shape, id, on, std::move(batch), stop));
+        tasks.push_back(run_batch(step, shape, id, on, std::move(batch), stop));
     }
 }
 
-Task<Status> WatchPass::check_in_turn(ShapePtr shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
-                                      StopSignal* stop) {
+Task<Status> WatchPass::run_batch(Step step, ShapePtr shape, routing::ScopeId id, routing::Side on,
+                                  std::vector<RowKey> keys, StopSignal* stop) {
     co_await batches_.take(1);
     Status checked = ok();
     if (const auto found = scopes_.find(id); found != scopes_.end() && found->second.is_proven && !stop->requested()) {
@@ -192,8 +316,13 @@ Task<Status> WatchPass::check_in_turn(ShapePtr shape, routing::ScopeId id, routi
         options.writes_in_flight = kKeysPerBatch;
         options_.ask_journal(id, routing::other(scope.primary), options);
         Work work(clusters_.pair_of(id, scope), std::move(options), *stop);
-        checked = co_await check(std::move(shape), &work, on, std::move(keys));
+        std::ranges::sort(keys, [&](const RowKey& a, const RowKey& b) { return std::is_lt(shape->compare(a, b)); });
+        checked = co_await (this->*step)(std::move(shape), &work, on, std::move(keys));
         if (!checked) checks_[id].obstacle = checked.error().what;
+    } else if (kind_ == Kind::removals) {
+        for (auto& key : keys)
+            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), std::move(key),
+                                                     wall_seconds() + 1);
     }
     batches_.give(1);
     co_return checked;
@@ -206,7 +335,6 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     const auto original_times = is_on_shadow ? work->from_times : work->to_times;
     const auto copy_times = is_on_shadow ? work->to_times : work->from_times;
     const auto id = work->pair.scope_id;
-    std::ranges::sort(keys, [&](const RowKey& a, const RowKey& b) { return std::is_lt(shape->compare(a, b)); });
 
     co_await original->reserve(keys.size());
     auto reading = read_neighbours(shape, original, original_times, keys, std::nullopt, &density_);
@@ -229,6 +357,7 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     }
     options_.evidence.key_only_rows->remove(id, *shape, gone);
     const auto count = expired.size();
+    findings_.has_expired_rows |= count > 0;
     RowMarkers markers(*work);
     const auto ends = co_await markers.end(shape, std::move(expired), on);
     checks_[id].rows += ends ? ends.value().waiting.size() : count;
@@ -250,7 +379,8 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
         const auto& has_follow_up = work->options.has_follow_up;
         return is_guess(key) && !has_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key)));
     };
-    if (observations.contains({Observation::Kind::cell_removal, table.keyspace, table.name})) {
+    const bool has_removals = loses_cells(options_.evidence, keyspace_and_table(*shape));
+    if (has_removals) {
         if (!ends->ended.empty()) options_.ended(id, shape->cql_name());
     } else if (std::ranges::any_of(ends->ended, shows_ttl)) {
         observations.add({Observation::Kind::marker_ttl, table.keyspace, table.name}, work->wall_micros());
@@ -262,9 +392,11 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
     std::vector<OwedResync> missing;
     for (const auto& key : ends->newer) {
         if (on == work->pair.primary && is_guess(key)) missing.push_back(resync_of(*shape, key));
+        // A resync may have written the marker a moment ago.
+        if (on != work->pair.primary && has_removals)
+            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), key, wall_seconds() + kReadAgain);
     }
     record.remove(id, *shape, ends->newer);
-    findings_.rows_left += ends->newer.size();
     for (auto& row : missing) {
         auto appending = options_.resync(id, routing::other(on), std::move(row));
         AWAIT_OK(std::move(appending));

@@ -19,11 +19,10 @@ namespace penumbra::sync {
 struct RowWatchOptions {
     /// The shadowed scopes. The proven ones are searched for expired rows.
     std::function<WatchedScopes()> scopes;
+    std::vector<const Notifier*> scopes_changed;
     AskJournal ask_journal;
     /// Whether the cluster has rejected writes of the scope. May be empty.
     std::function<bool(routing::ScopeId, routing::Side)> has_rejected;
-    /// A counter of the applications' requests to the target.
-    std::function<std::uint64_t()> requests;
     /// Called after rows were deleted that had ended with their last cell on the other cluster.
     std::function<void(routing::ScopeId, const std::string& table)> ended;
     /// Makes a row pending for the shadow.
@@ -37,16 +36,18 @@ struct RowWatchOptions {
 
 /// One pass over a table for all watched scopes.
 ///
-/// The search for expired rows (see RowMarkers) has two kinds of passes. One asks the cluster with the original markers
-/// about the recorded keys. The other scans the copied side for key-only rows and records them. It runs only where keys
-/// may be missing.
+/// The search for expired rows (see RowMarkers) has three kinds of passes. One asks the cluster with the original
+/// markers about the recorded keys. The other two read the copied side, and record the key-only rows that they find.
 class WatchPass {
   public:
-    enum class Kind : std::uint8_t { recorded_rows, listing };
+    enum class Kind : std::uint8_t {
+        recorded_rows,
+        removals,  ///< reads the rows of CellRemovals that are due
+        listing,   ///< scans the table, where one of the two records lacks rows
+    };
     struct Findings {
-        std::uint64_t rows_left = 0;  ///< see RowMarkers::Ends::newer
+        bool has_expired_rows = false;
         bool has_unlisted_scope = false;
-        std::optional<std::int64_t> may_expire_at;  ///< seconds; the earliest time at which a row may end by itself
     };
 
     /// `scopes` may change during the pass. A scope that has lost its proof is then skipped.
@@ -64,21 +65,28 @@ class WatchPass {
     std::vector<ScopeGroup> groups_to_scan(const cql::Table& table) const;
     WorkOptions work_options() const;
 
+    /// Adds the scope to the pass if it has work of this kind.
+    void enlist(routing::ScopeId id, const Checkpoint::TableName& name);
+    Result<ShapePtr> shape_of(const ReplayScope& scope, const cql::Table& source, const cql::Table& target) const;
     Task<Status> check_recorded(const cql::Table* source, const cql::Table* target, StopSignal* stop);
+    Task<Status> check_removals(const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> scan(const ScopeGroup* group, const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> search(SplitRun* run, const ScopeGroup* group);
+
+    using Step = Task<Status> (WatchPass::*)(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys);
     /// Adds a task for each batch of the keys, whose rows have to end on that cluster.
-    void add_checks(const ShapePtr& shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
-                    StopSignal* stop, std::vector<Task<Status>>& tasks);
-    Task<Status> check_in_turn(ShapePtr shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
-                               StopSignal* stop);
+    void add_batches(Step step, const ShapePtr& shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
+                     StopSignal* stop, std::vector<Task<Status>>& tasks);
+    Task<Status> run_batch(Step step, ShapePtr shape, routing::ScopeId id, routing::Side on, std::vector<RowKey> keys,
+                           StopSignal* stop);
+    /// Records those of the rows that have no cells left, or whose cells all expire.
+    Task<Status> read_removed(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys);
     /// Ends those of the rows that the other cluster lacks.
     Task<Status> check(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys);
     /// Forgets the rows that need no further check, and records what their ends say about the table.
     Task<Status> take_ends(ShapePtr shape, Work* work, routing::Side on, const RowMarkers::Ends* ends);
     /// Tells the gates if a cluster has no guessed marker left in the table.
     void note_guesses_over(routing::ScopeId id, const Checkpoint::TableName& name) const;
-    void note_expiry(const RowImage& row, std::int64_t now);
 
     const WatchedClusters& clusters_;
     const RowWatchOptions& options_;
@@ -86,6 +94,7 @@ class WatchPass {
     const Kind kind_;
     Findings findings_;
     std::map<routing::ScopeId, KeyOnlyRows::Check> checks_;  ///< has the scopes of the pass
+    std::vector<routing::ScopeId> swept_;                    ///< whose scan was taken from CellRemovals
     Permits batches_{kBatchesAtOnce};
     Density density_ = Density::dense;
     std::uint64_t ended_ = 0;

@@ -33,7 +33,7 @@ Result<ShapePtr> WatchedClusters::shape_of(const std::string& keyspace, const st
 ScopeGroup::KeysByScope ScopeGroup::by_scope(const TableShape& shape, std::vector<RowKey> keys) const {
     KeysByScope sorted;
     for (auto& key : keys) {
-        const auto id = only ? *only : by_tenant.at(shape.tenant_of(key.partition));
+        const auto id = scope_of(shape, key);
         sorted[id].push_back(std::move(key));
     }
     return sorted;

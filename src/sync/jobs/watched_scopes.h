@@ -39,6 +39,9 @@ struct ScopeGroup {
     std::optional<routing::ScopeId> only;  ///< if the partition key does not tell the scope
     std::map<Bytes, routing::ScopeId> by_tenant;
 
+    routing::ScopeId scope_of(const TableShape& shape, const RowKey& key) const {
+        return only ? *only : by_tenant.at(shape.tenant_of(key.partition));
+    }
     KeysByScope by_scope(const TableShape& shape, std::vector<RowKey> keys) const;
 };
 

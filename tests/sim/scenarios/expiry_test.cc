@@ -64,6 +64,16 @@ void restart_with(Scenario& scenario, const Capacities& values) {
     scenario.deployment().start_all();
 }
 
+double searched_rows(Scenario& scenario, std::string_view cluster) {
+    return scenario.metric(fmt::format(R"(penumbra_background_idle_rows_read_total{{cluster="{}"}})", cluster)).value();
+}
+
+/// `name` restricts that column.
+void write_lock(Scenario& scenario, std::string_view statement, std::string_view name) {
+    Client client(scenario.deployment().contact_points());
+    ASSERT_TRUE(client.execute({fmt::format("{} WHERE tenant_id = 'acme' AND name {}", statement, name)}));
+}
+
 std::string failover_report(Scenario& scenario) {
     return scenario.world().command({"failover", "--all", "--to", "target", "--dry-run", "-o", "json"}).output;
 }
@@ -166,7 +176,7 @@ TEST(Expiry, TheSearchReadsOnlyRowsThatCanExpire) {
         constexpr int kOtherRows = 500;
         move_locks(scenario, 2, kOtherRows);
         await_rows(scenario, kOtherRows, kLockTtl);
-        EXPECT_LT(scenario.metric(R"(penumbra_background_idle_rows_read_total{cluster="target"})").value(), kOtherRows);
+        EXPECT_LT(searched_rows(scenario, "target"), kOtherRows);
     });
 }
 
@@ -181,12 +191,62 @@ TEST(Expiry, LocksEndAfterARestart) {
     });
 }
 
+TEST(Expiry, AStandbyAsksRarelyAboutRowsThatNeverExpire) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr int kLocks = 700;
+        move_locks(scenario, kLocks, 0, Phase::shadow_sync);
+        restart_with(scenario, {});
+        std::this_thread::sleep_for(Seconds(45));
+        EXPECT_LT(searched_rows(scenario, "source"), kLocks / 2);
+        // Nothing has shown their TTL.
+        await_rows(scenario, 0, Seconds(25));
+    });
+}
+
 TEST(Expiry, ACopiedRowWithoutAMarkerEndsWithItsLastCell) {
     Scenario::play({}, [](Scenario& scenario) {
-        move_locks(scenario, 0, 3);
-        Client client(scenario.deployment().contact_points());
-        ASSERT_TRUE(client.execute({"UPDATE shop.locks SET owner = null WHERE tenant_id = 'acme' AND name = 1"}));
+        constexpr int kRows = 500;
+        move_locks(scenario, 0, kRows);
+        write_lock(scenario, "UPDATE shop.locks SET owner = null", "= 1");
+        write_lock(scenario, "DELETE owner FROM shop.locks", "IN (2, 3)");
+        write_lock(scenario, "UPDATE shop.locks USING TTL 100 SET owner = 2", "= 4");
+        // The second write extends the life of the cell.
+        write_lock(scenario, "UPDATE shop.locks USING TTL 20 SET owner = 2", "= 5");
+        write_lock(scenario, "UPDATE shop.locks USING TTL 100 SET owner = 3", "= 5");
+        await_rows(scenario, kRows - 3, Seconds(10));
+        await_rows(scenario, kRows - 5, Seconds(110));
+        EXPECT_LT(searched_rows(scenario, "target"), kRows / 5);
+    });
+}
+
+TEST(Expiry, ARowEndsOnAStandbyThatGotItsRemovalLate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 3, Phase::shadow_sync);
+        auto& target = scenario.world().site(Side::target).cluster();
+        target.time_out_writes_with("owner = null", std::nullopt);
+        write_lock(scenario, "UPDATE shop.locks SET owner = null", "= 1");
+        std::this_thread::sleep_for(Seconds(8));
+        target.time_out_writes_with("", std::nullopt);
         await_rows(scenario, 2, Seconds(20));
+    });
+}
+
+TEST(Expiry, ARowEndsWithACellThatExpiresAfterARestart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 3);
+        write_lock(scenario, "UPDATE shop.locks USING TTL 30 SET owner = 2", "= 1");
+        restart_with(scenario, {});
+        await_rows(scenario, 2, Seconds(40));
+    });
+}
+
+TEST(Expiry, RowsPastTheCapacityEndWithTheirLastCellToo) {
+    Scenario::play({}, [](Scenario& scenario) {
+        restart_with(scenario, {.cell_removals = 1});
+        move_locks(scenario, 0, 5);
+        write_lock(scenario, "UPDATE shop.locks USING TTL 10 SET owner = 2", "IN (1, 2, 3)");
+        await_rows(scenario, 2, Seconds(20));
+        EXPECT_GT(scenario.metric(R"(penumbra_capacity_exceeded_total{capacity="cell_removals"})"), 0);
     });
 }
 

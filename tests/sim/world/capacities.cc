@@ -41,6 +41,7 @@ std::string draw_capacities(const Features& features, Dice dice) {
     // Past this capacity a switch is refused, and steady traffic of these kinds would stay past it.
     const bool has_steady_follow_ups = features.has(Feature::steady_timeouts) || features.has(Feature::steady_appends);
     draw("follow_ups", values.follow_ups, 1, 4, !has_steady_follow_ups);
+    draw("cell_removals", values.cell_removals, 0, 2);
     set_capacities(values);
     return drawn;
 }

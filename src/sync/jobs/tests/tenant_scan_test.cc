@@ -207,7 +207,6 @@ TEST_F(TenantScanTest, TheWatchServesAllScopesWithOnePass) {
         return scopes;
     };
     watching.ask_journal = [](auto, auto, WorkOptions& work) { work.oldest_owed = [] { return 0; }; };
-    watching.requests = [] { return 0; };
     watching.ended = [&](routing::ScopeId id, const auto&) { ended.push_back(id.value()); };
     watching.pause = Millis(10);
     RowWatch watch({source.session, target.session, traffic, range_lock}, watching);

@@ -1,0 +1,79 @@
+#include "sync/evidence/cell_removals.h"
+
+#include "base/inject.h"
+
+namespace penumbra::sync {
+
+void CellRemovals::add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due) {
+    const std::lock_guard lock(mutex_);
+    auto& own = tables_[{scope, table}];
+    auto known = own.rows.find(row);
+    if (known != own.rows.end()) {
+        if (known->second->first <= due) return;
+        own.by_time.erase(known->second);
+    } else if (size_ < max_rows_) {
+        known = own.rows.try_emplace(std::move(row)).first;
+        ++size_;
+    } else {
+        count_exceeded(Capacity::cell_removals);
+        if (!INJECT("sync.forget_left_out_removals")) schedule_scan(own, due);
+        return;
+    }
+    known->second = own.by_time.emplace(due, &known->first);
+    if (known->second == own.by_time.begin()) changed_.notify();
+}
+
+void CellRemovals::add_scan(routing::ScopeId scope, const TableName& table, std::int64_t due) {
+    const std::lock_guard lock(mutex_);
+    schedule_scan(tables_[{scope, table}], due);
+}
+
+void CellRemovals::schedule_scan(Table& table, std::int64_t due) const {
+    if (table.scan && *table.scan <= due) return;
+    table.scan = due;
+    changed_.notify();
+}
+
+std::vector<RowKey> CellRemovals::take_rows(routing::ScopeId scope, const TableName& table, std::int64_t now,
+                                            std::size_t most) {
+    const std::lock_guard lock(mutex_);
+    std::vector<RowKey> taken;
+    const auto found = tables_.find({scope, table});
+    if (found == tables_.end()) return taken;
+    auto& own = found->second;
+    for (auto at = own.by_time.begin(); at != own.by_time.end() && at->first <= now && taken.size() < most;
+         at = own.by_time.erase(at))
+        taken.push_back(std::move(own.rows.extract(*at->second).key()));
+    size_ -= taken.size();
+    return taken;
+}
+
+bool CellRemovals::take_scan(routing::ScopeId scope, const TableName& table, std::int64_t now) {
+    const std::lock_guard lock(mutex_);
+    const auto found = tables_.find({scope, table});
+    if (found == tables_.end() || !found->second.scan || *found->second.scan > now) return false;
+    found->second.scan.reset();
+    return true;
+}
+
+std::vector<CellRemovals::Due> CellRemovals::tables() const {
+    const std::lock_guard lock(mutex_);
+    std::vector<Due> all;
+    for (const auto& [name, own] : tables_) {
+        const auto row = own.by_time.empty() ? std::nullopt : std::optional(own.by_time.begin()->first);
+        if (row || own.scan) all.push_back({name.first, name.second, row, own.scan});
+    }
+    return all;
+}
+
+void CellRemovals::forget_if(const std::function<bool(routing::ScopeId, const TableName&)>& matches) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(tables_, [&](const auto& one) {
+        const auto& [name, own] = one;
+        if ((own.scan || !own.rows.empty()) && !matches(name.first, name.second)) return false;
+        size_ -= own.rows.size();
+        return true;
+    });
+}
+
+}  // namespace penumbra::sync

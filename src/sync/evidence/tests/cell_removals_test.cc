@@ -1,0 +1,45 @@
+#include "sync/evidence/cell_removals.h"
+
+#include <gtest/gtest.h>
+
+#include "cql/types/scalars.h"
+
+namespace penumbra::sync {
+namespace {
+
+class CellRemovalsTest : public ::testing::Test {
+  protected:
+    static RowKey row(std::int32_t number) {
+        RowKey key;
+        key.partition = cql::encode_int(number);
+        return key;
+    }
+
+    const routing::ScopeId scope{1};
+    const CellRemovals::TableName table{"ks", "t"};
+    CellRemovals removals{2};
+};
+
+TEST_F(CellRemovalsTest, ARowIsDueAtItsEarliestTime) {
+    for (const auto due : {20, 10, 30}) removals.add_row(scope, table, row(1), due);
+    removals.add_row(scope, table, row(2), 15);
+    EXPECT_EQ(removals.tables().at(0).row, 10);
+    EXPECT_TRUE(removals.take_rows(scope, table, 9, 5).empty());
+    EXPECT_EQ(removals.take_rows(scope, table, 100, 1), std::vector{row(1)});
+    EXPECT_EQ(removals.take_rows(scope, table, 100, 5), std::vector{row(2)});
+    EXPECT_TRUE(removals.tables().empty());
+}
+
+TEST_F(CellRemovalsTest, AScanIsDueWithTheFirstRowThatDoesNotFit) {
+    for (const auto number : {1, 2, 40, 30}) removals.add_row(scope, table, row(number), number);
+    EXPECT_FALSE(removals.take_scan(scope, table, 29));
+    EXPECT_TRUE(removals.take_scan(scope, table, 30));
+    EXPECT_FALSE(removals.take_scan(scope, table, 100));
+
+    removals.forget_if([](auto, const auto&) { return true; });
+    removals.add_row(scope, table, row(3), 1);
+    EXPECT_EQ(removals.tables().at(0).scan, std::nullopt) << "forgotten rows make room";
+}
+
+}  // namespace
+}  // namespace penumbra::sync
