@@ -307,7 +307,8 @@ std::vector<const Notifier*> Coordinator::inputs_of_decisions() const {
     const auto is_in_doubt = [](const auto& one) { return one.second.sync.is_in_doubt(); };
     if (!is_away && std::ranges::none_of(book_.all(), is_in_doubt)) return all;
     // The rest of a migration's Health.
-    all.insert(all.end(), {&jobs_.ended(), &replay_scopes_.changed(), &with.pending_ddl->changed(), &with.owed.changed()});
+    all.insert(all.end(),
+               {&jobs_.ended(), &replay_scopes_.changed(), &with.pending_ddl->changed(), &with.owed.changed()});
     if (with.others) all.push_back(&with.others->may_resync_changed());
     if (!is_away) return all;
     all.insert(all.end(), {&policy_changed_, &restarts_.checked(), &takeovers_.replaced()});

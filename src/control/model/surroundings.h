@@ -135,7 +135,9 @@ class OwedWrites {
     /// Notified when entries have ended.
     virtual const Notifier& changed() const = 0;
     /// See sync::FollowUps for these four.
-    virtual std::optional<Nanos> delays_switch_for(routing::Side /*shadow*/, routing::ScopeId) const { return std::nullopt; }
+    virtual std::optional<Nanos> delays_switch_for(routing::Side /*shadow*/, routing::ScopeId) const {
+        return std::nullopt;
+    }
     virtual bool awaits_batch(routing::Side /*shadow*/, routing::ScopeId) const { return false; }
     virtual std::set<sync::Rows> late_rows(routing::Side /*shadow*/, routing::ScopeId) { return {}; }
     virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId, std::set<sync::Rows>) {
@@ -195,8 +197,12 @@ class JournalOwed final : public OwedWrites {
     std::optional<Nanos> delays_switch_for(routing::Side shadow, routing::ScopeId scope) const override {
         return follow_ups_.delays_switch_for(shadow, scope);
     }
-    bool awaits_batch(routing::Side shadow, routing::ScopeId scope) const override { return follow_ups_.awaits_batch(shadow, scope); }
-    std::set<sync::Rows> late_rows(routing::Side shadow, routing::ScopeId scope) override { return follow_ups_.late_rows(shadow, scope); }
+    bool awaits_batch(routing::Side shadow, routing::ScopeId scope) const override {
+        return follow_ups_.awaits_batch(shadow, scope);
+    }
+    std::set<sync::Rows> late_rows(routing::Side shadow, routing::ScopeId scope) override {
+        return follow_ups_.late_rows(shadow, scope);
+    }
     Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope, std::set<sync::Rows> late) override {
         return follow_ups_.resync_now(shadow, scope, std::move(late));
     }

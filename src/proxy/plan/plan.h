@@ -142,7 +142,7 @@ struct Plan {
     bool orders_lists = false;
     bool deletes_rows = false;   ///< see PlanPart
     bool inserts_key_only = false;  ///< see PlanPart::key_only
-    bool removes_cells = false;    ///< see PlanPart::cell_removal
+    bool removes_cells = false;     ///< see PlanPart::cell_removal
     bool deletes_range = false;  ///< such a DELETE may cover several rows of a partition
     /// It may write with a TTL, which each cluster counts from the moment at which it applies the write.
     bool may_expire = false;
