@@ -8,6 +8,7 @@ Task<bool> ContestCheck::poll() {
     constexpr Seconds kInterval{3};
     const auto contested = tables_.contested();
     std::erase_if(next_looks_, [&](const auto& one) { return !contested.contains(one.first); });
+    std::erase_if(reported_, [&](const TableName& name) { return !contested.contains(name); });
     bool has_ended = false;
     for (const auto& name : contested) {
         const auto now = Shard::here().now();
@@ -15,9 +16,15 @@ Task<bool> ContestCheck::poll() {
         next_looks_[name] = now + kInterval;
         const auto is_own = co_await has_only_source_rows(surroundings_.sessions, name);
         if (!is_own) log_.warn("cannot tell whose a table is; retrying", {kv("error", is_own.error())});
-        if (!is_own || !is_own.value()) continue;
-        tables_.end_contest(name);
-        has_ended = true;
+        if (is_own && is_own.value()) {
+            tables_.end_contest(name);
+            has_ended = true;
+            continue;
+        }
+        for (const auto& closed : tables_.disputed()) {
+            if (TableName(closed.keyspace, closed.table) == name && reported_.insert(name).second)
+                log_.error("a table is not served", {kv("why", closed.why)});
+        }
     }
     co_return has_ended;
 }

@@ -18,6 +18,7 @@ class ContestCheck {
     const Surroundings& surroundings_;
     TableWatch& tables_;
     std::map<TableName, SteadyTime> next_looks_;
+    std::set<TableName> reported_;
     Log log_{"control"};
 };
 

@@ -131,8 +131,9 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
         };
         if (contested && std::ranges::any_of(migrations, takes_it)) {
             disputed.push_back({name.first, name.second, routing::ClosedTable::Rows::all,
-                                fmt::format("the target had a table {} before the source, with rows that the source "
-                                            "lacks. Drop one of the two directly, or load these rows into the source",
+                                fmt::format("the target had a table {} before the source. If it has rows that the "
+                                            "source lacks, drop one of the two directly, or load these rows into the "
+                                            "source",
                                             contested->cql_name())});
             continue;
         }
@@ -189,6 +190,8 @@ routing::Closures closures_of(const ServiceRecord& service, std::vector<routing:
               "see `penumbra check`. If none has, restart `penumbra serve` once with --force --reason TEXT";
     for (const auto& keyspace : service.unconfirmed)
         closures.tables.push_back({keyspace, {}, routing::ClosedTable::Rows::of_no_migration, why});
+    for (const auto& keyspace : service.unchecked)
+        closures.tables.push_back({keyspace, {}, routing::ClosedTable::Rows::source_only, why});
     for (const auto* migration : migrations) {
         if (migration->sync.is_unconfirmed) closures.unconfirmed.insert(migration->id);
     }

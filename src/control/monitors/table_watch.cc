@@ -67,7 +67,11 @@ bool TableWatch::observe(const Schemas& schemas) {
     list_tables();
     auto disputed = disputed_tables(book_.tables(), schemas, columns_, book_.pointers());
     if (disputed == disputed_) return false;
-    for (const auto& table : disputed) log_.error("a table is not served", {kv("why", table.why)});
+    for (const auto& table : disputed) {
+        // ContestCheck reports those, if they have rows.
+        if (!contested_.contains({table.keyspace, table.table}))
+            log_.error("a table is not served", {kv("why", table.why)});
+    }
     disputed_ = std::move(disputed);
     return true;
 }
