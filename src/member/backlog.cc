@@ -65,7 +65,7 @@ std::vector<sync::Owed> statements_of(const sync::Owed& write, BytesView payload
 }
 
 bool is_for_whole_table(BytesView payload) {
-    if (!sync::is_resync_payload(payload)) return false;
+    if (!sync::is_resync_payload(sync::split_head(payload).rest)) return false;
     const auto write = sync::decode_owed(payload);
     const auto* request = write ? std::get_if<sync::OwedResync>(&write.value()) : nullptr;
     return request && request->partition_key.empty() && !request->range;

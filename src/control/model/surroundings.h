@@ -168,7 +168,7 @@ class OwedWrites {
                             std::int64_t) const {
         return false;
     }
-    virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&) const {
+    virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&, sync::ColumnSet) const {
         return sync::Drift::none;
     }
     /// See sync::KeyOnlyEnds.
@@ -225,9 +225,11 @@ class JournalOwed final : public OwedWrites {
                     std::int64_t appended_by) const override {
         return follow_ups_.rows().has_unsent(side, scope, row, appended_by);
     }
-    sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row) const override {
-        return ranges_.unwritten(sync::write_stream(side), scope) > 0 ? sync::Drift::either_behind
-                                                                      : follow_ups_.rows().drift_of(side, scope, row);
+    sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
+                         sync::ColumnSet columns) const override {
+        return ranges_.unwritten(sync::write_stream(side), scope) > 0
+                   ? sync::Drift::either_behind
+                   : follow_ups_.rows().drift_of(side, scope, row, columns);
     }
     std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
     void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }

@@ -50,6 +50,21 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
     return effect;
 }
 
+sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& outcome) {
+    const auto shadow = outcome.shadow.outcome;
+    sync::Footprint footprint{0, 0,
+                              outcome.copies_row || (shadow != LegOutcome::unused && shadow != LegOutcome::refused)};
+    const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
+    for (const auto& piece : request.pieces) {
+        const auto& plan = *piece.plan;
+        if (plan.not_understood) return {};
+        footprint.written |= plan.written_columns;
+        footprint.removed |= std::any_of(piece.values.begin(), piece.values.end(), is_null) ? plan.written_columns
+                                                                                            : plan.removed_columns;
+    }
+    return footprint;
+}
+
 void encode_default_ttls(std::span<const Piece> pieces, Bytes& head) {
     head.clear();
     for (const auto& piece : pieces) {

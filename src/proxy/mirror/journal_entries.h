@@ -29,6 +29,8 @@ struct EffectRisks {
 sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome, EffectRisks risks,
                        Timestamps& timestamps);
 
+sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& outcome);
+
 /// Replaces `head` with the default TTLs of the pieces' tables: see sync::DefaultTtls.
 void encode_default_ttls(std::span<const Piece> pieces, Bytes& head);
 

@@ -101,7 +101,8 @@ void PendingEntries::on_intent(Result<journal::EntryId> appended) {
 void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
-    encode_default_ttls(request_.pieces, default_ttls_);
+    encode_default_ttls(request_.pieces, head_);
+    if (form == PendingForm::rows || form == PendingForm::lists) footprint_of(request_, outcome).append_to(head_);
     const bool is_repeated =
         (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
@@ -171,14 +172,13 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
 
 void PendingEntries::append_payload(routing::ScopeId scope, BytesView payload, std::optional<std::int64_t> written_at) {
     if (INJECT("proxy.drop_owed_write")) return on_appended(ok());
-    const auto head = sync::is_resync_payload(payload) ? BytesView() : BytesView(default_ttls_);
     const auto on_durable = [this](Result<journal::EntryId> appended) {
         if (!appended) return on_appended(fail(std::move(appended.error())));
         entries_.push_back(appended.value());
         if (progress_.needs_sender) note_sender(appended.value());
         on_appended(ok());
     };
-    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), {head, payload}, on_durable,
+    shard_.context().journal->append(shadow_stream(progress_.primary.side), scope.value(), {head_, payload}, on_durable,
                                      journal::Journal::Stays::until_settled, written_at);
 }
 
@@ -293,8 +293,11 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
         if (--*progress_.follow_ups_in_flight == 0) listener_.on_follow_ups_end();
     };
     for (const auto& entry : entries) {
+        head_.clear();
+        footprint_of(request_, outcome).append_to(head_);
+        Writer(head_).raw(builder.payload(entry));
         for (const auto scope : scopes)
-            follow_ups.append(routing::other(outcome.primary.side), scope, terms, builder.payload(entry), on_response);
+            follow_ups.append(routing::other(outcome.primary.side), scope, terms, BytesView(head_), on_response);
     }
     return true;
 }

@@ -99,8 +99,8 @@ class PendingEntries {
     Progress progress_;
     std::vector<journal::EntryId> entries_;
     std::vector<journal::EntryId> intents_;
-    Bytes default_ttls_;  ///< the head of its entries
-    Error error_;         ///< the last failure of the appends in flight
+    Bytes head_;   ///< of its entries
+    Error error_;  ///< the last failure of the appends in flight
 };
 
 /// Whether another cluster may compute other values from the write.

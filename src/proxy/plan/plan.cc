@@ -83,6 +83,21 @@ ElementChange element_change_of(const Statement& statement, const cql::Table& ta
     return shows_unit ? ElementChange::beside_cells : ElementChange::alone;
 }
 
+void add_columns(const Statement& statement, const cql::Table* table, Plan& plan) {
+    const bool deletes_rows = statement.kind == StatementKind::delete_ && statement.deletions.empty();
+    if (!table || !statement.complete || statement.json || deletes_rows) plan.removed_columns = sync::kAllColumns;
+    for (const auto& deletion : statement.deletions) plan.removed_columns |= sync::column_bit(deletion.column);
+    for (const auto& one : statement.assignments) {
+        using enum cql::AssignmentKind;
+        const auto* column = table ? table->column(one.column) : nullptr;
+        const bool has_value = one.value.is_constant() ? !one.value.is(cql::TermKind::null) : one.value.is_marker();
+        const bool sets_cell = one.kind == set && has_value && column && !column->type->is_multi_cell();
+        const bool only_adds = sets_cell || one.kind == add || one.kind == prepend;
+        (only_adds ? plan.written_columns : plan.removed_columns) |= sync::column_bit(one.column);
+    }
+    plan.written_columns |= plan.removed_columns;
+}
+
 void add_ttl_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table,
                           const PlanPart& part, Plan& plan) {
     using Kind = sync::Observation::Kind;
@@ -144,6 +159,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     }
     plan.mirroring = std::max(plan.mirroring, mirroring_of(statement, table));
     if (plan.kind == Plan::Kind::write) {
+        add_columns(statement, table, plan);
         const auto times = server_times_of(statement, table);
         if (times.in_text) plan.mirroring = Mirroring::resync;
         plan.is_volatile |= times.in_text || Volatiles::worth_of(statement, table) != Volatiles::Worth::none;

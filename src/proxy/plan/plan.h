@@ -20,6 +20,7 @@
 #include "routing/router.h"
 #include "sync/evidence/observations.h"
 #include "sync/evidence/written_tables.h"
+#include "sync/rows/treatment.h"
 
 namespace penumbra::proxy {
 
@@ -186,6 +187,8 @@ struct Plan {
     std::vector<sync::Observation> observations;
     std::vector<sync::Observation> observations_of_null;  ///< the same, if the request binds a null
     std::vector<TtlObservation> observations_of_ttl;
+    /// See sync::Footprint. A bound null may remove from any written column.
+    sync::ColumnSet written_columns = 0, removed_columns = 0;
 };
 /// Of one shard: plans and what holds them never leave the shard that made them, so counting needs no atomics.
 using PlanPtr = boost::local_shared_ptr<const Plan>;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
 #include "journal/crc32c.h"
 #include "sync/pending/payload.h"
 
@@ -11,6 +12,7 @@ namespace {
 
 constexpr std::uint8_t kDefaultTtlsHead = 15;
 constexpr std::uint8_t kFollowUpHead = 16;
+constexpr std::uint8_t kFootprintHead = 17;
 constexpr std::uint8_t kRefused = 1, kConfirmed = 2;
 constexpr std::size_t kFieldsAt = 1 + 4;
 
@@ -18,20 +20,53 @@ std::uint32_t checksum_of(std::string_view keyspace, std::string_view table) {
     return journal::crc32c(bytes_of(table), journal::crc32c(bytes_of(keyspace)) + 1);
 }
 
-/// Empty unless the payload has a head of this kind.
+/// 0 unless the payload begins with a head of this kind.
+std::size_t head_size(BytesView payload, std::uint8_t kind) {
+    if (payload.size() < kFieldsAt || payload.front() != kind) return 0;
+    return std::min(payload.size(), kFieldsAt + load_be<std::uint32_t>(payload.data() + 1));
+}
+
+std::size_t first_head_size(BytesView payload) {
+    return std::max(head_size(payload, kDefaultTtlsHead), head_size(payload, kFollowUpHead));
+}
+
+/// Empty unless the payload begins with a head of this kind.
 BytesView head_fields(BytesView payload, std::uint8_t kind) {
-    const auto head = split_head(payload).head;
-    return !head.empty() && head.front() == kind ? head.subspan(kFieldsAt) : BytesView();
+    const auto size = head_size(payload, kind);
+    return size == 0 ? BytesView() : payload.first(size).subspan(kFieldsAt);
 }
 
 }  // namespace
 
 Headed split_head(BytesView payload) {
-    const bool has_head =
-        payload.size() >= kFieldsAt && (payload.front() == kDefaultTtlsHead || payload.front() == kFollowUpHead);
-    if (!has_head) return {{}, payload};
-    const auto size = std::min(payload.size(), kFieldsAt + load_be<std::uint32_t>(payload.data() + 1));
+    auto size = first_head_size(payload);
+    size += head_size(payload.subspan(size), kFootprintHead);
     return {payload.first(size), payload.subspan(size)};
+}
+
+Drift Footprint::narrow(Drift drift, ColumnSet columns) const {
+    if (INJECT("sync.explain_loss_by_any_write")) return drift;
+    if ((written & columns) == 0) return std::min(drift, Drift::form);
+    if (drift == Drift::either_behind && may_be_on_shadow) return drift;
+    return std::min(drift, (removed & columns) != 0 ? Drift::shadow_behind : Drift::shadow_lacks);
+}
+
+void Footprint::append_to(Bytes& head) const {
+    Writer out(head);
+    out.u8(kFootprintHead);
+    out.u32(8 + 8 + 1);
+    out.i64(static_cast<std::int64_t>(written));
+    out.i64(static_cast<std::int64_t>(removed));
+    out.u8(may_be_on_shadow ? 1 : 0);
+}
+
+Result<Footprint> Footprint::decode(BytesView payload) {
+    Reader in(head_fields(payload.subspan(first_head_size(payload)), kFootprintHead));
+    if (in.done()) return Footprint();
+    TRY(const auto columns, in.i64());
+    TRY(const auto removals, in.i64());
+    TRY(const auto on_shadow, in.u8());
+    return Footprint{static_cast<ColumnSet>(columns), static_cast<ColumnSet>(removals), on_shadow != 0};
 }
 
 void DefaultTtls::append(Bytes& head, std::string_view keyspace, std::string_view table, std::int32_t ttl) {

@@ -8,12 +8,14 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "sync/rows/treatment.h"
 
 namespace penumbra::sync {
 
-/// A payload may begin with a head: a kind, and fields as a run. The rest is a payload that earlier releases can read.
+/// A payload may begin with a head: a kind, and fields as a run. A Footprint may follow it, or stand alone, in the same
+/// form. The rest is a payload that earlier releases can read.
 struct Headed {
-    BytesView head;  ///< empty if there is none
+    BytesView head;  ///< with the Footprint; empty if there is neither
     BytesView rest;
 };
 Headed split_head(BytesView payload);
@@ -31,6 +33,19 @@ class DefaultTtls {
 
   private:
     std::vector<std::pair<std::uint32_t, std::int32_t>> ttls_;  ///< by the checksum of the table's name
+};
+
+/// What a write that is resynced can have done to its rows. A difference beyond that may be a write that the primary
+/// has lost. The default stands for any write.
+struct Footprint {
+    ColumnSet written = kAllColumns;
+    ColumnSet removed = kAllColumns;  ///< it may take values or elements from these
+    bool may_be_on_shadow = true;
+
+    /// Reduces what an entry explains by its kind to what this write explains in one of these columns.
+    Drift narrow(Drift drift, ColumnSet columns) const;
+    void append_to(Bytes& head) const;
+    static Result<Footprint> decode(BytesView payload);
 };
 
 /// The head of a follow-up. Times are wall clock microseconds.

@@ -69,6 +69,7 @@ Result<Item> decode_item(const journal::EntryInfo& entry, BytesView payload, con
     TRY(const auto effect, decode_effect(payload));
     TRY(const auto terms, FollowUpTerms::decode(payload));
     Item item{.entry = entry, .bytes = payload.size(), .is_unacknowledged = is_unacknowledged(write, effect)};
+    TRY(item.footprint, Footprint::decode(payload));
     if (effect) {
         item.effect = effect->state;
         item.sequence = effect->sequence;

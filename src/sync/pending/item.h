@@ -66,6 +66,7 @@ struct Item {
     bool has_list_elements = false;            ///< of a batch
     FollowUpTerms terms = {};                  ///< of a follow-up
     SteadyTime due = {};                       ///< FollowUpTerms::not_before, on the steady clock
+    Footprint footprint = {};
 
     journal::EntryId id() const { return entry.id; }
     routing::ScopeId scope() const { return routing::ScopeId(entry.scope); }

@@ -99,12 +99,12 @@ void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
     }
 }
 
-Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row) {
+Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns) {
     auto drift = Drift::none;
     const ItemIndex::Filter note = [&, now = Shard::here().clock().now()](const Item& item) {
         const bool counts = item.due <= now || (!item.is_range() && !item.terms.awaits_replica);
         if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item))
-            drift = std::max(drift, drift_of_item(item));
+            drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns));
         return drift == Drift::either_behind;
     };
     for (const auto stream :

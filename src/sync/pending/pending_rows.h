@@ -28,8 +28,9 @@ class PendingRows {
                     std::int64_t appended_by);
     /// The replay tells that it resyncs the rows of a statement instead, and that such a statement has ended.
     void set_resynced(journal::EntryId statement, bool is_so);
-    /// How far the row may differ because of its entries and follow-ups. A spilled entry counts for every row.
-    Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row);
+    /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
+    /// every row.
+    Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns);
     /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);
     /// Whether such a logged batch with rows of both primaries is pending for the row.

@@ -209,10 +209,14 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
     const auto& options = work.options;
     // The resync would hide a loss, so its entries must be able to explain the differences.
     if (options.pending_drift && work.holds_back(row) && !INJECT("sync.leave_loss_to_replay")) {
-        const auto explained = options.pending_drift(row);
-        return explained > Drift::none && std::ranges::all_of(differences_of(shape, suspect), [&](const auto& one) {
-                   return drift_of(shape, one) <= explained;
-               });
+        std::map<ColumnSet, Drift> drifts{{kAllColumns, Drift::form}};
+        for (const auto& one : differences_of(shape, suspect)) {
+            for (const auto column :
+                 columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow)))
+                drifts[column] = std::max(drifts[column], drift_of(shape, one));
+        }
+        return std::ranges::all_of(
+            drifts, [&](const auto& one) { return one.second <= options.pending_drift(row, one.first); });
     }
     return (options.owes_resync && options.owes_resync(row)) || (options.has_follow_up && options.has_follow_up(row));
 }

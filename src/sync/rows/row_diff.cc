@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <functional>
 
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
@@ -222,15 +223,36 @@ bool takes_from_shadow(const TableShape& shape, const CellDifference& difference
 
 Drift drift_of(const TableShape& shape, const CellDifference& difference) {
     if (shape.table().is_counter)
-        return takes_from_shadow(shape, difference) ? Drift::counter_ahead : Drift::shadow_behind;
+        return takes_from_shadow(shape, difference) ? Drift::counter_ahead : Drift::shadow_lacks;
     if (difference.kind == DifferenceKind::write_time || difference.kind == DifferenceKind::expiry) return Drift::form;
+    if (difference.is_conflict()) return Drift::either_behind;
     if (!difference.primary_whole || !difference.shadow_whole)
-        return difference.is_conflict() ? Drift::either_behind : Drift::shadow_behind;
-    const bool is_reordered =
-        lists_fit(shape, difference, [](const auto& primary, const auto& shadow, const auto& is_same) {
-            return std::ranges::is_permutation(primary, shadow, is_same);
-        });
-    return is_reordered ? Drift::form : Drift::shadow_behind;
+        return takes_from_shadow(shape, difference) ? Drift::shadow_behind : Drift::shadow_lacks;
+    auto drift = Drift::shadow_behind;
+    lists_fit(shape, difference, [&drift](auto primary, const auto& shadow, const auto& is_same) {
+        for (const auto& element : shadow) {
+            const auto twin = std::ranges::find_if(primary, std::bind_front(is_same, element));
+            if (twin == primary.end()) return false;
+            primary.erase(twin);
+        }
+        drift = primary.empty() ? Drift::form : Drift::shadow_lacks;
+        return true;
+    });
+    return drift;
+}
+
+std::set<ColumnSet> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row) {
+    std::set<ColumnSet> columns;
+    const auto add = [&](const auto* value) {
+        if (value) columns.insert(column_bit(shape.column(value->column).name));
+    };
+    add(difference.primary ? difference.primary : difference.shadow);
+    add(difference.primary_whole ? difference.primary_whole : difference.shadow_whole);
+    if (!columns.empty()) return columns;
+    for (const auto& cell : lone_row.cells) add(&cell);
+    for (const auto& whole : lone_row.wholes) add(&whole);
+    if (columns.empty()) columns.insert(kAllColumns);
+    return columns;
 }
 
 }  // namespace penumbra::sync

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "sync/rows/report.h"
@@ -51,5 +52,7 @@ std::vector<CellDifference> compare_rows(const TableShape& shape, const RowImage
 bool takes_from_shadow(const TableShape& shape, const CellDifference& difference);
 
 Drift drift_of(const TableShape& shape, const CellDifference& difference);
+/// The column of a difference, or those of `lone_row` if only one cluster has the row. A key alone is in any column.
+std::set<ColumnSet> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row);
 
 }  // namespace penumbra::sync

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string_view>
 
 #include "sync/rows/extent.h"
 
@@ -22,9 +23,21 @@ using TreatmentOf = std::function<Treatment(const Extent::TableName&, cql::Token
 enum class Drift : std::uint8_t {
     none,
     form,           ///< in timestamps, expiries or the order of a list
-    shadow_behind,  ///< as if the shadow lacked writes
+    shadow_lacks,   ///< as if the shadow lacked writes that remove nothing
+    shadow_behind,  ///< as if it lacked any writes
     either_behind,  ///< The shadow may also have a later value.
     counter_ahead,  ///< The shadow has a higher counter. It gets an update only after the primary has confirmed it.
 };
+
+/// A bit for each column. Columns may share one.
+using ColumnSet = std::uint64_t;
+constexpr ColumnSet kAllColumns = ~ColumnSet{0};
+
+/// The journal stores it, so it is the same in every release.
+constexpr ColumnSet column_bit(std::string_view name) {
+    std::uint32_t hash = 2166136261U;  // FNV-1a
+    for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
+    return ColumnSet{1} << (hash % 61);
+}
 
 }  // namespace penumbra::sync

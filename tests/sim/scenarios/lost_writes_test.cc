@@ -197,6 +197,59 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
     });
 }
 
+/// The source restarts before it has answered `timed_out`. It has applied that write unless it loses its last ones.
+void restart_during_write(Scenario& scenario, Standby& standby, const std::string& timed_out, Seconds lost) {
+    auto& world = scenario.world();
+    scenario.set_links(Side::source, network::blackhole);
+    std::thread writer([&] { EXPECT_FALSE(Client(world.deployment.contact_points()).execute({timed_out})); });
+    std::this_thread::sleep_for(Millis(300));
+    if (lost == Seconds(0)) world.site(Side::source).execute(timed_out);
+    scenario.set_links(Side::source, network::reset);
+    standby.kill(Side::source, lost);
+    writer.join();
+    scenario.set_links(Side::source, network::open);
+    world.site(Side::source).start();
+}
+
+TEST(LostWrites, ATimedOutWriteToTheirRowDoesNotHideThem) {
+    const auto append = update("feeds", "events = events + [7]", 1);
+    const std::vector<std::pair<std::string, std::string>> lost_and_timed_out{
+        {update("feeds", "events = events + [42]", 1), append},
+        {update("feeds", "n = 42", 1), append},
+        {deletion_of("", 1), append},
+        {deletion_of("n", 1), update("feeds", "tags = tags + {8}", 1, "IF EXISTS")},
+        {update("feeds", "tags = tags + {42}", 1), update("feeds", "n = null", 1, "IF EXISTS")},
+        {update("feeds", "n = 42", 9), update("feeds", "n = 8", 9, "IF n = 42")}};
+    for (const auto& writes : lost_and_timed_out) {
+        SCOPED_TRACE(writes.first);
+        Scenario::play({}, [&writes](Scenario& scenario) {
+            Standby standby(scenario);
+            standby.write({writes.first});
+            std::this_thread::sleep_for(Seconds(1));
+            const auto rows = standby.rows_on(Side::target);
+            restart_during_write(scenario, standby, writes.second, Seconds(10));
+            standby.await_choice();
+            standby.run("next_command");
+            standby.expect_on_both(rows);
+        });
+    }
+}
+
+TEST(LostWrites, ATimedOutWriteThatThePrimaryAppliedIsNone) {
+    for (const auto& timed_out :
+         {update("feeds", "events = events + [7]", 1), update("feeds", "events = events - [1]", 1),
+          update("feeds", "n = null, tags = {9}", 1, "IF EXISTS"), deletion_of("", 1) + " IF EXISTS",
+          update("feeds", "n = 8", 9, "IF n = null"), update("clicks", "n = n + 1", 1)}) {
+        SCOPED_TRACE(timed_out);
+        Scenario::play({}, [&timed_out](Scenario& scenario) {
+            Standby standby(scenario);
+            restart_during_write(scenario, standby, timed_out, Seconds(0));
+            std::this_thread::sleep_for(Seconds(15));
+            standby.expect_on_both(standby.rows_on(Side::source));
+        });
+    }
+}
+
 TEST(LostWrites, ABusyPrimaryThatLostNoneIsInStepWithinAMinute) {
     Scenario::play({}, [](Scenario& scenario) {
         Standby standby(scenario);

@@ -43,6 +43,21 @@ TEST(PayloadHead, TheTermsOfAFollowUpComeBack) {
     }
 }
 
+TEST(PayloadHead, AFootprintStandsAloneOrFollowsAnotherHead) {
+    for (auto head : {Bytes(), FollowUpTerms{1, 2}.encode()}) {
+        const bool has_terms = !head.empty();
+        EXPECT_EQ(Footprint::decode(with_a_statement(head)).value().removed, kAllColumns);
+        Footprint{6, 2, false}.append_to(head);
+        const auto payload = with_a_statement(head);
+        EXPECT_TRUE(equal(split_head(payload).rest, with_a_statement({})));
+        EXPECT_EQ(FollowUpTerms::decode(payload).value().has_value(), has_terms);
+        const auto footprint = Footprint::decode(payload).value();
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 1), Drift::form);
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 2), Drift::shadow_behind);
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 4), Drift::shadow_lacks);
+    }
+}
+
 TEST(PayloadHead, APayloadMayHaveNone) {
     for (const auto& payload : {with_a_statement({}), Bytes()}) {
         EXPECT_TRUE(split_head(payload).head.empty());
