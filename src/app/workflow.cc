@@ -348,7 +348,8 @@ void Workflow::create_sampler() {
                                  sample_budget_,
                                  idle_budget_,
                                  &settings_changed_,
-                                 &coordinator_->replay_scopes_changed()};
+                                 &coordinator_->replay_scopes_changed(),
+                                 sample_reach_};
     work_->sampler = std::make_unique<sync::Sampler>(std::move(context), std::move(options));
 }
 
@@ -452,6 +453,13 @@ void Workflow::collect(metrics::MetricWriter& out) const {
                     "Rows and partition keys that the search for expired rows and the continuous verify have read.",
                     idle_budget_->counts().rows[at], cluster);
     }
+    out.gauge("penumbra_sample_seconds",
+              "Time in which the samples find a lost table, or a lost 1 % of the ring in a table that is not thin.",
+              sample_reach_->seconds);
+    out.gauge("penumbra_sample_thin_tables", "Tables that get too few points to show a lost 1 % of the ring at once.",
+              static_cast<double>(sample_reach_->thin_tables));
+    out.gauge("penumbra_sample_thin_seconds", "Time in which the samples find a lost 1 % of the ring in a thin table.",
+              sample_reach_->thin_seconds);
     out.counter("penumbra_continuous_verify_differences_total", "Differences that the continuous verify has found.",
                 continuous_differences_);
     out.counter("penumbra_write_samples_compared_total", "Sampled writes whose rows were compared on both clusters.",

@@ -153,6 +153,7 @@ class Workflow {
     const std::shared_ptr<sync::ReadBudget> budget_ = std::make_shared<sync::ReadBudget>();
     const std::shared_ptr<sync::ReadBudget> idle_budget_ = std::make_shared<sync::ReadBudget>();
     const std::shared_ptr<sync::ReadBudget> sample_budget_ = std::make_shared<sync::ReadBudget>();
+    const std::shared_ptr<sync::SampleReach> sample_reach_ = std::make_shared<sync::SampleReach>();
     std::atomic<Nanos> sample_period_{Nanos{0}};
     std::atomic<Nanos> continuous_verify_{Nanos{0}};
     Notifier settings_changed_;

@@ -35,6 +35,12 @@ bool is_in_partition_key(const cql::ColumnDef* column) {
 
 }  // namespace
 
+double TableMemory::partitions() const {
+    double most = 0;
+    for (const auto& [keys, share] : densities) most = std::max(most, share > 0 ? keys / share : 0);
+    return most;
+}
+
 RowPicker::RowPicker(const WatchedClusters& clusters, SamplePass& pass, SampleReader& reader, ShapePtr shape)
     : clusters_(clusters),
       pass_(pass),
@@ -80,12 +86,20 @@ std::optional<RowPicker::Partitions> RowPicker::named_partitions() {
     return partitions;
 }
 
-Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, TokenRange range, std::size_t limit) {
+Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, TokenRange range, std::size_t limit,
+                                                        TableMemory* memory) {
     auto text = shape_->select_keys(range, fmt::format(" LIMIT {}{}", limit, scan_suffix(clusters_.of(side))));
     auto values = shape_->range_values(range);
     AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values)));
     KeyPage page{range, {}};
     CO_TRY(append_keys(*shape_, rows, page));
+    if (memory != nullptr) {
+        constexpr double kDecay = 0.99;
+        if (page.keys.size() >= limit) range.end = page.keys.back().token;
+        auto& density = memory->densities[static_cast<std::size_t>(side)];
+        density = {kDecay * density.keys + static_cast<double>(page.keys.size()),
+                   kDecay * density.share + ring_share(range)};
+    }
     co_return std::move(page.keys);
 }
 
@@ -94,6 +108,8 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     const auto at = static_cast<std::size_t>(side);
     const auto may_take = [this](const PartitionKey& key) { return may_be_sampled(key); };
     auto& min_partitions = memory->min_partitions[at];
+    const auto before_points = ranges.front();
+    if (ranges.size() > 1) ranges.erase(ranges.begin());
     // The primary's keys show what the shadow lacks. A few of the shadow's show a primary that has lost its table.
     constexpr std::size_t kShadowStride = 8;
     const bool is_thinned = tenant_ == nullptr && side != routing::primary_of(routes_.others().phase);
@@ -104,11 +120,11 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     }
     const auto points = ranges.size();
     if (is_thinned || memory->listed[at] <= points) memory->listed[at] = is_thinned ? 0 : SIZE_MAX;
-    if (pass_.lost_token) ranges.push_back({TokenRange::of(*pass_.lost_token).start, cql::kMaxToken});
+    if (pass_.lost_token) ranges.insert(ranges.begin(), {TokenRange::of(*pass_.lost_token).start, cql::kMaxToken});
     // One read lists a small table. It fails if any range is unavailable, and the others are then read singly.
     if (min_partitions <= points) {
         const TokenRange ring;
-        const auto keys = co_await list(side, ring, points + 1);
+        const auto keys = co_await list(side, ring, points + 1, memory);
         if (keys) min_partitions = keys.value().size();
         if (keys && min_partitions <= points) {
             if (!is_thinned) memory->listed[at] = std::max(min_partitions, kListingCost);
@@ -120,8 +136,14 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     }
     std::vector<Task<Result<std::vector<PartitionKey>>>> reads;
     reads.reserve(ranges.size());
-    for (const auto& range : ranges) reads.push_back(list(side, range, tenant_ ? pass_.keys_per_point : 1));
-    const auto pages = co_await when_all(std::move(reads));
+    const auto limit = tenant_ ? pass_.keys_per_point : 1;
+    for (const auto& range : ranges) reads.push_back(list(side, range, limit, memory));
+    auto pages = co_await when_all(std::move(reads));
+    // The ring goes on at its start.
+    if (pages.back() && pages.back().value().empty() && before_points.start < before_points.end) {
+        auto page = co_await list(side, before_points, limit, memory);
+        pages.back() = std::move(page);
+    }
     std::size_t failed = 0, filled = 0;
     for (const auto& page : pages) {
         failed += page || replicas_fail(page.error()) ? 0 : 1;

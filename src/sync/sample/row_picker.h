@@ -37,6 +37,16 @@ struct SamplePass {
 
 /// What one sample of a table leaves for the next.
 struct TableMemory {
+    /// Recent listings have found so many keys in this share of the ring.
+    struct Density {
+        double keys = 0;
+        double share = 0;
+    };
+
+    /// An estimate for the cluster that has more.
+    double partitions() const;
+
+    std::array<Density, 2> densities{};           ///< by Side
     std::array<std::size_t, 2> min_partitions{};  ///< by Side
     /// By Side: the partitions of a table that one read has listed.
     std::array<std::size_t, 2> listed{SIZE_MAX, SIZE_MAX};
@@ -78,7 +88,8 @@ class RowPicker {
     bool may_be_sampled(const PartitionKey& partition) const;
     /// The partitions of some tenants, if the tenants' names are the only keys.
     std::optional<Partitions> named_partitions();
-    Task<Result<std::vector<PartitionKey>>> list(routing::Side side, TokenRange range, std::size_t limit);
+    Task<Result<std::vector<PartitionKey>>> list(routing::Side side, TokenRange range, std::size_t limit,
+                                                 TableMemory* memory = nullptr);
     Task<Status> list_ring(routing::Side side, std::vector<TokenRange> ranges, TableMemory* memory, Partitions* into);
     Task<std::vector<PickedRow>> rows_of(Partitions partitions);
     Task<Status> add_row(const Partitions::value_type* partition, std::vector<PickedRow>* into);

@@ -1,6 +1,7 @@
 #include "sync/sample/sampler.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "base/inject.h"
@@ -35,7 +36,10 @@ constexpr PointBudget budget_of(SampleSize size) {
     return {};
 }
 
-constexpr std::size_t kMinPoints = 2;
+/// If the budget gives each table fewer, so many of the largest get kRangePoints besides. They have most of the rows.
+constexpr std::size_t kLargestTables = 32;
+/// The gaps that the points of several samples leave are up to 1.9 times as wide as even ones.
+constexpr double kSpreadRangePoints = 190;
 
 }  // namespace
 
@@ -103,7 +107,8 @@ Sampler::Tables Sampler::tables_of(SamplePass& pass) {
         });
         if (is_sampled) tables.push_back(std::move(name));
     }
-    std::ranges::shuffle(tables, pass.random);
+    // Regular samples keep their order, so that no table waits for two of them.
+    if (!pass.reads.is_paced) std::ranges::shuffle(tables, pass.random);
     return tables;
 }
 
@@ -118,9 +123,19 @@ std::size_t Sampler::points_for(const Tables& tables, SampleSize size) const {
         return cost;
     };
     auto points = budget.of_table;
-    while (points > kMinPoints && cost_of(points) > (points > kRangePoints ? budget.of_all : budget.at_most))
+    while (points > 1 && cost_of(points) > (points > kRangePoints ? budget.of_all : budget.at_most))
         points = points > kRangePoints ? points / 2 : points * 7 / 8;
     return points;
+}
+
+Sampler::Tables Sampler::thin_tables(Tables tables, std::size_t points) const {
+    const auto partitions_of = [this](const Extent::TableName& name) {
+        const auto known = memories_.find(name);
+        return known == memories_.end() ? 0 : known->second->partitions();
+    };
+    std::erase_if(tables, [&](const auto& name) { return partitions_of(name) <= static_cast<double>(points); });
+    std::ranges::stable_sort(tables, std::greater(), partitions_of);
+    return tables;
 }
 
 Task<Status> Sampler::sample_next_tables(SamplePass* pass, Tables* left) {
@@ -141,25 +156,47 @@ Task<Status> Sampler::sample_next_tables(SamplePass* pass, Tables* left) {
     co_return all;
 }
 
-Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
+Task<Status> Sampler::sweep(SamplePass* pass, Tables tables, std::size_t points) {
     constexpr std::size_t kTablesAtOnce = 64;
-    const auto budget = budget_of(size);
-    auto tables = tables_of(*pass);
-    if (tables.empty()) co_return ok();
-    std::erase_if(memories_, [schema = pass->router->schema()](const auto& one) {
-        return schema->table(one.first.first, one.first.second) == nullptr;
-    });
-    if (size == SampleSize::thin) tables.resize(std::min(tables.size(), budget.of_all / kMinPoints));
-    pass->points = points_for(tables, size);
+    pass->points = points;
     std::vector<Task<Status>> workers;
     workers.reserve(kTablesAtOnce);
     for (std::size_t i = 0; i < std::min(kTablesAtOnce, tables.size()); ++i)
-        workers.push_back(sample_next_tables(pass.get(), &tables));
+        workers.push_back(sample_next_tables(pass, &tables));
     running_.insert(&pass->reads.stop);
     auto sampled = co_await all_succeed(std::move(workers));
     running_.erase(&pass->reads.stop);
     if (pass->reads.stop.requested()) co_return fail(Errc::cancelled, "stopped");
     co_return sampled;
+}
+
+Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
+    const auto began = Shard::here().now();
+    auto tables = tables_of(*pass);
+    if (!tables.empty()) {
+        std::erase_if(memories_, [schema = pass->router->schema()](const auto& one) {
+            return schema->table(one.first.first, one.first.second) == nullptr;
+        });
+    }
+    const auto budget = budget_of(size);
+    if (size == SampleSize::thin) tables.resize(std::min(tables.size(), budget.of_all / budget.of_table));
+    const auto points = points_for(tables, size);
+    auto sampled = co_await sweep(pass.get(), tables, points);
+    // A dry run and a failover do not wait for the largest tables.
+    const bool has_time = (pass->reads.is_paced || pass->precedes_switch) && !INJECT("sync.sample_tables_alike");
+    auto largest = has_time && points < kRangePoints ? thin_tables(std::move(tables), points) : Tables();
+    const auto left_thin = largest.size() - std::min(largest.size(), kLargestTables);
+    largest.resize(largest.size() - left_thin);
+    auto more = co_await sweep(pass.get(), std::move(largest), kRangePoints);
+    if (!sampled || !more || !pass->reads.is_paced) co_return sampled ? more : sampled;
+
+    auto& reach = *options_.reach;
+    const std::chrono::duration<double> took = std::max<Nanos>(Shard::here().now() - began, options_.sample_period());
+    reach.seconds = took.count();
+    reach.thin_tables = left_thin;
+    reach.thin_seconds =
+        left_thin == 0 ? 0 : took.count() * std::ceil(kSpreadRangePoints / static_cast<double>(points));
+    co_return ok();
 }
 
 Task<void> Sampler::finish_check(PassPtr pass, SampleSize size, OneShot<Status> outcome) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,6 +14,15 @@
 
 namespace penumbra::sync {
 
+/// What the last complete regular sample has achieved. Any thread may read it.
+struct SampleReach {
+    /// From its start to that of the next one. A lost table is found in this time, and so is a lost range of 1 % of the
+    /// ring outside the thin tables.
+    std::atomic<double> seconds{0};
+    std::atomic<std::size_t> thin_tables{0};
+    std::atomic<double> thin_seconds{0};  ///< until such a range is found in a thin table
+};
+
 struct SamplerOptions {
     /// The time from one regular sample to the next. 0 turns all samples off.
     std::function<Nanos()> sample_period = [] { return Nanos(0); };
@@ -23,6 +33,7 @@ struct SamplerOptions {
     std::shared_ptr<ReadBudget> verify_budget = std::make_shared<ReadBudget>();
     const Notifier* periods_changed = nullptr;
     const Notifier* scopes_changed = nullptr;
+    std::shared_ptr<SampleReach> reach = std::make_shared<SampleReach>();
 };
 
 /// Keeps comparing the proven rows of all scopes: a small sample all the time, a larger one on request, and every row
@@ -47,13 +58,16 @@ class Sampler {
     using PassPtr = std::shared_ptr<SamplePass>;
     using Tables = std::vector<Extent::TableName>;
 
-    /// The tables that have proven rows of the pass's scopes, in random order.
+    /// The tables that have proven rows of the pass's scopes.
     static Tables tables_of(SamplePass& pass);
     /// For each table. Small tables leave their share to the others.
     std::size_t points_for(const Tables& tables, SampleSize size) const;
+    /// Those that have more partitions than `points`, the largest first.
+    Tables thin_tables(Tables tables, std::size_t points) const;
     PassPtr new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const;
     Task<Status> run_pass(PassPtr pass, SampleSize size);
     Task<Status> sample_next_tables(SamplePass* pass, Tables* left);
+    Task<Status> sweep(SamplePass* pass, Tables tables, std::size_t points);
     Task<void> finish_check(PassPtr pass, SampleSize size, OneShot<Status> outcome);
     Task<void> keep_sampling();
     Task<void> keep_verifying();

@@ -333,6 +333,37 @@ TEST(Sample, ARangeThatManyTablesLoseEndsTheProofOfEach) {
     });
 }
 
+TEST(Sample, ALargeTableAmongManyIsSampledDensely) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr int kTables = 300;
+        auto& world = scenario.world();
+        for (int table = 0; table < kTables; ++table) {
+            for (const auto side : routing::kSides) {
+                world.site(side).execute(fmt::format(
+                    "CREATE TABLE shop.t{} (tenant_id text, id int, PRIMARY KEY ((tenant_id, id)))", table));
+            }
+            for (int id = 0; id < 12; ++id) {
+                world.site(Side::source)
+                    .execute(fmt::format("INSERT INTO shop.t{} (tenant_id, id) VALUES ('acme', {})", table, id));
+            }
+        }
+        Stock stock(scenario, 2000);
+        stock.prove();
+        std::this_thread::sleep_for(kMinute);
+        EXPECT_LT(scenario.metric("penumbra_sample_seconds"), 50);
+        EXPECT_GT(scenario.metric("penumbra_sample_thin_tables"), kTables / 2);
+        EXPECT_GT(scenario.metric("penumbra_sample_thin_seconds"), 60);
+        const auto lost = stock.target().cluster().read(
+            "SELECT DISTINCT tenant_id, bucket FROM shop.stock WHERE token(tenant_id, bucket) > 0 AND "
+            "token(tenant_id, bucket) <= 184467440737095516");
+        for (const auto& key : lost.value().rows) {
+            stock.target().execute(fmt::format("DELETE FROM shop.stock WHERE tenant_id = 'acme' AND bucket = {}",
+                                               cql::decode_int(*key[1]).value()));
+        }
+        stock.await_doubt();
+    });
+}
+
 TEST(Sample, AFailoverSaysThatItsSampleIsIncomplete) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);
