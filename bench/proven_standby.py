@@ -25,7 +25,7 @@ from support import CassandraCluster, Penumbra
 KEYSPACE = MIGRATION = "proof"
 MOST_REPLICAS = 3
 PARTITION_ROWS = {"archive": 100, "items": 2, "notes": 100}
-WRITTEN_SHARE = 0.04  # Of the rows are in `items`, the only table that the application writes.
+WRITTEN_SHARE = 0.04  # Of the rows are in `items`, the table that the application writes.
 NOTES_PARTITIONS = 10
 FAILURES = (DriverException, RequestExecutionException, NoHostAvailable, ConnectionException, ErrorMessage)
 
@@ -60,6 +60,7 @@ class Standby:
     clusters: dict[str, CassandraCluster]
     proxy: Penumbra
     partitions: dict[str, int]
+    written_table: str = "items"
     writes: int = 0  # That the application got acknowledged.
     _read_before: Counter[str] = field(default_factory=Counter)  # By processes that have ended.
 
@@ -87,6 +88,13 @@ class Standby:
         self._read_before = self.rows_read()
         self.proxy.kill9()
 
+    def start_what_is_down(self) -> None:
+        for cluster in self.clusters.values():
+            cluster.do("restart")
+            cluster.do("resume")
+        if not self.proxy.running():
+            self.proxy.start()
+
     @contextlib.contextmanager
     def loaded(self, rate: int) -> Iterator[None]:
         stop = threading.Event()
@@ -99,13 +107,14 @@ class Standby:
                 application.result()
 
     def _keep_writing(self, rate: int, stop: threading.Event) -> None:
-        update = f"UPDATE {KEYSPACE}.items SET v = %s WHERE tenant = 'acme' AND id = %s AND c = %s"
         quiet = {"schema_metadata_enabled": False, "token_metadata_enabled": False}
         while not stop.wait(0.5):
             # The events make requests fail. The application then connects again.
             with contextlib.suppress(*FAILURES), connected(self.proxy.contact_point, timeout=5, **quiet) as session:
                 while not stop.wait(1 / rate):
-                    row = random.randrange(self.partitions["items"]), random.randrange(PARTITION_ROWS["items"])
+                    table = self.written_table
+                    update = f"UPDATE {KEYSPACE}.{table} SET v = %s WHERE tenant = 'acme' AND id = %s AND c = %s"
+                    row = random.randrange(self.partitions[table]), random.randrange(PARTITION_ROWS[table])
                     session.execute(update, (self.writes, *row))
                     self.writes += 1
 

@@ -7,22 +7,24 @@ Penumbra reads again, and how long the standby is not ready. bench/README.md exp
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import re
 import shutil
 import sys
 import time
+import traceback
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from pair_stand import Figures, connected, new_parser, positive, run, show
-from proven_standby import KEYSPACE, MIGRATION, MOST_REPLICAS, WRITTEN_SHARE, Standby, proven_standby
+from proven_standby import FAILURES, KEYSPACE, MIGRATION, MOST_REPLICAS, WRITTEN_SHARE, Standby, proven_standby
 from support import CommandFailed, eventually, run_tool
 
 INTERVAL = 0.25  # Seconds between two looks at the standby.
 STAYS_READY = 8.0  # Seconds. Penumbra may need a few to notice an event.
-PATIENCE = 900.0
+PATIENCE = 300.0
+RECENT = 35.0  # Seconds. Penumbra doubts the writes of the last 30 s.
 GOALS: dict[str, float] = {
     "everyday_rows_read_share": 0.01,
     "everyday_seconds_not_ready": 60,
@@ -30,6 +32,7 @@ GOALS: dict[str, float] = {
     "lost_machine_rows_read_share": 1.5 * WRITTEN_SHARE,
     "seconds_to_notice": 60,
     "failovers_refused": 0,
+    "events_failed": 0,
 }
 
 
@@ -49,11 +52,11 @@ def restart_each_node(standby: Standby, side: str) -> None:
 
 
 def cut_power(standby: Standby, side: str) -> None:
-    """The shadow loses its last seconds of writes. The primary keeps them, since their loss requires an operator."""
+    """The shadow loses its last seconds of writes. The primary keeps its commit log."""
     cluster, nodes = standby.clusters[side], node_numbers(standby, side)
     if side == "target":
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda node: run_tool("nodetool", "--node", node, cluster.name, "flush"), nodes))
+        for node in nodes:
+            run_tool("nodetool", "--node", node, cluster.name, "flush")
         time.sleep(1)
     cluster.do("kill")
     for node in nodes if side == "target" else []:
@@ -74,6 +77,12 @@ def kill_proxy(standby: Standby, loses_memory: bool) -> None:
     standby.proxy.start()
 
 
+def cut_power_under_wide_writes(standby: Standby) -> None:
+    standby.written_table = "archive"
+    time.sleep(RECENT)
+    cut_power(standby, "target")
+
+
 def change_schema(standby: Standby) -> None:
     """Directly on both clusters."""
     create = f"CREATE TABLE {KEYSPACE}.scratch (tenant text PRIMARY KEY, v int)"
@@ -89,18 +98,23 @@ EVERYDAY: dict[str, Callable[[Standby], None]] = {
     "power_loss_of_target": lambda standby: cut_power(standby, "target"),
     "power_loss_of_source": lambda standby: cut_power(standby, "source"),
 }
-LOST_MACHINE, TRUNCATION = "proxy_machine_lost", "table_truncated_on_target"
+LOST_MACHINE, TRUNCATION, WIDE = "proxy_machine_lost", "table_truncated_on_target", "wide_partitions"
 EVENTS = EVERYDAY | {
     LOST_MACHINE: lambda standby: kill_proxy(standby, loses_memory=True),
     TRUNCATION: lambda standby: execute(standby, "target", f"TRUNCATE {KEYSPACE}.notes"),
+    WIDE: cut_power_under_wide_writes,  # The application stays with that table, so this event runs last.
 }
 
 
-def await_ready(standby: Standby) -> float:
+def await_ready(standby: Standby, figures: Figures) -> float:
     """Returns the time from which the standby has stayed ready."""
     began = since = time.monotonic()
     while time.monotonic() < since + STAYS_READY:
         if not standby.is_ready():
+            # A node that is killed can lose its last 100 ms of writes. The operator keeps the primary all the same.
+            if standby.health().get("divergence") and standby.health()["next_action"] == "failover":
+                figures["primary_lost_writes"] = True
+                standby.proxy.cli("verify", MIGRATION, "--in-doubt", "--discard-newer")
             since = time.monotonic()
         assert since < began + PATIENCE, f"the standby does not become ready: {standby.health()}"
         time.sleep(INTERVAL)
@@ -127,7 +141,7 @@ def measure_event(standby: Standby, name: str) -> Figures:
         standby.proxy.cli("verify", MIGRATION, "--repair", "--in-doubt")
     if name == LOST_MACHINE:
         figures["failover"] = failover_verdict(standby)
-    figures["seconds_not_ready"] = round(await_ready(standby) - ended, 1)
+    figures["seconds_not_ready"] = round(await_ready(standby, figures) - ended, 1)
     read = standby.rows_read() - read_before
     for figure, counter in (("rows_read_share", "background"), ("sampled_share", "sample")):
         rows = max(read[f'penumbra_{counter}_rows_read_total{{cluster="{side}"}}'] for side in standby.clusters)
@@ -135,32 +149,54 @@ def measure_event(standby: Standby, name: str) -> Figures:
     return figures | {"writes": standby.writes - writes_before}
 
 
-def measure(options: argparse.Namespace) -> Figures:
-    events: dict[str, Figures] = {}
-    began = time.monotonic()
-    with proven_standby(options) as standby, standby.loaded(options.rate):
-        await_ready(standby)
-        set_up = time.monotonic() - began
-        show("proven", {"rows": standby.rows, "set_up_seconds": round(set_up, 1)})
-        for name in options.events:
-            events[name] = measure_event(standby, name)
-            show(name, events[name])
+def try_event(standby: Standby, name: str) -> Figures:
+    """An event that fails does not keep the others from running."""
+    try:
+        eventually(standby.is_ready, "the standby is ready", PATIENCE, INTERVAL)
+        return measure_event(standby, name)
+    except (AssertionError, OSError, *FAILURES) as error:
+        traceback.print_exc()
+        standby.start_what_is_down()
+        return {"error": str(error)}
+
+
+def summarize(results: dict[str, Figures]) -> Figures:
+    measured = {name: figures for name, figures in results.items() if "error" not in figures}
 
     def worst(figure: str, *names: str) -> float:
-        return max((float(events[name][figure]) for name in names if name in events), default=0)
+        return max((float(measured[name][figure]) for name in names if name in measured), default=0)
 
     return {
-        "rows": standby.rows,
         "everyday_rows_read_share": worst("rows_read_share", *EVERYDAY),
         "everyday_seconds_not_ready": worst("seconds_not_ready", *EVERYDAY),
         "lost_machine_rows_read_share": worst("rows_read_share", LOST_MACHINE),
         "seconds_to_notice": worst("seconds_to_notice", TRUNCATION),
-        "failovers_refused": sum(event.get("failover") in ("refused", "not_copied") for event in events.values()),
-        "fewest_writes": min(event["writes"] for event in events.values()),
-        "set_up_seconds": round(set_up, 1),
-        "options": {"replicas": options.replicas, "rate": options.rate, "cores": os.cpu_count()},
-        "events": events,
+        "failovers_refused": sum(event.get("failover") in ("refused", "not_copied") for event in measured.values()),
+        "events_failed": len(results) - len(measured),
+        "fewest_writes": min((event["writes"] for event in measured.values()), default=0),
+        "events": {name: figures for name, figures in results.items() if name != WIDE},
+        WIDE: results.get(WIDE, {}),
     }
+
+
+def measure(options: argparse.Namespace) -> Figures:
+    results: dict[str, Figures] = {}
+    began = time.monotonic()
+    with proven_standby(options) as standby, standby.loaded(options.rate):
+        setting = {
+            "rows": standby.rows,
+            "set_up_seconds": round(time.monotonic() - began, 1),
+            "options": {"replicas": options.replicas, "rate": options.rate, "cores": os.cpu_count()},
+        }
+        show("proven", setting)
+        time.sleep(RECENT)  # The first event must find a full window of writes too.
+        for name in sorted(options.events, key=lambda name: name == WIDE):
+            results[name] = try_event(standby, name)
+            show(name, results[name])
+            if options.json:
+                so_far = setting | summarize(results) | {"falls_short": ["unfinished"]}
+                options.json.write_text(json.dumps(so_far, indent=2) + "\n")
+    return setting | summarize(results)
 
 
 def main() -> None:

@@ -38,9 +38,9 @@ Task<void> TableList::store() {
     std::erase_if(open_at_, [since = now - kListedFor](const auto& table) { return table.second < since; });
     for (const auto& [table, at] : open_at_) wanted.insert(table);
     // The directory also has the pending schema changes.
+    const auto is_pending = [](const auto& change) { return !change.in_flight && !change.is_role_change(); };
     for (const auto side : routing::kSides) {
-        if (std::ranges::any_of(pending_ddl_.list(side), [](const auto& change) { return !change.in_flight; }))
-            wanted.insert(sync::kAnyTable);
+        if (std::ranges::any_of(pending_ddl_.list(side), is_pending)) wanted.insert(sync::kAnyTable);
     }
     if (wanted == stored_) co_return;
     const auto done = co_await book_.on_store(&StateStore::set_written_tables, wanted);

@@ -160,6 +160,7 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
 Task<Result<std::vector<PickedRow>>> RowPicker::pick(TableMemory* memory) {
     reader_.continue_history(&memory->seeks);
     auto partitions = named_partitions();
+    if (partitions) memory->densities.fill({static_cast<double>(pass_.tenants.size()), 1});
     if (!partitions) {
         partitions.emplace();
         // Steps of the golden ratio put the points of each sample into the widest gaps of those before.
