@@ -73,6 +73,7 @@ TEST_P(MoverTest, AnUnreadableEntryKeepsItsSegment) {
     journal->set_aside(id, "no");
     flush();
     journal->settle(append(std::string(4000, 'x')));  // closes the first segment
+    flush();  // A note of this scope beside the next one's entries would keep their segments too.
     for (int i = 0; i < 8; ++i) {
         journal->set_aside(append("other", 2), "no");
         journal->settle(append(std::string(3800, 'x'), 2));
