@@ -9,16 +9,18 @@ namespace {
 constexpr Nanos kTrusted = Seconds(10);
 }  // namespace
 
-void Clocks::heard(fleet::MemberId from, Nanos ahead, SteadyTime now) {
-    auto& reading = readings_.try_emplace(from, Reading{ahead, now}).first->second;
-    if (ahead >= reading.ahead || now - reading.at >= kTrusted) reading = {ahead, now};
+void Clocks::heard(fleet::MemberId from, Micros wall, SteadyTime now) {
+    const Nanos offset = wall - now.time_since_epoch();
+    auto& reading = readings_.try_emplace(from, Reading{offset, now}).first->second;
+    if (offset >= reading.offset || now - reading.at >= kTrusted) reading = {offset, now};
 }
 
-Nanos Clocks::ahead(SteadyTime now) const {
+Nanos Clocks::ahead(Micros own_wall, SteadyTime now) const {
+    const Nanos own_offset = own_wall - now.time_since_epoch();
     Nanos furthest{0};
     for (const auto& [from, reading] : readings_) {
         // One that is gone gives out no timestamps any more.
-        if (now - reading.at < 2 * kTrusted) furthest = std::max(furthest, reading.ahead);
+        if (now - reading.at < 2 * kTrusted) furthest = std::max(furthest, reading.offset - own_offset);
     }
     return furthest;
 }

@@ -11,14 +11,15 @@ namespace penumbra::member {
 /// not lose against its earlier one because another proxy took it. Control shard.
 class Clocks {
   public:
-    /// `ahead`: negative: behind. It is too little by what the message took on its way, so the most of a while counts.
-    void heard(fleet::MemberId from, Nanos ahead, SteadyTime now);
-    /// Of the furthest; 0 where none is ahead.
-    Nanos ahead(SteadyTime now) const;
+    /// `wall` is too early by what the message took on its way, so the latest of a while counts.
+    void heard(fleet::MemberId from, Micros wall, SteadyTime now);
+    /// Of the furthest; 0 where none is ahead of `own_wall`.
+    Nanos ahead(Micros own_wall, SteadyTime now) const;
 
   private:
     struct Reading {
-        Nanos ahead;
+        /// From our steady clock. A difference to our wall clock would count twice once that has made the same step.
+        Nanos offset;
         SteadyTime at;
     };
     std::map<fleet::MemberId, Reading> readings_;

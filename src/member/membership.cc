@@ -170,7 +170,9 @@ Task<void> Membership::resign(Deadline by) {
 }
 
 Nanos Membership::clocks_ahead() const {
-    return clocks_.ahead(control_.clock().now());
+    // A pause between the two readings must not make another clock seem to be ahead.
+    const auto now = control_.clock().now();
+    return clocks_.ahead(Micros(options_.wall_clock->wall_micros()), now);
 }
 
 // ---- inputs
@@ -192,8 +194,7 @@ void Membership::hear(std::string body) {
         if (stored.record->history.empty() && stored.record->leader != heard.value().from) stored = {};
         // Its sender has led on an older etcd.
         if (stored.revision > member_.stored().revision && !stored.record->descends_from(member_.record())) return;
-        clocks_.heard(heard.value().from, Micros(heard.value().clock - options_.wall_clock->wall_micros()),
-                      control_.clock().now());
+        clocks_.heard(heard.value().from, Micros(heard.value().clock), control_.clock().now());
         member_.receive(heard.value().from, decoded.value(), lease_clock());
         input_done();
     });
