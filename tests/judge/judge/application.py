@@ -12,6 +12,7 @@ from faults.client import Client, Refused, Request, now_micros
 
 from . import verdict
 from .at_risk import AtRisk
+from .clock_steps import ClockSteps
 from .codec import decode, row_from_json
 from .commands import Operator
 from .model import Model, Span
@@ -41,6 +42,7 @@ class Application:
     def __init__(self, client: Client, operator: Operator, report: Report) -> None:
         self._client, self._operator, self._report = client, operator, report
         self._model = Model()
+        self._steps = ClockSteps()
         self._undecided: list[Write] = []
         self._present: dict[tuple[Table, Key], set[Key]] = {}  # Rows of the last plain read, and rows written since.
         self.sent: list[Sent] = []
@@ -130,7 +132,7 @@ class Application:
         for change in write.changes:
             if change.verb != "delete" and (change.table, change.partition) in self._present:
                 self._present[change.table, change.partition].add(change.partition + change.clustering)
-        time.sleep(WRITE_GAP)
+        time.sleep(WRITE_GAP + self._steps.disagreement())
         table, began = write.changes[0].table, time.time()
         write.request.timestamp = now_micros() if write.timed else None
         try:

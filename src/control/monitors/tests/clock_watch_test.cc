@@ -13,13 +13,20 @@ using namespace std::chrono_literals;
 using routing::Side;
 using testing::run_here;
 
+/// Real time passes, but a step of the machine's clock does not reach the test.
+class UnsetClock final : public Clock {
+  public:
+    SteadyTime now() const override { return Clock::system().now(); }
+    std::int64_t wall_micros() const override { return (now().time_since_epoch() + Seconds(1'700'000'000)) / 1us; }
+};
+
 struct Watched {
     testing::FakeCluster source{"4.1.9"}, target{"5.0.5"};
     testing::FakeDataPlane data_plane;
     ClockWatch watch{source, target, data_plane, {}};
 
-    void measure() {
-        Shard shard("control");
+    void measure(const Clock& clock = ManualClock()) {
+        Shard shard("control", clock);
         run_here(shard, watch.measure());
     }
 };
@@ -59,7 +66,8 @@ TEST(ClockWatch, TimestampsRunAheadAsFarAsAnotherProxy) {
     ClockWatch::Options options;
     options.proxies_ahead = [&ahead] { return ahead; };
     ClockWatch watch{source, target, data_plane, std::move(options)};
-    Shard shard("control");
+    const ManualClock clock;
+    Shard shard("control", clock);
     run_here(shard, watch.measure());
     EXPECT_EQ(data_plane.lead, 400ms);
     ahead = 100ms;
@@ -72,14 +80,15 @@ TEST(ClockWatch, TimestampsRunAheadAsFarAsAnotherProxy) {
 
 TEST(ClockWatch, AnAnswerThatWasLongOnItsWayIsNotBelievedOverASharperOne) {
     Watched world;
+    const UnsetClock clock;
     world.target.ahead = 30ms;
-    world.measure();
+    world.measure(clock);
     const auto lead = world.watch.lead();
     EXPECT_GE(lead, 30ms);
     EXPECT_LT(lead, 60ms);
     // It hears of the request at the end of a stall, so that its clock seems to be half of that further ahead.
     world.target.slow = 200ms;
-    world.measure();
+    world.measure(clock);
     EXPECT_NEAR(static_cast<double>(world.watch.lead().count()), static_cast<double>(lead.count()), 1e6);
 }
 
